@@ -47,6 +47,7 @@ from helios_desktop.monitor.clock import make_clock
 from helios_desktop.monitor.cluster_config import ClusterConfig
 from helios_desktop.monitor.monitor import Monitor
 from helios_desktop.observation import Cause, ConnectionChange, Kind, Observation, Phase
+from helios_desktop.sources.redaction import Redactor
 
 LEASE_S: Final = 2.0
 RENEWAL_S: Final = 0.4
@@ -146,6 +147,7 @@ class SharedStream:
 
     def __init__(self, access: NatsAccess, target: ClusterConfig, apply: ApplyShared) -> None:
         self._access = access
+        self._redactor = Redactor(access.password, access.token)
         self._target = target
         self._apply = apply
         # Gateways with another fold would draw other conclusions from the same observations.
@@ -210,7 +212,7 @@ class SharedStream:
         if isinstance(error, ConnectionResetError) and self._error is not None:
             return  # the server explained why before it closed the connection
         if type(error) is not type(self._error):
-            _log.warning("NATS: %s", _text(error))
+            _log.warning("NATS: %s", self._redactor.detail(_text(error)))
         self._error = error
 
     async def _on_reconnect(self) -> None:
@@ -231,7 +233,7 @@ class SharedStream:
                 monitor.cut_off(self._access.servers[0].partition("://")[2], change)
 
     def _explain(self) -> str:
-        reason = "" if self._error is None else f" ({_text(self._error)})"
+        reason = "" if self._error is None else f" ({self._redactor.detail(_text(self._error))})"
         if "authorization" in reason.lower():
             advice = "Check the user in the address, and the credential nats.password or nats.token."
         else:

@@ -252,7 +252,7 @@ class Options:
     """The whole command line. Of the options of commands, only those of `command` are meaningful.
 
     recording:   the recording to read; `source` is empty then
-    environment: the password and the token from the environment, by the names of their variables
+    environment: passwords and tokens from the environment, by the names of their variables
     notifies:    send alerts to the webhook and the command in the settings; only for `tail` and `record`
     log_level:   the lowest level that is written to the log file
     """

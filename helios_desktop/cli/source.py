@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import getpass
 import os
+import re
 import signal
 import socket
 import ssl
@@ -35,6 +36,8 @@ from helios_desktop.sources.registry import SOURCES
 
 _PASSWORD_VARIABLE: Final = "HELIOS_PASSWORD"  # noqa: S105 - the variable's name
 _TOKEN_VARIABLE: Final = "HELIOS_TOKEN"  # noqa: S105 - the variable's name
+_SECRET_VARIABLE: Final = re.compile(r"(HELIOS|ETCD|ETCDCTL|NATS)_(\w+_)?(PASSWORD|TOKEN)|ETCDCTL_USER")
+"""Also those of related tools, which this program does not read. ETCDCTL_USER can be `name:password`."""
 _MAX_SECRET_BYTES: Final = 64 * 1024
 
 Prompt = Callable[[str], str]
@@ -46,8 +49,8 @@ class MissingLoginError(CommandError):
 
 
 def take_secrets(environment: MutableMapping[str, str]) -> dict[str, str]:
-    """Remove the password and the token from `environment`, so that no child process inherits them. Return them."""
-    return {name: environment.pop(name) for name in (_PASSWORD_VARIABLE, _TOKEN_VARIABLE) if name in environment}
+    """Remove passwords and tokens from `environment`, so that no child process inherits them. Return them."""
+    return {name: environment.pop(name) for name in list(environment) if _SECRET_VARIABLE.fullmatch(name)}
 
 
 async def resolve_target(
@@ -175,7 +178,7 @@ def _with_local_access(
     kind = SOURCES.get(name.lower()) or SOURCES.get(name.lower().removesuffix("s"))
     if not name or kind is None or kind.local_access is None:
         return source, environment
-    access = kind.local_access(os.environ, not has_address)
+    access = kind.local_access({**os.environ, **environment}, not has_address)
     if not (source.ca_file or source.cert_file):
         source = replace(
             source, ca_file=_path(access.ca_file), cert_file=_path(access.cert_file), key_file=_path(access.key_file)

@@ -25,17 +25,10 @@ from helios_desktop.protocol.subscription import PING_FRAME
 from helios_desktop.protocol.timestamps import NS, format_duration_in_days, parse_timestamp
 from helios_desktop.sources.helios.address import Address
 from helios_desktop.sources.helios.failures import TOO_MANY_REQUESTS, CallError, Failure, detail_of, explain
-from helios_desktop.sources.helios.gateway import (
-    CLOSE_TIMEOUT_S,
-    CONNECT_TIMEOUT_S,
-    GatewayClient,
-    RestResponse,
-    failure_of_error,
-    failure_of_status,
-    proxy_of,
-)
+from helios_desktop.sources.helios.gateway import CLOSE_TIMEOUT_S, GatewayClient, RestResponse, failure_of_status
 from helios_desktop.sources.helios.session import close_text
 from helios_desktop.sources.helios.timers import MIN_SOCKET_AGE_S
+from helios_desktop.sources.http import CONNECT_TIMEOUT_S, failure_of_error, proxy_of
 from helios_desktop.sources.registry import SOURCES
 
 PING_INTERVAL_S: Final = 2.0
@@ -176,7 +169,6 @@ DAY_S: Final = 86_400
 PONG_TIMEOUT_S: Final = 3.0
 MAX_CLOCK_SKEW_MS: Final = 1_000
 """If the clocks differ by more, there is a warning."""
-MIN_SECRET_CHARACTERS: Final = 4
 _NOT_FOUND: Final = frozenset({404, 405})
 _ACCESS_DENIED: Final = frozenset({Cause.BAD_CREDENTIALS, Cause.NOT_ADMIN})
 
@@ -291,6 +283,7 @@ async def try_session(address: Address, target: ClusterConfig, now_ns: Callable[
         now_ns=now_ns,
         tls=target.tls,
         tls_server_name=target.tls_server_name,
+        allows_plain_text=target.allows_plain_text,
     )
     running = asyncio.create_task(session.run())
     try:
@@ -483,11 +476,7 @@ class RestChecks:
 
     def redacted(self, text: str) -> str:
         """Return a text of the gateway on one short line, without secrets that it may repeat."""
-        credentials = self._target.credentials
-        for secret in {credentials.password, credentials.token, self.token}:
-            if len(secret) >= MIN_SECRET_CHARACTERS:
-                text = text.replace(secret, "…")
-        return detail_of(text)
+        return self._gateway.redactor.detail(text)
 
     async def _read_status(self, token: str) -> RestResponse:
         response = await self._gateway.read(RestCall.STATUS, token)
@@ -506,8 +495,7 @@ class RestChecks:
         return login
 
     def _failure_of(self, response: RestResponse) -> Failure:
-        failure = failure_of_status(response.status, response.text)
-        return Failure(failure.cause, self.redacted(failure.detail))
+        return failure_of_status(response.status, self.redacted(response.text))
 
     def _describe_login(self, login: LoginAnswer) -> str:
         expires_s = token_expiry_s(login.token)

@@ -235,6 +235,7 @@ async def _post(webhook: str, record: Mapping[str, str | None]) -> str:
     import aiohttp  # noqa: PLC0415 - see above
 
     from helios_desktop.sources.helios import gateway  # noqa: PLC0415 - see above
+    from helios_desktop.sources.http import failure_of_request, proxy_of  # noqa: PLC0415 - see above
 
     try:
         url = URL(webhook)
@@ -244,7 +245,7 @@ async def _post(webhook: str, record: Mapping[str, str | None]) -> str:
     body = msgspec.json.encode({**record, "text": (record["text"] or "").translate(_CHAT_ESCAPES)})
     proxy = None
     try:
-        proxy = gateway.proxy_of(address)
+        proxy = proxy_of(address)
         async with (
             asyncio.timeout(gateway.REQUEST_TIMEOUT_S),
             aiohttp.ClientSession(cookie_jar=aiohttp.DummyCookieJar()) as http,
@@ -260,7 +261,7 @@ async def _post(webhook: str, record: Mapping[str, str | None]) -> str:
     except CallError as error:
         failure = error.failure
     except (aiohttp.ClientError, OSError, UnicodeError) as error:
-        failure = gateway.failure_of_request(error, address, proxy)
+        failure = failure_of_request(error, address, proxy)
     else:
         _check_status(address.host, status, retry_after_s)
         return _("Delivered to {host}.").format(host=address.host)

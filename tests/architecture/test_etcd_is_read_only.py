@@ -16,7 +16,7 @@ def network_uses(text: str) -> list[str]:
     for node in ast.walk(ast.parse(text)):
         if isinstance(node, ast.Import):
             found += [name.name for name in node.names if name.name.partition(".")[0] in NETWORK]
-        elif isinstance(node, ast.ImportFrom) and (node.module or "").partition(".")[0] in NETWORK:
+        elif isinstance(node, ast.ImportFrom) and not NETWORK.isdisjoint((node.module or "").split(".")):
             found += [name.name for name in node.names]
         elif (isinstance(node, ast.Attribute) and ast.unparse(node.value).endswith("_http")) or (
             isinstance(node, ast.Attribute) and node.attr in {"open_connection", "create_connection"}
@@ -30,7 +30,7 @@ def test_only_one_call_sends_requests() -> None:
     # Both others parse a URL.
     assert {name: found for name, found in uses.items() if found} == {
         # The connection is only for the handshake, which shows the certificate.
-        "client.py": ["aiohttp", "close", "open_connection", "request"],
+        "client.py": ["HttpClient", "proxy_of", "redactor", "close", "request", "open_connection"],
         "reader.py": ["urlsplit"],
         "session.py": ["urlsplit"],
     }

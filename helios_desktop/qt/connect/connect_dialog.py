@@ -65,6 +65,7 @@ class ConnectDialog(ModalDialog):
         self.environment = Segments({"": _("None"), "DEV": "DEV", "STAGE": "STAGE", "PROD": "PROD"})
         self.environment.show_value("")
         self.plain_text = QCheckBox(_("Allow an unencrypted connection"))
+        self.plain_text.setToolTip(_("This holds for all members of the cluster, also those that you do not enter."))
         self.keep = QCheckBox(_("Remember password"))
         self.address_error, self.plain_text_error, self.error = (make_note(kind="problem") for _number in range(3))
         self.reason = make_note(reason, kind="problem")

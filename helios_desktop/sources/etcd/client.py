@@ -12,15 +12,15 @@ import time
 from enum import Enum
 from typing import Final
 
-import aiohttp
 import msgspec
 
 from helios_desktop.observation import Cause
 from helios_desktop.sources.etcd.reader import DATA_HASH, MEMBER_LIST, METRICS, STATUS
 from helios_desktop.sources.helios.address import Address
 from helios_desktop.sources.helios.credentials import Credentials
-from helios_desktop.sources.helios.failures import CallError, Failure, detail_of
-from helios_desktop.sources.helios.gateway import failure_of_request, proxy_of
+from helios_desktop.sources.helios.failures import CallError, Failure
+from helios_desktop.sources.http import HttpClient, proxy_of
+from helios_desktop.sources.redaction import Redactor
 
 STATUS_TIMEOUT_S: Final = 3.0
 LOGIN_TIMEOUT_S: Final = 10.0
@@ -54,7 +54,13 @@ class EtcdClient:
     """
 
     def __init__(
-        self, address: Address, credentials: Credentials, *, tls: ssl.SSLContext | None, tls_server_name: str
+        self,
+        address: Address,
+        credentials: Credentials,
+        *,
+        tls: ssl.SSLContext | None,
+        tls_server_name: str,
+        allows_plain_text: bool,
     ) -> None:
         self._address = address
         self._credentials = credentials
@@ -62,12 +68,15 @@ class EtcdClient:
         self._server_name = tls_server_name or None
         self._token = ""
         self._next_login_s = 0.0
-        self._http = aiohttp.ClientSession(
-            connector=aiohttp.TCPConnector(ssl=tls or True),
-            cookie_jar=aiohttp.DummyCookieJar(),
-            headers={"User-Agent": "helios-desktop"},
-            trust_env=False,
+        self._http = HttpClient(
+            address,
+            credentials,
+            tls=tls,
+            tls_server_name=tls_server_name,
+            allows_plain_text=allows_plain_text,
+            reuses_connections=True,
         )
+        self._redactor = self._http.redactor
 
     async def close(self) -> None:
         """Close all connections."""
@@ -83,8 +92,8 @@ class EtcdClient:
             await self._log_in()
             status, text = await self._send(request, timeout_s, body)
         if status != 200:
-            raise CallError(_failure(status, text))
-        return text
+            raise CallError(_failure(status, text, self._redactor))
+        return self._redactor.data(text)
 
     async def read_certificate_expiry(self) -> int | None:
         """Return when the member's certificate expires, in seconds since the epoch; None if it has none.
@@ -115,7 +124,7 @@ class EtcdClient:
         status, text = await self._send(Request.LOGIN, LOGIN_TIMEOUT_S, msgspec.json.encode(body))
         if status != 200:
             cause = Cause.BAD_CREDENTIALS if status in {400, 401, 403} else Cause.SERVER_ERROR
-            raise CallError(Failure(cause, _failure(status, text).detail))
+            raise CallError(Failure(cause, _failure(status, text, self._redactor).detail))
         try:
             self._token = msgspec.json.decode(text, type=_Token).token
         except msgspec.MsgspecError:
@@ -124,37 +133,27 @@ class EtcdClient:
     async def _send(self, request: Request, timeout_s: float, body: bytes = b"") -> tuple[int, str]:
         source, fixed_body = request.value
         method, path = source.split()
-        proxy = proxy_of(self._address)
-        try:
-            async with (
-                asyncio.timeout(timeout_s),
-                self._http.request(
-                    method,
-                    self._address.http_url(path),
-                    data=body or fixed_body.encode(),
-                    headers={"Authorization": self._token} if self._token else None,
-                    proxy=proxy,
-                    server_hostname=self._server_name,
-                    allow_redirects=False,
-                ) as response,
-            ):
-                return response.status, await response.text("utf-8", "replace")
-        except (aiohttp.ClientError, OSError, UnicodeError) as error:
-            if "CERTIFICATE_REQUIRED" in str(error):
-                detail = f"{self._address.host_and_port}: the member requires a client certificate"
-                raise CallError(Failure(Cause.TLS, detail)) from None
-            raise CallError(failure_of_request(error, self._address, proxy)) from None
+        self._redactor.remember(self._token)
+        async with self._http.request(
+            method,
+            path,
+            timeout_s,
+            has_secret=request is Request.LOGIN or bool(self._token),
+            data=body or fixed_body.encode(),
+            headers={"Authorization": self._token} if self._token else None,
+        ) as response:
+            return response.status, await response.text("utf-8", "replace")
 
 
 def _needs_login(status: int, text: str) -> bool:
     return status in {400, 401, 403} and _LOGIN_ERRORS.search(text) is not None
 
 
-def _failure(status: int, text: str) -> Failure:
+def _failure(status: int, text: str, redactor: Redactor) -> Failure:
     with contextlib.suppress(msgspec.MsgspecError):
         text = msgspec.json.decode(text, type=_Error).message or text
     if _needs_login(status, text):
-        return Failure(Cause.BAD_CREDENTIALS, detail_of(f"{status} {text}"))
+        return Failure(Cause.BAD_CREDENTIALS, redactor.detail(f"{status} {text}"))
     if status in {404, 405, 501}:  # the last two are how web servers refuse a POST
         return Failure(Cause.NOT_FOUND, f"{status}: no etcd API on this port; the client port is 2379 by default")
-    return Failure(Cause.SERVER_ERROR, detail_of(f"{status} {text}"))
+    return Failure(Cause.SERVER_ERROR, redactor.detail(f"{status} {text}"))

@@ -65,6 +65,7 @@ class EtcdSession:
         tls: ssl.SSLContext | None,
         on_members: Callable[[Mapping[str, Address]], None] = lambda _members: None,
         tls_server_name: str = "",
+        allows_plain_text: bool = False,
         epoch: int = 0,
         **_others: object,
     ) -> None:
@@ -75,7 +76,13 @@ class EtcdSession:
         """
         self._name = name
         self._address = address
-        self._create_client = partial(EtcdClient, credentials=credentials, tls=tls, tls_server_name=tls_server_name)
+        self._create_client = partial(
+            EtcdClient,
+            credentials=credentials,
+            tls=tls,
+            tls_server_name=tls_server_name,
+            allows_plain_text=allows_plain_text,
+        )
         self._on_observation = on_observation
         self._on_members = on_members
         self._now_ns = now_ns

@@ -322,7 +322,7 @@ class Session:
             case OpenSocket(epoch, token, since):
                 opening = running.gateway.open_socket(token, "" if since is None else str(since))
                 self._opening = asyncio.get_running_loop().create_task(opening)
-                group.create_task(self._run_socket(epoch, self._opening))
+                group.create_task(self._run_socket(running.gateway, epoch, self._opening))
             case Send() | CloseSocket():
                 socket = self._socket
                 if socket is not None and socket.epoch == effect.epoch:
@@ -378,7 +378,9 @@ class Session:
 
     # WebSocket
 
-    async def _run_socket(self, epoch: int, opening: asyncio.Task[aiohttp.ClientWebSocketResponse]) -> None:
+    async def _run_socket(
+        self, gateway: GatewayClient, epoch: int, opening: asyncio.Task[aiohttp.ClientWebSocketResponse]
+    ) -> None:
         """Read from a WebSocket from when it opens until it has closed."""
         try:
             # Shielded, because `_shutdown` decides when a socket that is being opened can be closed.
@@ -391,6 +393,7 @@ class Session:
         self._socket = socket = LiveSocket(epoch, ws, self._now_ns())
         self._add_input(SocketOpened(epoch))
         reason = await self._read_socket(socket)
+        reason = Failure(reason.cause, gateway.redactor.detail(reason.detail))
         await socket.close()
         self._socket = None
         self._add_input(SocketClosed(epoch, reason, socket.last))

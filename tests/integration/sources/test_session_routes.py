@@ -19,7 +19,7 @@ from helios_desktop.protocol.rest import RECORDING_PATH
 from helios_desktop.sources.helios import gateway as calls
 from helios_desktop.sources.helios.address import Address, parse_address
 from helios_desktop.sources.helios.failures import CallError
-from helios_desktop.sources.helios.gateway import proxy_of
+from helios_desktop.sources.http import proxy_of
 from tests.integration.sources.small_gateway import SmallGateway, served, watched
 
 INTERNAL = "gw.raft.internal"
