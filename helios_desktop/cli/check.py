@@ -5,7 +5,6 @@ import contextlib
 import random
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import aclosing
-from itertools import chain
 from typing import Final, TextIO
 
 from helios_desktop.cli.options import BugReportOptions, CheckOptions
@@ -22,7 +21,6 @@ from helios_desktop.cli.output import (
     printable,
     write_all,
 )
-from helios_desktop.cluster.problems import compared_data
 from helios_desktop.config.settings import AlertSettings
 from helios_desktop.config.settings_file import SettingsFile
 from helios_desktop.doctor.bundle import BundleFile, entries, write_bundle
@@ -118,25 +116,25 @@ async def _compare_data(monitor: Monitor, output: Output, *, as_json: bool, has_
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(STATUS_WITHIN_S):
                 await is_complete.wait()
-        errors = await monitor.compare_data()
+        result = await monitor.compare_data()
     finally:
         running.cancel()
         await asyncio.wait({running})
-    compared = compared_data(monitor.state)
-    missing = sorted(monitor.state.members - set(chain.from_iterable(compared.groups if compared else ())))
     if as_json:
-        groups = [] if compared is None else [list(group) for group in compared.groups]
-        revision = None if compared is None else compared.revision
-        record = {"type": "data_comparison", "revision": revision, "same": groups, "missing": missing, "errors": errors}
+        compared = result.compared
+        record = {
+            "type": "data_comparison",
+            "revision": None if compared is None else compared.revision,
+            "same": [] if compared is None else [list(group) for group in compared.groups],
+            "confirmed": compared is not None and compared.is_confirmed,
+            "missing": list(result.not_compared),
+            "errors": [f"{node}: {reason}" for node, reason in result.not_compared.items()],
+        }
         output.write(json_line(record, is_ascii=not has_unicode).rstrip("\n"))
     else:
-        if compared is not None:
-            output.write(printable(compared.text))
-        if missing:
-            output.write(printable(_("Not compared: {names}.").format(names=", ".join(missing))))
-        for error in errors:
-            output.write(printable(error))
-    return ExitCode.WELL if compared is not None and len(compared.groups) == 1 and not missing else ExitCode.FAILURE
+        for line in result.lines:
+            output.write(printable(line))
+    return ExitCode.WELL if result.is_same else ExitCode.FAILURE
 
 
 def _check_line(result: CheckResult, *, as_json: bool, has_unicode: bool) -> str:

@@ -15,7 +15,7 @@ _PLANNED: Final = frozenset({IncidentCause.DEFRAGMENTATION, IncidentCause.CAUGHT
 _CRITICAL: Final = frozenset({IncidentCause.NO_SPACE, IncidentCause.DATA_DIFFERS})
 
 _FREE_SPACE: Final = (
-    (_("Compact the history."), _("Until then, the database keeps every old version of each key.")),
+    (_("Back up the data, then compact the history."), _("That deletes the old versions of all keys for good.")),
     (
         _("Then defragment one member after the other, the leader last."),
         _("Only that makes the file smaller. A member does not respond meanwhile."),
@@ -45,10 +45,10 @@ ADVICE: Final[Mapping[IncidentCause, Sequence[tuple[str, str]]]] = {
         (_("Back up the data of all members"), _("before you restart or change anything.")),
         (_("Compare the data of all members,"), _("because an alarm does not always name the one that is damaged.")),
         (
-            _("Remove the damaged member, and add it again with an empty folder."),
-            _("It then gets a copy of the data from the leader."),
+            _("Replace no member unless the comparison advises that."),
+            _("It does if a second comparison confirms that the member differs from the majority."),
         ),
-        (_("Finally, disarm the alarm."), ""),
+        (_("Finally, disarm the alarm, if there is one."), ""),
     ),
     IncidentCause.DEFRAGMENTATION: (
         (_("Wait until it is finished."), _("Do not defragment another member meanwhile.")),

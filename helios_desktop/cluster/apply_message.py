@@ -52,6 +52,8 @@ from helios_desktop.protocol.timestamps import NS, parse_duration, parse_timesta
 
 T = TypeVar("T")
 
+_KEPT_DATA_HASHES: Final = 16
+"""Per member. A confirmed difference must outlast later comparisons that have no result."""
 PUSHED: Final[frozenset[type]] = frozenset({StateChange, PeerChange, Snapshot, CustomMetrics})
 """Bodies that report a change, and would report it twice if they arrived twice."""
 ORDERED: Final[frozenset[type]] = frozenset({Status, StateChange})
@@ -349,7 +351,7 @@ def _apply_certificate(report: NodeReport, certificate: Certificate, observation
 
 
 def _apply_data_hash(report: NodeReport, data_hash: DataHash, observation: Observation) -> NodeReport:
-    return replace(report, data_hash=Sourced(data_hash, observation))
+    return replace(report, data_hashes=(*report.data_hashes, Sourced(data_hash, observation))[-_KEPT_DATA_HASHES:])
 
 
 _APPLY: Final[dict[type, Callable[[NodeReport, Any, Observation], NodeReport]]] = {

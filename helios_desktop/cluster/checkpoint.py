@@ -17,7 +17,7 @@ from helios_desktop.cluster.state import ClusterState, PendingEvent, PendingKey
 from helios_desktop.events.event import Event, StoredFact, restore_fact, store_fact
 from helios_desktop.observation import Observation
 
-FOLD_VERSION: Final = 19
+FOLD_VERSION: Final = 20
 """Raise it whenever the same observations lead to another state, or the fields of the state change.
 
 Checkpoints of another version are ignored, and created again from the observations.

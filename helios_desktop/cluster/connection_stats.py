@@ -83,8 +83,8 @@ def close_connection(observer: ObserverState) -> ObserverState:
         for topic, known in observer.topics.items()
     }
     report = observer.report
-    if report.data_hash is not None:
-        report = replace(report, data_hash=None)  # the member may come back with other data
+    if report.data_hashes:
+        report = replace(report, data_hashes=())  # the member may come back with other data
     return replace(
         observer,
         report=report,

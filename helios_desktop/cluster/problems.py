@@ -4,16 +4,16 @@ Each is a reason for the health of the cluster while it lasts, and an incident w
 """
 
 from collections.abc import Callable, Iterator, Mapping
-from itertools import chain
-from typing import Final, NamedTuple
+from typing import Final
 
 from msgspec import Struct
 
-from helios_desktop.cluster.state import ClusterState, NodeReport, ObserverState, Role, Sourced, find_reporters
+from helios_desktop.cluster.data_comparison import confirmed_difference
+from helios_desktop.cluster.state import ClusterState, NodeReport, ObserverState, Role, find_reporters
 from helios_desktop.events.event import Incident, IncidentCause
-from helios_desktop.i18n import _, names_text, ngettext
+from helios_desktop.i18n import _, ngettext
 from helios_desktop.observation import Observation
-from helios_desktop.protocol.messages import DataHash, DiskWrites
+from helios_desktop.protocol.messages import DiskWrites
 from helios_desktop.protocol.timestamps import NS, format_timestamp
 
 STORAGE_VALID_NS: Final = 15 * NS
@@ -370,46 +370,9 @@ def _find_other_clusters(_members: Reporters, state: ClusterState, _now_ns: int)
     )
 
 
-class ComparedData(NamedTuple):
-    """The result of the last comparison: the members with the same data at one revision, the largest group first."""
-
-    revision: int
-    groups: tuple[tuple[str, ...], ...]
-    evidence: Sourced[DataHash]
-
-    @property
-    def text(self) -> str:
-        """The result as a translated sentence."""
-        largest, *others = self.groups
-        if not others:
-            text = _("The data of {names} is the same at revision {n}.")
-            return text.format(names=names_text(largest), n=self.revision)
-        if len(others[0]) == len(largest):
-            text = _("The data of {names} differs at revision {n}.")
-            return text.format(names=names_text(list(chain.from_iterable(self.groups))), n=self.revision)
-        text = _("The data of {names} differs from that of {others} at revision {n}.")
-        names = names_text(list(chain.from_iterable(others)))
-        return text.format(names=names, others=names_text(largest), n=self.revision)
-
-
-def compared_data(state: ClusterState) -> ComparedData | None:
-    """Return the result of the last comparison that the user asked for; None if there was none."""
-    own = find_reporters(state.observers.values())
-    hashes = {node: one.report.data_hash for node, one in sorted(own.items()) if one.report.data_hash is not None}
-    latest = max(hashes.values(), key=lambda one: one.at_ns, default=None)
-    if latest is None:
-        return None
-    groups: dict[str, list[str]] = {}
-    for node, known in hashes.items():
-        if known.value.revision == latest.value.revision:
-            groups.setdefault(known.value.hash, []).append(node)
-    by_size = sorted(groups.values(), key=len, reverse=True)
-    return ComparedData(latest.value.revision, tuple(map(tuple, by_size)), latest)
-
-
 def _find_different_data(_members: Reporters, state: ClusterState, _now_ns: int) -> Iterator[Problem]:
-    compared = compared_data(state)
-    if compared is not None and len(compared.groups) > 1:
+    compared = confirmed_difference(state)
+    if compared is not None:
         groups = " / ".join(", ".join(group) for group in compared.groups)
         yield Problem(
             cause=IncidentCause.DATA_DIFFERS,

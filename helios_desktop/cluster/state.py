@@ -137,7 +137,7 @@ class NodeReport(Struct, frozen=True, gc=False):
     storage:             what it reported about its disk and its database in the last half minute, oldest first
     growth:              how many bytes of the database had data, once per minute in the last hour: time, size
     certificate:         that of its server, if the connection is encrypted
-    data_hash:           from the last time that the user compared the data of all members
+    data_hashes:         from the last comparisons of the data of all members, the oldest first
     """
 
     status: Sourced[Status] | None = None
@@ -159,7 +159,7 @@ class NodeReport(Struct, frozen=True, gc=False):
     storage: tuple[Sourced[StorageReport], ...] = ()
     growth: tuple[tuple[int, int], ...] = ()
     certificate: Sourced[Certificate] | None = None
-    data_hash: Sourced[DataHash] | None = None
+    data_hashes: tuple[Sourced[DataHash], ...] = ()
 
     def has_role(self, role: Role) -> bool:
         """Return whether `role` is the last role that was reported."""

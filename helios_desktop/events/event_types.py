@@ -256,9 +256,9 @@ EVENT_TYPES: Final[dict[str, EventType]] = {
         Severity.CRITICAL,
         _(
             "A term on disk never falls (Raft paper, figure 2), so this data is gone: the disk was replaced, its "
-            "folder was deleted, or an older copy was restored. If it is one node, remove it from the cluster and add "
-            "it again, because it may have forgotten a vote. If it is the whole cluster, stop writes and look for the "
-            "old disks."
+            "folder was deleted, or an older copy was restored. Back up the data of all nodes first. If it is one "
+            "node, then remove it from the cluster and add it again, because it may have forgotten a vote. If it is "
+            "the whole cluster, stop writes and look for the old disks."
         ),
         synonyms="data loss empty disk wiped restored backup",
     ),

@@ -31,7 +31,7 @@ from helios_desktop.cluster.connection_stats import is_missing_status, is_report
 from helios_desktop.cluster.event_log import EventLog
 from helios_desktop.cluster.fold import fold
 from helios_desktop.cluster.series import SamplesError, SeriesBook, Versions, book_of, new_samples, versions
-from helios_desktop.cluster.state import ClusterState, ObserverState
+from helios_desktop.cluster.state import ClusterState, ObserverState, find_reporters
 from helios_desktop.events.event import Event
 from helios_desktop.journal.database import FAILURES
 from helios_desktop.journal.notes import Note
@@ -42,6 +42,7 @@ from helios_desktop.journal.writer_thread import RecordingStatus
 from helios_desktop.monitor.clock import shifted
 from helios_desktop.monitor.cluster_config import ClusterConfig
 from helios_desktop.monitor.cluster_source import Listener
+from helios_desktop.monitor.data_comparison import ComparisonResult, compare_data
 from helios_desktop.monitor.relay import PROTOCOL, read_relayed
 from helios_desktop.observation import (
     RECEIVING,
@@ -356,21 +357,17 @@ class Monitor:
         """Return whether `compare_data` works with this source."""
         return any(SOURCES[address.source].compares_data for address in self.target.addresses)
 
-    async def compare_data(self) -> Sequence[str]:
-        """Let one member after the other compute the hash of its data at one revision.
+    async def compare_data(self) -> ComparisonResult:
+        """Let one member after the other compute the hash of its data, and return what that proves.
 
-        Each of them reads its whole database, which can take minutes. `compared_data` then returns the result. Return
-        an error for each member without a hash.
+        Each of them reads its whole database, which can take minutes, and does so again to confirm a difference.
         """
-        sessions = {name: one for name, one in self._sessions.items() if isinstance(one, ComparingSession)}
-        revision = min((session.revision for session in sessions.values() if session.revision), default=0)
-        errors = []
-        for name, session in sessions.items():
-            try:
-                await session.read_data_hash(revision)
-            except CallError as error:
-                errors.append(f"{name}: {error}")
-        return errors
+        sessions = {
+            node: session
+            for node, own in sorted(find_reporters(self.state.observers.values()).items())
+            if node in self.state.members and isinstance(session := self._sessions.get(own.name), ComparingSession)
+        }
+        return await compare_data(sessions, lambda: self.state)
 
     def _start_session(self, group: asyncio.TaskGroup, name: str, address: Address, node: str | None) -> None:
         before = self.state.observers.get(name)

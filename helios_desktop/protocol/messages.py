@@ -673,10 +673,16 @@ class Certificate(Struct, frozen=True, gc=False):
 
 
 class DataHash(Struct, frozen=True, gc=False):
-    """The hash of all data of a member at one revision."""
+    """The hash of all data of a member, from its last compaction up to a revision.
+
+    compact_revision: that of the compaction, as the member wrote it. Equal data has other hashes after another one
+    comparison:       the same number for the hashes that were asked for together, and higher for later ones
+    """
 
     hash: Text
     revision: Whole
+    compact_revision: Text
+    comparison: Whole
 
 
 Body = (

@@ -47,17 +47,15 @@ class SourceSession(Protocol):
 
 @runtime_checkable
 class ComparingSession(SourceSession, Protocol):
-    """A session with a server that can compute a hash of its data, so that members can be compared.
+    """A session with a server that can compute a hash of its data, so that members can be compared."""
 
-    revision: the latest one that its data is known to have; 0 before the first status
-    """
+    async def read_revision(self) -> int:
+        """Return the latest revision of the server's data. Raises `CallError`."""
 
-    revision: int
+    async def read_data_hash(self, revision: int, comparison: int) -> None:
+        """Observe a `DataHash`, at this revision if the server still has it, with the number of the comparison.
 
-    async def read_data_hash(self, revision: int) -> None:
-        """Observe the hash of all data at a revision. The server reads its whole database for that.
-
-        Raises `CallError`.
+        The server reads its whole database for that. Raises `CallError`.
         """
 
 

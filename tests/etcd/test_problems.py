@@ -9,18 +9,19 @@ from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from pathlib import Path
 
+import pytest
 import trustme
 
 from helios_desktop.cli.check import check_all
 from helios_desktop.cli.options import CheckOptions
 from helios_desktop.cli.output import ExitCode
 from helios_desktop.cluster.health import Health, assess
-from helios_desktop.cluster.problems import compared_data
 from helios_desktop.events.event import Event, Incident, IncidentCause
 from helios_desktop.monitor.clock import make_clock
 from helios_desktop.monitor.cluster_config import CertificateFiles, ClusterConfig, trust
 from helios_desktop.monitor.monitor import Monitor
 from helios_desktop.observation import Observation
+from helios_desktop.sources.etcd.session import EtcdSession
 from helios_desktop.sources.helios.address import parse_address
 from helios_desktop.sources.helios.credentials import Credentials
 from tests.etcd.cluster import Certificates, Cluster, until
@@ -109,10 +110,7 @@ async def test_expiring_certificate_is_found_and_data_is_compared(
         await until(lambda: (IncidentCause.CERTIFICATE, False) in causes(incidents))
         assert any("expires in 5 days" in problem.headline for problem in assess(monitor.state).problems)
         await until(lambda: len(reporting(monitor)) == 3)
-        assert await monitor.compare_data() == []
-        compared = compared_data(monitor.state)
-        assert compared is not None
-        assert compared.groups == (("n1", "n2", "n3"),)
+        assert (await monitor.compare_data()).is_same
     out = io.StringIO()
     options = CheckOptions(compares_data=True)
     assert await check_all(monitor.target, options, now_ns=make_clock(), out=out, err=out) == ExitCode.WELL
@@ -131,11 +129,37 @@ async def test_damaged_data_of_one_member_is_found(create_cluster: Callable[...,
     await cluster.wait_until_ready(damaged)
     async with monitored(cluster) as (monitor, incidents):
         await until(lambda: len(reporting(monitor)) == 3)
-        assert await monitor.compare_data() == []
+        assert "and replace n3:" in (await monitor.compare_data()).lines[-1]
         await until(lambda: (IncidentCause.DATA_DIFFERS, False) in causes(incidents))
         health = assess(monitor.state)
         assert (health.level, health.headline) == (Health.CRITICAL, "Data differs between members")
         assert health.reasons[0].text.startswith("The data of n3 differs from that of n1 and n2 at revision ")
+
+
+async def test_compaction_between_two_hashes_is_no_damage(
+    create_cluster: Callable[..., Cluster], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    cluster = create_cluster()
+    await cluster.start()
+    for _put in range(9):
+        await cluster.call("kv/put", {"key": "Zm9v", "value": "YmFy"})
+    compactions: list[int] = []
+    read_data_hash = EtcdSession.read_data_hash
+
+    async def read_and_compact(session: EtcdSession, revision: int, comparison: int) -> None:
+        await read_data_hash(session, revision, comparison)
+        if compactions:
+            await cluster.call("kv/compaction", {"revision": compactions.pop(), "physical": True})
+            for member in cluster.members.values():
+                await cluster.call("kv/range", {"key": "Zm9v"}, member)  # returns once it has applied that
+
+    monkeypatch.setattr(EtcdSession, "read_data_hash", read_and_compact)
+    async with monitored(cluster) as (monitor, incidents):
+        await until(lambda: len(reporting(monitor)) == 3)
+        for revision in (5, 10):  # an old one, and the one that is being compared
+            compactions.append(revision)
+            assert (await monitor.compare_data()).lines == ["The data of n1, n2 and n3 is the same at revision 10."]
+        assert causes(incidents) == []
 
 
 def _database(folder: Path) -> Path:

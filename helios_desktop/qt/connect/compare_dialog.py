@@ -4,7 +4,6 @@ from typing import Final
 
 from PySide6.QtWidgets import QPushButton, QWidget
 
-from helios_desktop.cluster.problems import compared_data
 from helios_desktop.i18n import _
 from helios_desktop.monitor.monitor import Monitor
 from helios_desktop.qt.tasks import Tasks
@@ -24,7 +23,8 @@ class CompareDialog(ModalDialog):
         self.text = make_label(
             _(
                 "One member after the other reads its whole database, to compute a hash of all data at one revision. "
-                "This can take minutes, and slows the members down meanwhile. Nothing is changed."
+                "This can take minutes, and slows the members down meanwhile. It is repeated to confirm a difference, "
+                "or if the history is compacted meanwhile. Nothing is changed."
             )
         )
         self.text.setWordWrap(True)
@@ -42,7 +42,6 @@ class CompareDialog(ModalDialog):
         self.finished.connect(comparing.cancel)
 
     async def _compare(self) -> None:
-        errors = await self._monitor.compare_data()
-        compared = compared_data(self._monitor.state)
-        self.text.setText("\n".join([*([] if compared is None else [compared.text]), *errors]))
+        result = await self._monitor.compare_data()
+        self.text.setText("\n".join(result.lines))
         self.fit()

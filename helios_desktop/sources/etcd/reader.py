@@ -139,13 +139,16 @@ class DataHashResult(Struct, frozen=True, gc=False):
     """The response to `DATA_HASH`."""
 
     hash: int
+    compact_revision: str = "0"
+    header: ResponseHeader = ResponseHeader()
 
 
 class DataHashResponse(Struct, frozen=True, gc=False):
-    """The response with the revision that was asked for, which it does not repeat."""
+    """The response with the revision that was asked for, which it does not repeat; 0 for the one in its header."""
 
     revision: int
     response: DataHashResult
+    comparison: int = 0
 
 
 def parse(kind: type[T], text: str) -> T | None:
@@ -175,9 +178,10 @@ def _read_certificate(text: str, context: str) -> tuple[PolledBody | None, str]:
 
 def _read_data_hash(text: str, context: str) -> tuple[PolledBody | None, str]:
     found = parse(DataHashResponse, text)
-    if found is None:
+    revision = None if found is None else found.revision or parse(int, found.response.header.revision)
+    if found is None or revision is None or not 0 < revision < 2**63:
         return Malformed("not a hash of etcd", text), context
-    return DataHash(str(found.response.hash), found.revision), context
+    return DataHash(str(found.response.hash), revision, found.response.compact_revision, found.comparison), context
 
 
 def _read_metrics(text: str, context: str) -> tuple[PolledBody | None, str]:

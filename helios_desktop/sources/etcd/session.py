@@ -102,7 +102,6 @@ class EtcdSession:
         self._metrics: Metrics | None = None
         self._last_status = MemberStatus()
         self._client: EtcdClient | None = None
-        self.revision = 0
         self._has_tunnel: bool | None = None
         self._is_stopping = False
         self._wakes = asyncio.Event()
@@ -120,16 +119,30 @@ class EtcdSession:
             self._client = None
             await client.close()
 
-    async def read_data_hash(self, revision: int) -> None:
-        """Observe the hash of all data at a revision. The member reads its whole database for that.
+    async def read_revision(self) -> int:
+        """Return the latest revision of the member's data. Raises `CallError`."""
+        return int(_parsed_status(await self._live_client().read(Request.STATUS)).header.revision)
 
-        Raises `CallError`.
+    async def read_data_hash(self, revision: int, comparison: int) -> None:
+        """Observe the hash of all data at a revision, or at the latest one if that has been compacted.
+
+        The member reads its whole database for that. Raises `CallError`.
         """
+        body = f'{{"revision":{revision}}}'.encode()
+        try:
+            text = await self._live_client().read(Request.DATA_HASH, DATA_HASH_TIMEOUT_S, body)
+        except CallError as error:
+            if not revision or "has been compacted" not in error.failure.detail:
+                raise
+            # Before etcd 3.6, this is the only way to hash a database that was compacted at its latest revision.
+            await self.read_data_hash(0, comparison)
+        else:
+            self._observe(DATA_HASH, f'{{"revision":{revision},"comparison":{comparison},"response":{text}}}')
+
+    def _live_client(self) -> EtcdClient:
         if self._client is None or self._phase is not Phase.LIVE:
             raise CallError(Failure(Cause.UNREACHABLE, "not connected"))
-        body = f'{{"revision":{revision}}}'.encode()
-        text = await self._client.read(Request.DATA_HASH, DATA_HASH_TIMEOUT_S, body)
-        self._observe(DATA_HASH, f'{{"revision":{revision},"response":{text}}}')
+        return self._client
 
     def subscribe(self, topics: frozenset[Topic]) -> None:
         """Do nothing: etcd has no topics."""
@@ -190,7 +203,6 @@ class EtcdSession:
         if self._members.members and not self._is_late and not await self._is_tunnel():
             self._on_members(self._addresses())
         self._is_late = False
-        self.revision = int(status.header.revision)
         now_ns = self._now_ns()
         was_blocked = self._metrics is not None and storage_of(self._metrics).is_defragmenting
         is_urgent = was_blocked or now_ns - asked_ns > SLOW_NS or _is_different(self._last_status, status)
@@ -271,7 +283,7 @@ class EtcdSession:
         found = {}
         for member in self._members.members:
             address = _address_of(member.client_urls)
-            # No secret may be sent unencrypted because a member says so.
+            # A member cannot turn TLS off. Without TLS, `HttpClient` decides where a secret can go.
             if address is not None and address.is_encrypted is self._address.is_encrypted:
                 found[names[member.id]] = address
         return found

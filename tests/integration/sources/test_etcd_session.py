@@ -147,7 +147,7 @@ async def test_data_hash_is_read_only_if_asked_for() -> None:
     async with watching(member) as watched:
         await watched.until(lambda: len(watched.leaders) == 2)
         assert not any(path == "/v3/maintenance/hashkv" for _method, path, _body in member.requests)
-        await watched.session.read_data_hash(7)
+        await watched.session.read_data_hash(7, 1)
         await watched.until(lambda: watched.observations[-1].source == "POST /v3/maintenance/hashkv")
     assert ("POST", "/v3/maintenance/hashkv", '{"revision":7}') in member.requests
 

@@ -1,22 +1,25 @@
 """What a real etcd cluster reported about members that needed attention, and what the monitor says about them."""
 
 import json
-from itertools import groupby
+from collections.abc import Sequence
+from itertools import chain, groupby, repeat
+from typing import Any
 
 import pytest
 
 from helios_desktop.cluster.alerts import find_conditions
 from helios_desktop.cluster.fold import fold
 from helios_desktop.cluster.health import LOST, Health, Reachability, assess
-from helios_desktop.cluster.problems import compared_data
 from helios_desktop.cluster.series import SeriesBook
 from helios_desktop.cluster.state import ClusterState
 from helios_desktop.events.event import Event, Incident, IncidentCause
 from helios_desktop.events.event_types import Severity
+from helios_desktop.monitor.data_comparison import compare_data
 from helios_desktop.observation import Cause, ConnectionChange, Kind, Observation, Phase, connection_observation, tick
 from helios_desktop.protocol.timestamps import NS
 from helios_desktop.sources.etcd.metrics import written
 from helios_desktop.sources.etcd.reader import CERTIFICATE, DATA_HASH, MEMBER_LIST, METRICS, STATUS
+from helios_desktop.sources.helios.failures import CallError, Failure
 from tests.unit.sources.etcd_captures import START_NS, played, state_at
 
 
@@ -327,18 +330,75 @@ def test_single_slow_write_is_no_slow_disk() -> None:
     assert assess(cluster.state).level is Health.HEALTHY
 
 
-def test_different_hashes_at_one_revision_are_critical_and_name_the_members() -> None:
-    cluster = PolledCluster()
+class HashingMember:
+    """A session whose member responds with the next of these hashes and compact revisions, or fails for None."""
+
+    def __init__(self, cluster: PolledCluster, name: str, hashes: Sequence[tuple[int, int] | None]) -> None:
+        self._cluster, self._name = cluster, name
+        self._hashes = chain(hashes, repeat(hashes[-1]))
+
+    async def read_revision(self) -> int:
+        """Return always the same revision."""
+        return 10
+
+    async def read_data_hash(self, revision: int, comparison: int) -> None:
+        """Observe the next hash."""
+        found = next(self._hashes)
+        if found is None:
+            raise CallError(Failure(Cause.TIMEOUT, "timed out"))
+        response = {"hash": found[0], "compact_revision": str(found[1])}
+        text = json.dumps({"revision": revision, "comparison": comparison, "response": response})
+        self._cluster.respond(f"{self._name}:1", DATA_HASH, text)
+
+
+async def compare(cluster: PolledCluster, **hashes: Sequence[tuple[int, int] | None]) -> str:
+    """Return what the user reads after a comparison of members with these hashes."""
     cluster.run(2)
-    for address, value in (("a:1", 5), ("b:1", 5)):
-        cluster.respond(address, DATA_HASH, f'{{"revision":9,"response":{{"hash":{value}}}}}')
+    sessions: dict[str, Any] = {name: HashingMember(cluster, name, own) for name, own in hashes.items()}
+    result = await compare_data(sessions, lambda: cluster.state)
     cluster.run(1)
-    compared = compared_data(cluster.state)
-    assert compared is not None
-    assert compared.text == "The data of a and b is the same at revision 9."
-    for address, value in (("a:1", 6), ("b:1", 7)):
-        cluster.respond(address, DATA_HASH, f'{{"revision":10,"response":{{"hash":{value}}}}}')
-    cluster.run(1)
+    return " ".join(result.lines)
+
+
+async def test_compaction_between_two_hashes_is_no_difference() -> None:
+    cluster = PolledCluster(3)
+    said = await compare(cluster, a=[(5, -1), (6, 4)], b=[(6, 4)], c=[(6, 4)])
+    assert (said, cluster.texts) == ("The data of a, b and c is the same at revision 10.", [])
+    said = await compare(cluster, a=[(5, -1)], b=[(6, 4)], c=[(6, 4)])
+    assert said.startswith("The data of b and c is the same at revision 10. a was not compared: the history was compa")
+    assert cluster.texts == []
+
+
+async def test_one_hash_is_no_result_even_after_an_earlier_comparison_at_that_revision() -> None:
+    cluster = PolledCluster(3)
+    await compare(cluster, a=[(5, 1)], b=[(5, 1)], c=[(5, 1)])
+    assert await compare(cluster, a=[(5, 1)], b=[None]) == (
+        "No result: fewer than two members could be compared. a was not compared: no other member has sent a hash. "
+        "b was not compared: timed out. c was not compared: not connected."
+    )
+
+
+async def test_difference_that_is_not_confirmed_is_no_incident() -> None:
+    cluster = PolledCluster(3)
+    assert "is the same" in await compare(cluster, a=[(5, 1)], b=[(5, 1)], c=[(7, 1), (5, 1)])
+    said = await compare(cluster, a=[(5, 1)], b=[(7, 1), (5, 1)] * 2, c=[(5, 1), (7, 1)] * 2)
+    assert said.endswith("no second comparison confirmed that. Change nothing, and compare again.")
+    assert cluster.texts == []
+
+
+async def test_confirmed_difference_lasts_until_that_member_has_the_same_data() -> None:
+    cluster = PolledCluster(3)
+    said = await compare(cluster, a=[(5, 1)], b=[(5, 1)], c=[(7, 1)])
+    assert said.index("Back up") < said.index("replace c")
+    await compare(cluster, a=[(5, 1)], b=[(5, 1)], c=[None])
+    assert assess(cluster.state).level is Health.CRITICAL
+    await compare(cluster, a=[(5, 1)], b=[(5, 1)], c=[(5, 1)])
+    assert assess(cluster.state).level is Health.HEALTHY
+
+
+async def test_different_data_without_a_majority_is_critical_but_nothing_is_to_be_deleted() -> None:
+    cluster = PolledCluster()
+    assert "delete nothing" in await compare(cluster, a=[(6, 1)], b=[(7, 1)])
     assert assess(cluster.state).headline == "Data differs between members"
     assert cluster.texts == ["data differs between members (a / b at revision 10)"]
     # A member that is replaced has other data afterwards.
