@@ -37,6 +37,10 @@ def _run() -> int:
         print_version()
         return 0
     try:
+        from helios_desktop.root import use_own_folders  # noqa: PLC0415 - not needed for --version
+
+        # Before any library reads the environment.
+        use_own_folders("helios-desktop")
         from helios_desktop.app.main import main as run  # noqa: PLC0415 - it takes a while to load
 
         return run()

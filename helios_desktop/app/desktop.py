@@ -13,7 +13,8 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final, NoReturn
 
-from PySide6.QtCore import QSettings
+from PySide6.QtCore import QBuffer, QSettings
+from PySide6.QtGui import QImageWriter
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.app.commands import demo_cluster, named_target, why_no_demo
@@ -30,6 +31,7 @@ from helios_desktop.config.saved_clusters import Profiles
 from helios_desktop.config.secrets import Secrets
 from helios_desktop.config.settings_file import SettingsFile
 from helios_desktop.doctor.crash_log import CrashLog
+from helios_desktop.export.atomic_file import AtomicFile
 from helios_desktop.i18n import _
 from helios_desktop.journal.database import journal_folder
 from helios_desktop.journal.recording import RecordingError
@@ -44,6 +46,7 @@ from helios_desktop.qt.loop import first_paint
 from helios_desktop.qt.style.theme import DARK, LIGHT, load_fonts
 from helios_desktop.qt.tasks import Tasks
 from helios_desktop.qt.window.main_window import MainWindow, window_settings
+from helios_desktop.root import resolve_output
 
 LAST_OPEN: Final = "last_open.json"
 """The session file, next to the folder of the journals."""
@@ -272,12 +275,17 @@ async def _in_background(coroutine: Coroutine[Any, Any, None], name: str) -> Asy
 
 def _save_picture(window: MainWindow, path: Path) -> None:
     window.pacer.refresh()
+    picture = QBuffer()
+    if not QImageWriter(picture, os.fsencode(path.suffix[1:].lower())).write(window.grab().toImage()):
+        raise _not_written(path, _("the file name does not end in .png"))
     try:
-        path.parent.mkdir(parents=True, exist_ok=True)
+        resolve_output(path).parent.mkdir(parents=True, exist_ok=True)
+        with AtomicFile(path) as target:
+            target.file.write(picture.data().data())
+            target.sync()
+            target.commit()
     except OSError as error:
         raise _not_written(path, error.strerror) from None
-    if not window.grab().save(str(path)):
-        raise _not_written(path, _("permission denied, or the file name does not end in .png"))
 
 
 def _not_written(path: Path, reason: str | None) -> CommandError:

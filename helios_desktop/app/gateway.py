@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from helios_desktop.app.main import tune
 from helios_desktop.cli.source import take_secrets
+from helios_desktop.root import use_own_folders
 from helios_gateway import cli
 
 if TYPE_CHECKING:
@@ -17,6 +18,7 @@ if TYPE_CHECKING:
 
 def main() -> int:
     """Run the command and return its exit code."""
+    use_own_folders("helios-gateway")
     tune()
     environment = take_secrets(os.environ)
 

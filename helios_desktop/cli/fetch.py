@@ -27,6 +27,7 @@ from helios_desktop.monitor.time_arguments import BeforeEnd, Instant, InstantErr
 from helios_desktop.observation import Cause
 from helios_desktop.protocol.rest import LOGIN_PATHS
 from helios_desktop.protocol.timestamps import NS, format_timestamp
+from helios_desktop.root import check_owner
 from helios_desktop.sources.helios.failures import CallError, Failure, explain
 from helios_desktop.sources.helios.gateway import GatewayClient
 from helios_desktop.version import program_version
@@ -105,6 +106,7 @@ async def _fetch_all(
 ) -> list[Path]:
     """Return one recording per hour with data. Raises `CallError`, and OSError if they cannot be written."""
     await asyncio.to_thread(folder.mkdir, exist_ok=True)
+    check_owner(folder)
     gateway = GatewayClient(
         target.address,
         target.credentials,

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from helios_desktop.i18n import _
+from helios_desktop.root import check_trusted, keep_permissions, resolve_output
 
 LOCK_TIMEOUT_S: Final = 5.0
 """A change takes some milliseconds."""
@@ -48,6 +49,8 @@ class EditError(ValueError):
 def read_whole(path: Path) -> str:
     """Return the text with its line ends, or "" if there is no file. Raises `FileError`."""
     try:
+        path.stat()  # a missing file is no error, wherever it would be
+        check_trusted(path)
         return path.read_bytes().decode("utf-8-sig")
     except FileNotFoundError:
         return ""
@@ -67,10 +70,10 @@ def file_lock(path: Path, failure: Callable[[str], Exception]) -> Iterator[None]
     """
     from filelock import FileLock  # noqa: PLC0415 - few starts change a file, and the window should open soon
 
-    path = path.resolve()
     try:
+        path = resolve_output(path)
         path.parent.mkdir(parents=True, exist_ok=True)
-        with FileLock(path.with_name(f".{path.name}.lock"), timeout=LOCK_TIMEOUT_S):
+        with FileLock(resolve_output(path.with_name(f".{path.name}.lock")), timeout=LOCK_TIMEOUT_S):
             yield
     except OSError as error:
         raise failure(error.strerror or str(error)) from None
@@ -82,17 +85,16 @@ def write_whole(path: Path, text: str) -> None:
     Raises OSError; the file is unchanged then.
     """
     # A link, for example into a repository of dotfiles, remains a link.
-    path = path.resolve()
+    path = resolve_output(path)
     temporary = ""
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
-        mode = path.stat().st_mode & 0o777 if path.exists() else 0o600
         with tempfile.NamedTemporaryFile(dir=path.parent, prefix=f".{path.name}.", delete=False) as file:
             temporary = file.name
             file.write(text.encode())
             file.flush()
             os.fsync(file.fileno())
-        Path(temporary).chmod(mode)
+            keep_permissions(path, file.fileno())
         Path(temporary).replace(path)
     except OSError:
         if temporary:

@@ -12,6 +12,7 @@ from typing import IO, Final, Self, TypeVar
 from helios_desktop.i18n import _
 from helios_desktop.journal import database
 from helios_desktop.journal.database import LOCK, PARTS, beside, is_locked
+from helios_desktop.root import keep_permissions, resolve_output
 
 T = TypeVar("T")
 Progress = Callable[[float], None]
@@ -59,17 +60,16 @@ class AtomicFile:
         self.file.write(text.encode("utf-8", "backslashreplace"))
 
     def sync(self) -> None:
-        """Flush the file to disk and close it, so that `commit` only has to rename it."""
+        """Flush the file to disk, give it the target's permissions and close it. `commit` only has to rename it."""
         self.file.flush()
         os.fsync(self.file.fileno())
+        keep_permissions(self._path, self.file.fileno())
         self.file.close()
 
     def commit(self) -> None:
-        """Replace the target, and keep its permissions."""
+        """Replace the target. Call `sync` first."""
         if self._temporary is None:
             return
-        if self._path.exists():
-            self._temporary.chmod(self._path.stat().st_mode & 0o777)
         self._temporary.replace(self._path)
         self._temporary = None
 
@@ -123,7 +123,7 @@ def _resolve_target(path: Path) -> Path:
     if path.exists() and not path.is_file():
         # If root renames a file to the path of a device, the device is gone.
         raise OSError(errno.EINVAL, _("it is a device or a pipe"))
-    target = path.resolve()
+    target = resolve_output(path)
     if is_locked(target):
         raise OSError(errno.EBUSY, os.strerror(errno.EBUSY))
     return target

@@ -25,6 +25,7 @@ import platformdirs
 from helios_desktop.i18n import _
 from helios_desktop.journal import schema, version_1
 from helios_desktop.journal.schema import SchemaError
+from helios_desktop.root import UntrustedError, check_opened, check_owner, is_trusted, resolve_output
 
 if TYPE_CHECKING:
     from filelock import FileLock
@@ -145,7 +146,7 @@ class JournalLock:
         # Imported in the writer's thread, so that the window opens sooner.
         from filelock import FileLock, Timeout  # noqa: PLC0415 - see above
 
-        self._path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+        resolve_output(self._path).parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         if self._lock is None:
             self._lock = FileLock(self._path, timeout=0, thread_local=False)
         if self._lock.is_locked:
@@ -249,13 +250,21 @@ def open_journal(path: Path) -> sqlite3.Connection:
     Committed data survives a crash of the program; a power failure can cost the last seconds.
     Raises `SchemaError` and `DamagedError`; `sqlite3.OperationalError` or OSError if the disk cannot be used.
     """
+    path = resolve_output(path)
     path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+    with suppress(FileExistsError):
+        path.touch(0o600, exist_ok=False)
+    for ending in PARTS:
+        with suppress(FileNotFoundError):
+            check_owner(Path(f"{path}{ending}"))
     is_new = _is_blank(path)
-    connection = _connect(f"{path.resolve().as_uri()}?mode=rwc")
+    connection = _connect(f"{path.as_uri()}?mode=rw")
+    check_opened(connection, path)
     try:
         with _raising_damage():
             if is_new:
-                path.chmod(0o600)
+                if is_trusted(path):  # otherwise it may be a link by now
+                    path.chmod(0o600)
                 connection.execute("PRAGMA auto_vacuum = INCREMENTAL")
             connection.execute("PRAGMA journal_mode = WAL")
             connection.execute("PRAGMA synchronous = NORMAL")
@@ -272,7 +281,10 @@ def open_journal(path: Path) -> sqlite3.Connection:
 
 def open_recording(path: Path) -> GuardedConnection:
     """Create a recording for writing. Once closed, it is a single file. `path` must not exist."""
-    connection = _connect_guarded(f"{path.resolve().as_uri()}?mode=rwc")
+    path = resolve_output(path)
+    path.touch(0o600, exist_ok=False)
+    connection = _connect_guarded(f"{path.as_uri()}?mode=rw")
+    check_opened(connection, path)
     try:
         connection.guard()
         connection.execute("PRAGMA journal_mode = DELETE")
@@ -489,7 +501,7 @@ def reason_of(error: Failure) -> str:
         return str(error)
     if is_damage(error):
         return _("the file is damaged")
-    if isinstance(error, LowDiskSpaceError | AlreadyRecordingError | SeparateWalError):
+    if isinstance(error, LowDiskSpaceError | AlreadyRecordingError | SeparateWalError | UntrustedError):
         return str(error.strerror)
     if isinstance(error, OSError):
         return _errno_reason(error)

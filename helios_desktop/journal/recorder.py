@@ -28,6 +28,7 @@ from helios_desktop.journal.writer_thread import (
     WriteQueue,
     WriterThread,
 )
+from helios_desktop.root import check_opened, resolve_output
 
 _log = logging.getLogger(__name__)
 
@@ -163,8 +164,10 @@ def remove_note(path: Path, note_id: int) -> None:
 def _writing(path: Path) -> Iterator[sqlite3.Connection]:
     check_recording(path)
     try:
-        uri = f"{path.resolve().as_uri()}?mode=rw"
-        with closing(sqlite3.connect(uri, uri=True, timeout=BUSY_S)) as connection, connection:
+        resolved = resolve_output(path)
+        connection = sqlite3.connect(f"{resolved.as_uri()}?mode=rw", uri=True, timeout=BUSY_S)
+        check_opened(connection, resolved)
+        with closing(connection), connection:
             yield connection
     except FAILURES as error:
         if is_damage(error):

@@ -362,7 +362,6 @@ def new_recording(target: Path) -> Iterator[NewFile]:
         _refuse_folder(target)
         _refuse_locked(target)
         with closing(open_recording(unfinished)) as connection:
-            unfinished.chmod(0o600)
             # After any error the file is deleted, so it needs no rollback, and no sync before it is complete.
             connection.execute("PRAGMA journal_mode = OFF")
             connection.execute("PRAGMA synchronous = OFF")

@@ -4,6 +4,7 @@ A journal is deleted in segments, from one checkpoint to the next, so that every
 reached.
 """
 
+import logging
 import shutil
 import sqlite3
 import time
@@ -16,8 +17,11 @@ from typing import Final
 import msgspec
 
 from helios_desktop.i18n import _
+from helios_desktop.journal.age import Span, count_expired
 from helios_desktop.journal.database import LowDiskSpaceError
 from helios_desktop.protocol.timestamps import NS
+
+_log = logging.getLogger(__name__)
 
 GIB: Final = 1024**3
 DAY_S: Final = 86_400.0
@@ -25,15 +29,17 @@ PAGES_PER_STEP: Final = 1_000
 SPARE_PAGES: Final = 1_000
 """Number of empty pages that stay in the file. New rows use them, so that the file neither shrinks nor grows."""
 DISK_CHECK_INTERVAL_NS: Final = 5_000_000_000
+LOG_INTERVAL_NS: Final = 3_600 * NS
+"""A full journal loses a segment every few minutes, so each reason is logged only this often."""
 NOTE_MARGIN_NS: Final = 60 * NS
 """This much before and after a note is kept with it."""
 _STATES: Final = (
-    "SELECT json_group_array(json_array(seq, at_ns, event, is_kept)) FROM ("
+    "SELECT json_group_array(json_array(seq, at_ns, event, is_kept, run)) FROM ("
     "SELECT seq, at_ns, next_event AS event, run, 1 AS is_kept FROM checkpoint "
     "UNION ALL SELECT first_seq - 1, started_ns, first_event, id, 0 FROM run ORDER BY 1, 4, 5)"
 )
 _NOTES: Final = "SELECT json_group_array(json_array(at_ns, coalesce(until_ns, at_ns), coalesce(event, -1))) FROM note"
-_State = tuple[int, int, int, int]
+_State = tuple[int, int, int, int, int]
 _Note = tuple[int, int, int]
 _states: Final = msgspec.json.Decoder(list[_State]).decode
 _notes: Final = msgspec.json.Decoder(list[_Note]).decode
@@ -47,6 +53,7 @@ class Segment:
     ends_run:       the next segment belongs to another run, which may have begun much later
     share:          its part of all observations, from 0 to 1
     has_note:       there is a note in it or near it
+    run:            the id of its run
     """
 
     after_seq: int
@@ -57,6 +64,7 @@ class Segment:
     ends_run: bool
     share: float
     has_note: bool
+    run: int
 
 
 @dataclass(frozen=True)
@@ -93,6 +101,7 @@ class Retention:
         self._asked_ns: int | None = None
         self._is_short = self._is_lacking = False
         self._can_help = True
+        self._logged_ns: dict[str, int] = {}
 
     def check_free_space(self, connection: sqlite3.Connection) -> None:
         """Raise `LowDiskSpaceError` if the free disk space is below the limit, and deleting old data would not help.
@@ -105,39 +114,45 @@ class Retention:
             self._asked_ns = now_ns
             if self._is_short:
                 # Check this here too: without writing there are no steps, and deleting may help by now.
-                self._is_short_of_disk(connection, _deletable_segments(connection))
+                self._is_short_of_disk(connection, read_segments(connection))
         if self._is_short and not self._can_help:
             raise LowDiskSpaceError(_("less than {size} GB free").format(size=f"{self._limits().free_bytes / GIB:g}"))
 
     def step(self, connection: sqlite3.Connection) -> bool:
         """Delete a segment, or return some pages to the disk. Return whether there may be more to do."""
-        oldest = self._choose(connection)
-        if oldest is None:
+        chosen = self._choose(connection)
+        if chosen is None:
             return _shrink(connection, 0 if self._is_lacking else SPARE_PAGES)
-        _delete_from(connection, oldest)
+        segment, reason = chosen
+        now_ns, logged_ns = self._now_ns(), self._logged_ns.get(reason)
+        if logged_ns is None or not 0 <= now_ns - logged_ns < LOG_INTERVAL_NS:
+            self._logged_ns[reason] = now_ns
+            _log.info("deleting the oldest data of %s: %s", self._path, reason)
+        _delete_from(connection, segment)
         return True
 
-    def _choose(self, connection: sqlite3.Connection) -> Segment | None:
-        """Return the first segment that exceeds a limit, None if there is none."""
-        deletable = _deletable_segments(connection)
-        is_short = self._is_short_of_disk(connection, deletable)
-        if not deletable:
+    def _choose(self, connection: sqlite3.Connection) -> tuple[Segment, str] | None:
+        """Return the first segment that exceeds a limit, and the reason for the log. None if there is none."""
+        segments, limits = read_segments(connection), self._limits()
+        is_short = self._is_short_of_disk(connection, segments)
+        first = next((number for number, segment in enumerate(segments) if not segment.has_note), None)
+        if first is None:
             return None
-        limits = self._limits()
-        # Check all segments: one that was recorded with a wrong clock can stay before the others for years.
-        # Use the earlier of two clocks, so that nothing looks old if one of them is wrong for a while.
-        min_received_ns = min(_latest_ns(connection), self._now_ns()) - limits.age_s * NS
-        changes = connection.execute("SELECT first_seq, clock_change_ns FROM run WHERE clock_change_ns").fetchall()
-        old = next((one for one in deletable if _corrected_ns(connection, one, changes) < min_received_ns), None)
-        return old or (deletable[0] if _used_bytes(connection) > limits.size_bytes or is_short else None)
+        if first < count_expired(_read_spans(connection, segments), self._now_ns(), limits.age_s):
+            return segments[first], f"it is older than keep_days ({limits.age_s / DAY_S:g})"
+        if _used_bytes(connection) > limits.size_bytes:
+            return segments[first], f"the file is larger than largest_gb ({limits.size_bytes / GIB:g})"
+        if is_short:
+            return segments[first], f"the disk has less space than free_gb ({limits.free_bytes / GIB:g})"
+        return None
 
-    def _is_short_of_disk(self, connection: sqlite3.Connection, deletable: Sequence[Segment]) -> bool:
+    def _is_short_of_disk(self, connection: sqlite3.Connection, segments: Sequence[Segment]) -> bool:
         """Return whether the disk is too full, and deleting would free enough. Otherwise the data is better kept."""
         used_bytes = _used_bytes(connection)
         # The file shrinks only when its log is copied back. Count the pages that are free by then.
         returning = max(0, self._path.stat().st_size - used_bytes)
         lacking = self._limits().free_bytes - self._free(self._path.parent) - returning
-        self._can_help = lacking <= used_bytes * sum(segment.share for segment in deletable)
+        self._can_help = lacking <= used_bytes * sum(segment.share for segment in segments if not segment.has_note)
         self._is_lacking = lacking + returning > 0
         return lacking > 0 and self._can_help
 
@@ -170,8 +185,8 @@ def last_received_ns(connection: sqlite3.Connection, segment: Segment) -> int:
 
 
 def _segment(begin: _State, end: _State, total: int, *, has_note: bool) -> Segment:
-    after_seq, begin_ns, _first_event, has_checkpoint = begin
-    until_seq, end_ns, _end_event, is_checkpoint = end
+    after_seq, begin_ns, _first_event, has_checkpoint, run = begin
+    until_seq, end_ns, _end_event, is_checkpoint, _end_run = end
     share = (until_seq - after_seq) / total
     return Segment(
         after_seq,
@@ -182,6 +197,7 @@ def _segment(begin: _State, end: _State, total: int, *, has_note: bool) -> Segme
         not is_checkpoint,
         share,
         has_note,
+        run,
     )
 
 
@@ -197,23 +213,19 @@ def _has_rows(connection: sqlite3.Connection, begin: _State, end: _State) -> boo
     return bool(found)
 
 
-def _latest_ns(connection: sqlite3.Connection) -> int:
-    """Return when the last observation was received."""
-    (found,) = connection.execute(
-        "SELECT coalesce((SELECT last_ns FROM block ORDER BY first_seq DESC LIMIT 1), 0)"
+def _read_spans(connection: sqlite3.Connection, segments: Sequence[Segment]) -> list[Span]:
+    """Return one span per segment, and one for what was recorded after the last segment."""
+    corrections, later_ns = {}, 0
+    for run, change_ns in connection.execute("SELECT id, clock_change_ns FROM run ORDER BY id DESC").fetchall():
+        corrections[run] = later_ns
+        # A run without a change of the clock is the first of its process. The process before had its own clock.
+        later_ns = later_ns + change_ns if change_ns else 0
+    spans = [Span(one.begin_ns, last_received_ns(connection, one), corrections.get(one.run, 0)) for one in segments]
+    after_seq, begin_ns, *_rest = _states(connection.execute(_STATES).fetchone()[0])[-1]
+    last = connection.execute(
+        "SELECT last_ns FROM block WHERE first_seq > ? ORDER BY first_seq DESC LIMIT 1", (after_seq,)
     ).fetchone()
-    return int(found)
-
-
-def _corrected_ns(connection: sqlite3.Connection, segment: Segment, clock_changes: Sequence[tuple[int, int]]) -> int:
-    """Return when the last observation of a segment was received, by the clock as it was corrected later."""
-    later_ns = sum(by_ns for first_seq, by_ns in clock_changes if first_seq > segment.until_seq)
-    return last_received_ns(connection, segment) + later_ns
-
-
-def _deletable_segments(connection: sqlite3.Connection) -> list[Segment]:
-    """Return the segments that may be deleted, oldest first."""
-    return [segment for segment in read_segments(connection) if not segment.has_note]
+    return [*spans, Span(begin_ns, begin_ns if last is None else last[0])]
 
 
 def _delete_from(connection: sqlite3.Connection, segment: Segment) -> None:

@@ -8,11 +8,13 @@ import logging
 import os
 import random
 import shlex
+import shutil
 import time
 from asyncio import Queue
 from collections.abc import Awaitable, Callable, Mapping
 from enum import StrEnum
 from http.client import responses
+from pathlib import Path
 from tempfile import TemporaryFile
 from typing import Final
 
@@ -27,6 +29,7 @@ from helios_desktop.i18n import _
 from helios_desktop.monitor.check import Outcome
 from helios_desktop.observation import Cause
 from helios_desktop.protocol.timestamps import NS, format_timestamp
+from helios_desktop.root import UntrustedError, check_trusted
 from helios_desktop.sources.helios.address import Address
 from helios_desktop.sources.helios.failures import TOO_MANY_REQUESTS, Backoff, CallError, detail_of, explain
 
@@ -308,9 +311,16 @@ async def _run(command: str, record: Mapping[str, str | None]) -> str:
         stdin.write(msgspec.json.encode(record))
         stdin.seek(0)
         try:
+            if found := shutil.which(program):
+                check_trusted(Path(found))
             process = await asyncio.create_subprocess_exec(
                 *arguments, stdin=stdin, stdout=output, stderr=output, env={**os.environ, **environment}
             )
+        except UntrustedError as error:
+            raise _DeliveryError(
+                _("Cannot run {program}: {reason}.").format(program=program, reason=error),
+                _("Copy it to a folder that only root can change."),
+            ) from None
         except (OSError, ValueError) as error:
             reason = os.strerror(error.errno) if isinstance(error, OSError) and error.errno else _("invalid characters")
             raise _DeliveryError(

@@ -22,12 +22,14 @@ from urllib.parse import urlsplit
 
 import msgspec
 
+from helios_desktop.root import UntrustedError, check_trusted
 from helios_gateway.accounts.account_database import may_exist
 from helios_gateway.admission.rates import MAX_PORT, is_loopback
 from helios_gateway.config import PATH_KEYS, Config, KeyPath
 from helios_gateway.simulation.simulation import MAX_NODES
 
 _DOCSTRING_ENTRY: Final = re.compile(r"^(?P<names>\w+(?:, \w+)*): +(?P<text>\S.*(?:\n {2,}\S.*)*)", re.MULTILINE)
+_NOT_AS_ROOT: Final = "run the gateway as that user, or move the file to a folder that only root can change"
 PREFIX: Final = "HELIOS_GATEWAY_"
 _KUBERNETES_VARIABLE: Final = re.compile(r"(PORT(_\d.*)?|SERVICE_.*)\Z")
 """Variables that Kubernetes sets in each container if there is a service called "helios-gateway"."""
@@ -193,9 +195,12 @@ def read_config(
 
 def _read_file(file: Path, tables: dict[str, dict[str, Any]], origins: ConfigOrigins) -> None:
     try:
+        check_trusted(file)
         origins.text = file.read_text("utf-8")
     except UnicodeDecodeError:
         raise ConfigError(f"{file} is not valid UTF-8: save it with that encoding") from None
+    except UntrustedError as error:
+        raise ConfigError(f"cannot use {file}: {error}: {_NOT_AS_ROOT}") from None
     except OSError as error:
         raise ConfigError(f"cannot read {file}: {error.strerror or error}") from None
     try:
@@ -327,10 +332,14 @@ def check_config(loaded: LoadedConfig) -> None:
 
 
 def check_exposure(loaded: LoadedConfig, accounts: Path, *, has_accounts: bool) -> None:
-    """Raise `ConfigError` if others could log in with the demo passwords, or read the traffic.
+    """Raise `ConfigError` if others could log in with the demo passwords, add accounts, or read the traffic.
 
     `accounts` is the account file that the gateway uses.
     """
+    try:
+        check_trusted(accounts)
+    except UntrustedError as error:
+        raise ConfigError(f"cannot use the accounts in {accounts}: {error}: {_NOT_AS_ROOT}") from None
     server = loaded.config.server
     add_account = f"`helios-gateway user add NAME --role admin --accounts {accounts}`"
     if loaded.config.cluster.sources and not has_accounts:

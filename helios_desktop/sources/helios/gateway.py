@@ -167,7 +167,9 @@ class GatewayClient:
             first = await anext(chunks, None)
             if first is None:
                 return False
-            with target.open("wb") as file:
+            # A new file, so that no link is followed.
+            await asyncio.to_thread(target.unlink, missing_ok=True)
+            with target.open("xb") as file:
                 file.write(first)
                 async for chunk in chunks:
                     file.write(chunk)

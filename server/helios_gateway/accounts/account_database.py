@@ -16,6 +16,7 @@ from typing import Final
 
 import platformdirs
 
+from helios_desktop.root import check_opened, is_root, is_trusted, resolve_output
 from helios_gateway.accounts.accounts import (
     DEMO_ACCOUNTS,
     Account,
@@ -226,20 +227,22 @@ class AccountDatabase:
 
     def _create(self) -> None:
         try:
-            self.path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+            path = resolve_output(self.path)
+            path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
             # SQLite gives the same permissions to the files that it creates beside this one.
-            os.close(os.open(self.path, os.O_CREAT | os.O_EXCL | os.O_RDWR, 0o600))
-            if sys.platform != "win32" and os.geteuid() == 0:
-                # Root adds accounts for the user that runs the gateway.
-                folder = self.path.parent.stat()
-                os.chown(self.path, folder.st_uid, folder.st_gid)
+            with os.fdopen(os.open(path, os.O_CREAT | os.O_EXCL | os.O_RDWR, 0o600), "rb") as file:
+                if sys.platform != "win32" and is_root():
+                    # Root adds accounts for the user that runs the gateway.
+                    folder = path.parent.stat()
+                    os.fchown(file.fileno(), folder.st_uid, folder.st_gid)
         except FileExistsError:
             return
         except OSError as error:
             raise AccountFileError(f"cannot create {self.path}: {error.strerror}") from None
 
     def _keep_private(self) -> None:
-        if sys.platform == "win32":
+        # In another user's folder, any of these files can become a link. That user's gateway repairs them.
+        if sys.platform == "win32" or not is_trusted(self.path):
             return
         # The -wal and -shm files contain the latest changes. They have the permissions that this file had at their
         # creation.
@@ -259,13 +262,15 @@ def _stored_account(row: tuple[str, str, str, int, int]) -> StoredAccount:
 
 
 def _connect(path: Path) -> sqlite3.Connection:
+    path = resolve_output(path)
     connection = sqlite3.connect(
-        f"{path.absolute().as_uri()}?mode=rw",
+        f"{path.as_uri()}?mode=rw",
         uri=True,
         timeout=_BUSY_S,
         isolation_level=None,
         check_same_thread=False,
     )
+    check_opened(connection, path)
     try:
         _prepare(connection)
     except BaseException:

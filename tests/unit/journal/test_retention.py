@@ -1,5 +1,6 @@
 """Retention deletes the oldest data of a journal in small steps, and the rest stays valid."""
 
+import logging
 import sqlite3
 from collections.abc import Callable, Iterator
 from contextlib import closing
@@ -21,6 +22,7 @@ from tests.unit.journal.stream import APART_NS, NS, START_NS, ObservationStream
 
 SEGMENT: Final = 100
 SEGMENT_S: Final = SEGMENT * APART_NS / NS
+DAY_NS: Final = 86_400 * NS
 PLENTY: Final = 100 * GIB
 
 
@@ -43,10 +45,29 @@ class JournalWithLimits:
         self.now_ns = self.stream.now_ns
 
     def grow_old(self) -> None:
-        """Pause for ten days, then record one more second."""
+        """Pause for ten days, then record one more tick, in the same run."""
         self.stream.pause(10 * 86_400)
         self.writer.write([self.stream.tick()])
         self.now_ns = self.stream.now_ns
+
+    def restart(self, at_ns: int) -> None:
+        """Begin the run of a new process, whose clock shows this time."""
+        self.stream = ObservationStream(self.writer.last_event + 1, at_ns)
+        self.writer.begin_run(at_ns, self.stream.next_event, "test", 1)
+
+    def set_clock(self, by_ns: int) -> None:
+        """Change the clock while the process is recording."""
+        stream = self.stream
+        ended_ns, stream.now_ns = stream.now_ns, stream.now_ns + by_ns
+        self.writer.write([NewRun(ended_ns, stream.now_ns, stream.next_event), stream.checkpoint()])
+        change = stream.tick()
+        corrected = replace(change.observation, text=tick(0, ClockChange(by_ns)).text)
+        self.writer.write([replace(change, observation=corrected)])
+
+    def record_for(self, seconds: int) -> None:
+        """Continue the run for this long."""
+        self.stream.pause(seconds)
+        self.write_segments(1)
 
     def retention(self, limits: RetentionLimits) -> Retention:
         """Return a retention with the simulated clock and disk."""
@@ -99,18 +120,61 @@ def segments(*numbers: int) -> list[int]:
 
 def test_retention_by_age_follows_a_corrected_clock(journal: JournalWithLimits) -> None:
     journal.write_segments(2)
-    stream, years_ns = journal.stream, 10 * 365 * 86_400 * NS  # like a machine without a hardware clock
-    ended_ns, stream.now_ns = stream.now_ns, stream.now_ns + years_ns
-    journal.writer.write([NewRun(ended_ns, stream.now_ns, stream.next_event), stream.checkpoint()])
-    change = stream.tick()
-    corrected = replace(change.observation, text=tick(0, ClockChange(years_ns)).text)
-    journal.writer.write([replace(change, observation=corrected)])
-    journal.write_segments(1)
+    journal.set_clock(10 * 365 * DAY_NS)  # like a machine without a hardware clock
+    journal.record_for(3_600)
     before = journal.seqs()
-    journal.retain(RetentionLimits(age_s=3.5 * SEGMENT_S))
+    journal.retain(RetentionLimits(age_s=3_600 + 3.5 * SEGMENT_S))
     assert journal.seqs() == before
-    journal.retain(RetentionLimits(age_s=1.5 * SEGMENT_S))
+    journal.retain(RetentionLimits(age_s=3_600 + 1.5 * SEGMENT_S))
     assert journal.seqs() == before[SEGMENT:]
+
+
+@pytest.mark.parametrize("days", [30, -30])
+@pytest.mark.parametrize("is_wrong_at_start", [True, False])
+@pytest.mark.parametrize("is_corrected_by_restart", [True, False])
+def test_clock_that_is_wrong_for_minutes_deletes_nothing(
+    journal: JournalWithLimits, days: int, is_wrong_at_start: bool, is_corrected_by_restart: bool
+) -> None:
+    journal.write_segments(2)
+    journal.restart(journal.now_ns + (days * DAY_NS if is_wrong_at_start else 0))
+    if not is_wrong_at_start:
+        journal.record_for(7_200)
+        journal.set_clock(days * DAY_NS)
+    journal.record_for(1_800)
+    assert journal.retain(RetentionLimits()) == 1
+    if is_corrected_by_restart:
+        journal.restart(journal.now_ns - days * DAY_NS)
+    else:
+        journal.set_clock(-days * DAY_NS)
+    for seconds in (1, 7_200):
+        journal.record_for(seconds)
+        before = journal.seqs()
+        journal.retain(RetentionLimits())
+        assert journal.seqs() == before
+
+
+def test_short_runs_confirm_the_clock_together_and_deleting_is_logged(
+    journal: JournalWithLimits, caplog: pytest.LogCaptureFixture
+) -> None:
+    caplog.set_level(logging.INFO)
+    journal.write_segments(2)
+    journal.now_ns += 30 * DAY_NS
+    for _ in range(6):
+        assert (journal.seqs()[0], caplog.messages) == (1, [])
+        journal.restart(journal.now_ns + DAY_NS)
+        journal.record_for(600)
+        journal.retain(RetentionLimits())
+    journal.restart(journal.now_ns + DAY_NS)
+    assert journal.seqs()[0] == 2 * SEGMENT + 1
+    assert caplog.messages == [f"deleting the oldest data of {journal.path}: it is older than keep_days (7)"]
+
+
+def test_size_is_limited_while_the_clock_is_not_confirmed(journal: JournalWithLimits) -> None:
+    journal.write_segments(2)
+    journal.restart(journal.now_ns + 30 * DAY_NS)
+    journal.record_for(1)
+    journal.retain(RetentionLimits(size_bytes=0))
+    assert journal.seqs() == []
 
 
 def test_nothing_is_deleted_below_the_limits(journal: JournalWithLimits) -> None:
@@ -167,14 +231,15 @@ def test_corrected_clock_deletes_nothing(journal: JournalWithLimits) -> None:
     assert journal.seqs() == segments(0, 1, 2)
 
 
-def test_segment_with_a_time_in_the_future_does_not_keep_others(journal: JournalWithLimits) -> None:
-    journal.stream.pause(10 * 365 * 86_400)
+def test_segment_with_a_time_in_the_future_is_deleted_with_the_next_one(journal: JournalWithLimits) -> None:
+    journal.restart(START_NS + 10 * 365 * DAY_NS)
     journal.write_segments(1)
     journal.stream = ObservationStream(journal.stream.next_event, START_NS)
     journal.writer.begin_run(START_NS, journal.stream.next_event, "test", 1)
     journal.write_segments(3)
-    journal.retain(RetentionLimits(age_s=1.5 * SEGMENT_S))
-    assert journal.seqs() == segments(0, 2, 3)
+    journal.record_for(3_600)
+    journal.retain(RetentionLimits(age_s=3_600 + 2.5 * SEGMENT_S))
+    assert journal.seqs() == segments(2, 3, 4)
 
 
 def test_each_retention_step_deletes_one_segment(journal: JournalWithLimits) -> None:
@@ -269,10 +334,10 @@ def test_runs_and_gaps_are_deleted_with_their_last_observation(journal: JournalW
     later = ObservationStream(journal.writer.last_event + 1, journal.stream.now_ns + 1_000 * NS)
     journal.writer.begin_run(later.started_ns, later.next_event, "test", 1)
     journal.stream = later
-    journal.write_segments(1)
+    journal.record_for(3_600)
     with JournalReader(journal.path) as reader:
         assert (len(reader.runs()), len(reader.gaps())) == (2, 1)
-    journal.retain(RetentionLimits(age_s=500.0))  # the age counts from the last observation
+    journal.retain(RetentionLimits(age_s=4_100.0))  # the age counts from the last observation
     with JournalReader(journal.path) as reader:
         assert [run.started_ns for run in reader.runs()] == [later.started_ns]
         assert reader.gaps() == []
@@ -284,10 +349,10 @@ def test_last_checkpoint_is_deleted_with_its_run(journal: JournalWithLimits) -> 
     later = ObservationStream(journal.writer.last_event + 1, journal.stream.now_ns + 1_000 * NS)
     journal.writer.begin_run(later.started_ns, later.next_event, "test", 1)
     journal.stream = later
-    journal.write_segments(1)
-    journal.retain(RetentionLimits(age_s=500.0))
+    journal.record_for(3_600)
+    journal.retain(RetentionLimits(age_s=4_100.0))
     assert journal.connection.execute("SELECT seq FROM checkpoint").fetchall() == [(3 * SEGMENT,)]
-    assert journal.retain(RetentionLimits(age_s=500.0)) == 1
+    assert journal.retain(RetentionLimits(age_s=4_100.0)) == 1
 
 
 def test_samples_after_a_hole_are_marked(journal: JournalWithLimits) -> None:

@@ -1,0 +1,163 @@
+"""What root must not trust: folders, files and links that another user can change.
+
+For every other user, and on Windows, nothing is refused. Access control lists count through the group's permissions.
+"""
+
+import errno
+import os
+import sqlite3
+import stat
+import sys
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+from typing import Final
+
+_MAX_LINKS: Final = 40
+"""As on Linux."""
+_FOLDERS: Final = {
+    "XDG_CONFIG_HOME": ".config",
+    "XDG_DATA_HOME": ".local/share",
+    "XDG_STATE_HOME": ".local/state",
+    "XDG_CACHE_HOME": ".cache",
+}
+"""The variables of the XDG Base Directory Specification, with their defaults in the home folder."""
+
+
+class UntrustedError(OSError):
+    """Root does not use this path. `strerror` is a clause with the reason."""
+
+    def __init__(self, reason: str) -> None:
+        super().__init__(errno.EINVAL, f"the program runs as root, and {reason}")
+
+    def __str__(self) -> str:
+        return str(self.strerror)
+
+
+def is_root() -> bool:
+    """Return whether this process runs as root."""
+    return sys.platform != "win32" and os.geteuid() == 0
+
+
+def use_own_folders(program: str) -> None:
+    """As root, ignore each variable that names a folder which another user can change, and say so on stderr.
+
+    This changes the environment, so that it also holds for Qt, the keyring and the alert command.
+    """
+    if not is_root():
+        return
+    environment = os.environ
+    ignored = [name for name in _FOLDERS if environment.get(name) and not _is_own_folder(Path(environment[name]))]
+    ignored += [name for name in ("TMPDIR", "TEMP", "TMP") if environment.get(name) and _shared_part(environment[name])]
+    for name in ignored:
+        del environment[name]
+    home = Path.home()
+    if not all(_is_own_folder(home / default) for name, default in _FOLDERS.items() if not environment.get(name)):
+        ignored.insert(0, "HOME")
+        environment["HOME"] = str(Path("~root").expanduser())
+        # The window still has to reach the user's display, as after `ssh -X`.
+        environment.setdefault("XAUTHORITY", str(home / ".Xauthority"))
+    if ignored:
+        names = ", ".join(ignored)
+        print(f"{program}: as root, folders that another user can change are ignored: {names}.", file=sys.stderr)
+
+
+def is_trusted(path: Path) -> bool:
+    """Return False if this is root, and another user can change the file or any folder or link that leads to it."""
+    return not is_root() or _shared_part(path) is None
+
+
+def check_trusted(path: Path) -> None:
+    """Raise `UntrustedError` unless `is_trusted`. Call it before a file decides what the program does."""
+    if is_root() and (part := _shared_part(path)) is not None:
+        raise UntrustedError(f"another user can change {part}")
+
+
+def check_owner(path: Path) -> None:
+    """As root, raise `UntrustedError` if another user has created this file, folder or link. Raises OSError."""
+    if is_root() and path.lstat().st_uid != 0:
+        raise UntrustedError(f"{path} belongs to another user")
+
+
+def resolve_output(path: Path) -> Path:
+    """Return the absolute path of a file to write, without links. The folder may be another user's.
+
+    As root, raises `UntrustedError` for a link that another user can have placed.
+    """
+    if not is_root():
+        return path.resolve()
+    resolved = Path("/")
+    for resolved, status in _walk(path):
+        if status is None or not stat.S_ISLNK(status.st_mode):
+            continue
+        if status.st_uid != 0 or _is_shared(resolved.parent.stat()):
+            raise UntrustedError(f"{resolved} is a link of another user")
+    return resolved
+
+
+def keep_permissions(old: Path, new_descriptor: int) -> None:
+    """Give an open file the permissions of the file that it will replace, if there is one. Raises OSError.
+
+    Another user's file does not decide who can read what root writes.
+    """
+    with suppress(FileNotFoundError):
+        status = old.lstat()
+        if sys.platform != "win32" and stat.S_ISREG(status.st_mode) and not (is_root() and status.st_uid):
+            os.fchmod(new_descriptor, status.st_mode & 0o777)
+
+
+def check_opened(connection: sqlite3.Connection, resolved: Path) -> None:
+    """As root, close the connection and raise `UntrustedError` if SQLite followed a link that appeared meanwhile.
+
+    `resolved` is from `resolve_output`. SQLite follows no links for the files that it keeps beside the database.
+    """
+    if is_root():
+        connection.text_factory = os.fsdecode
+        (_number, _name, opened) = connection.execute("PRAGMA database_list").fetchone()
+        connection.text_factory = str
+        if Path(opened) != resolved:
+            connection.close()
+            raise UntrustedError(f"{resolved} is a link of another user")
+
+
+def _is_own_folder(folder: Path) -> bool:
+    return _shared_part(folder / "helios-desktop") is None
+
+
+def _shared_part(path: Path | str) -> Path | None:
+    """Return the first file, folder or link on the way to `path` that another user can change or create."""
+    for part, status in _walk(Path(path)):
+        if status is None:
+            # The sticky bit protects only what exists already.
+            if os.path.isdir(part.parent) and part.parent.stat().st_mode & stat.S_ISVTX:  # noqa: PTH112 - never raises
+                return part.parent
+        elif _is_shared(status):
+            return part
+    return None
+
+
+def _is_shared(status: os.stat_result) -> bool:
+    mode = status.st_mode
+    if status.st_uid != 0:
+        return True
+    if stat.S_ISLNK(mode) or stat.S_ISCHR(mode) or (stat.S_ISDIR(mode) and mode & stat.S_ISVTX):
+        return False  # like /dev/null and /tmp, where others cannot replace what is root's
+    return bool(mode & stat.S_IWOTH or (mode & stat.S_IWGRP and status.st_gid != 0))
+
+
+def _walk(path: Path) -> Iterator[tuple[Path, os.stat_result | None]]:
+    """Yield each step of the system's way to `path`, with its status; None if it is missing. The last is the result."""
+    current, remaining, links = Path("/"), list(path.absolute().parts[1:]), 0
+    while remaining:
+        name = remaining.pop(0)
+        part = current.parent if name == ".." else current / name
+        try:
+            status = part.lstat()
+        except (OSError, ValueError):  # ValueError: with a null character
+            status = None
+        yield part, status
+        if status is not None and stat.S_ISLNK(status.st_mode) and links < _MAX_LINKS:
+            links += 1
+            current, remaining = Path("/"), [*(current / part.readlink()).parts[1:], *remaining]
+        else:
+            current = part
