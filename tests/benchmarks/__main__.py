@@ -1,4 +1,4 @@
-"""`make bench`: run every measure, or those whose numbers are given, and print each figure with its target.
+"""`make bench`: run the usual rows, or those whose numbers are given, and print each figure with its target.
 
 The results of docs/performance.md stay as they are, since this may be a busy machine, unless `--save` is given.
 """
@@ -10,48 +10,31 @@ from collections.abc import Callable
 from typing import Final
 
 from helios_desktop.app.main import tune
-from tests.benchmarks import (
-    day,
-    gateway,
-    graphs,
-    hours,
-    idle,
-    recording,
-    results,
-    simulation,
-    start,
-    store,
-    timeline,
-    window,
-)
+from tests.benchmarks import day, gateway, hours, idle, recording, results, start, window
 from tests.benchmarks.figure import Figure
 from tests.benchmarks.words import COLUMNS, cells, verdict
 from tests.docs import performance
 
-MEASURES: Final[dict[int, Callable[[], list[Figure]]]] = {
+MEASURES: Final[dict[int, Callable[[bool], list[Figure]]]] = {
     1: gateway.fan_out,
-    2: gateway.burst,
-    3: gateway.stuck_client,
-    4: store.decoding,
-    5: store.socket_to_state,
-    6: window.measure,
-    7: graphs.measure,
-    8: timeline.measure,
-    9: start.measure,
-    10: idle.measure,
-    11: hours.measure,
-    12: simulation.measure,
-    13: recording.export,
-    15: recording.opening,
-    18: day.measure,
+    2: gateway.loss,
+    3: window.measure,
+    4: start.measure,
+    5: idle.measure,
+    6: hours.measure,
+    7: recording.measure,
+    8: day.measure,
 }
+"""Each takes `is_tiny`: the tests run it at a size that only shows that it works."""
+SLOW_ROWS: Final = frozenset({6, 7})
+"""Each takes about ten minutes, and runs only if it is named."""
 LINE: Final = "{:>2}  {:<53}  {:<26}  {:<28}  {:<22}  {}"
 
 
 def main() -> int:
     """Print each row as it is done; 1 where a target was missed."""
     parser = argparse.ArgumentParser("python -m tests.benchmarks", description="The measures of docs/performance.md.")
-    parser.add_argument("rows", nargs="*", type=int, metavar="ROW", help="numbers of rows; all without any")
+    parser.add_argument("rows", nargs="*", type=int, metavar="ROW", help=f"by default all except {sorted(SLOW_ROWS)}")
     parser.add_argument("--save", action="store_true", help="put the results into docs/performance.md")
     options = parser.parse_args()
     if unknown := set(options.rows) - MEASURES.keys():
@@ -60,8 +43,8 @@ def main() -> int:
     tune()
     print(LINE.format(*COLUMNS).rstrip())
     rows: dict[int, list[Figure]] = {}
-    for number in options.rows or MEASURES:
-        rows[number] = MEASURES[number]()
+    for number in options.rows or sorted(MEASURES.keys() - SLOW_ROWS):
+        rows[number] = MEASURES[number](False)
         for figure in rows[number]:
             print(LINE.format(*cells(number, figure)).rstrip(), flush=True)
         if options.save:

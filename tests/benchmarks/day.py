@@ -1,42 +1,45 @@
-"""Row 18: what the journal of a calm cluster of three nodes takes on the disk in a day, for each source.
+"""Row 8: what the journal of a calm cluster of three nodes takes on the disk in a day, for each source.
 
 Gateways and the connections to them run in virtual time, as in `tests.truth`. The members of etcd are simulated here.
 """
 
+import asyncio
 import random
 import tempfile
 from collections.abc import Iterator
-from contextlib import closing
+from itertools import islice
 from pathlib import Path
 from typing import Final
 
-from helios_desktop.cluster.checkpoint import FOLD_VERSION
-from helios_desktop.cluster.series import Versions, versions
-from helios_desktop.journal.database import open_journal
-from helios_desktop.journal.recorder import CHECKPOINT_EVERY
-from helios_desktop.journal.writer import Item, Writer
-from helios_desktop.monitor.monitor import blank_projection, checkpoint_of
+from helios_desktop.cli.record import run_of
+from helios_desktop.journal.recorder import Recorder
+from helios_desktop.journal.retention import RetentionLimits
+from helios_desktop.monitor.cluster_config import ClusterConfig
+from helios_desktop.monitor.monitor import Monitor
 from helios_desktop.observation import ConnectionChange, Kind, Observation, Phase, connection_observation, tick
 from helios_desktop.protocol.timestamps import NS
 from helios_desktop.sources.etcd.metrics import written
 from helios_desktop.sources.etcd.reader import MEMBER_LIST, METRICS, STATUS
+from helios_desktop.sources.helios.address import parse_address
+from helios_desktop.sources.helios.credentials import Credentials
 from helios_gateway.simulation.cluster import RaftCluster
 from helios_gateway.simulation.network import EventQueue, NetworkProfile
 from helios_gateway.simulation.raft import Raft
 from helios_gateway.simulation.raft_interface import Put, RaftSettings
 from tests.benchmarks.figure import Figure
 from tests.truth.gateway import START_NS, STATUS_PERIOD_S, Gateway
-from tests.truth.session import Monitor
+from tests.truth.session import Monitor as VirtualMonitor
 
 SOURCES: Final = ("the Go gateway", "the demo gateway", "etcd")
 HOURS: Final = 2
 """What is recorded, and then counted as part of a day."""
 WRITES_PER_S: Final = 2
 _STEPS_PER_S: Final = 10
+_FLUSH_EVERY_S: Final = 3_600
 _MEMBERS: Final = {"n1": "13925411541483051029", "n2": "11051272983670473691", "n3": "5123337616486821027"}
 
 
-class _Collector(Monitor):
+class _Collector(VirtualMonitor):
     """Keeps what a monitor observes."""
 
     def __init__(self, gateways: list[Gateway], queue: EventQueue, rng: random.Random) -> None:
@@ -74,7 +77,7 @@ def _of_gateways(*, is_go: bool) -> Iterator[list[Observation]]:
         yield seen
 
 
-def _of_etcd() -> Iterator[list[Observation]]:
+def _of_etcd(election_every_s: int) -> Iterator[list[Observation]]:
     """Yield the responses of three members that are asked every second."""
     rng, second, index = random.Random(1), 0, 1_000
     members = ", ".join(
@@ -83,11 +86,13 @@ def _of_etcd() -> Iterator[list[Observation]]:
     )
     while True:
         at_ns = START_NS + second * NS
+        term = 2 + second // election_every_s
+        leader = list(_MEMBERS.values())[(term - 2) % len(_MEMBERS)]
         seen: list[Observation] = []
         for number, (name, member) in enumerate(_MEMBERS.items()):
             header = (
                 f'"header":{{"cluster_id":"2331266132969390050","member_id":"{member}","revision":"{index - 9}",'
-                '"raft_term":"2"}'
+                f'"raft_term":"{term}"}}'
             )
             received_ns, observer = at_ns + rng.randrange(1_000_000, 3_000_000) + number * 3_000_000, f"{name}:2379"
             if not second:
@@ -99,8 +104,8 @@ def _of_etcd() -> Iterator[list[Observation]]:
                     )
                 )
             text = (
-                f'{{{header},"version":"3.5.16","dbSize":"{20480 + index // 100 * 4096}","leader":"{_MEMBERS["n1"]}",'
-                f'"raftIndex":"{index}","raftTerm":"2","raftAppliedIndex":"{index}","dbSizeInUse":"16384"}}'
+                f'{{{header},"version":"3.5.16","dbSize":"{20480 + index // 100 * 4096}","leader":"{leader}",'
+                f'"raftIndex":"{index}","raftTerm":"{term}","raftAppliedIndex":"{index}","dbSizeInUse":"16384"}}'
             )
             seen.append(Observation(observer, 1, received_ns, Kind.REST, text, STATUS, 200))
             if second % 10 == 9:
@@ -122,34 +127,31 @@ def _metrics(rng: random.Random) -> str:
     return written(metrics)
 
 
-def write(path: Path, source: str, hours: float) -> None:
-    """Write a journal with so many hours of this source, as the recorder does: some rows at a time."""
-    seconds = _of_etcd() if source == "etcd" else _of_gateways(is_go=source == "the Go gateway")
-    with closing(open_journal(path)) as connection:
-        writer = Writer(connection)
-        picture, count = blank_projection(START_NS, START_NS // 1_000), 0
-        known: Versions = {}
-        writer.begin_run(START_NS, picture.log.end, "benchmark", FOLD_VERSION)
-        for _second in range(round(hours * 3600)):
-            items: list[Item] = [*picture.apply_all(next(seconds))]
-            count += len(items)
-            if count >= CHECKPOINT_EVERY:
-                items.append(checkpoint_of(picture, known))
-                known, count = versions(picture.series), 0
-            writer.write(items)
-            while writer.pack():
-                pass
-        writer.end_run(picture.state.now_ns)
-        while writer.pack(is_ending=True):
-            pass
+async def record(path: Path, source: str, hours: float, elections: int = 0) -> None:
+    """Let a monitor record that many hours of this source, as fast as it can. Only etcd can have elections."""
+    count = round(hours * 3600)
+    is_go = source == "the Go gateway"
+    seconds = _of_etcd(count // (elections + 1) + 1) if source == "etcd" else _of_gateways(is_go=is_go)
+    target = ClusterConfig("Benchmark", (parse_address("http://n1:8080"),), Credentials())
+    recorder = Recorder(path, run_of(target, START_NS), limits=lambda: RetentionLimits(age_s=2 * hours * 3600))
+    await recorder.open()
+    monitor = Monitor(target, now_ns=lambda: START_NS, rng=random.Random(1), recorder=recorder)
+    monitor.apply_relayed(monitor.checkpoint())
+    for second, observations in enumerate(islice(seconds, count), 1):
+        monitor.apply_relayed(observations)
+        if second % _FLUSH_EVERY_S == 0:
+            await monitor.flush_recording()
+    await monitor.flush_recording()
+    assert await monitor.close_recording() == 0, "observations were lost"
 
 
-def measure() -> list[Figure]:
-    """The size of each journal, as of a whole day."""
+def measure(is_tiny: bool) -> list[Figure]:
+    """Return the size of each journal, as of a whole day."""
+    hours = 0.01 if is_tiny else HOURS
     figures = []
     for source in SOURCES:
         with tempfile.TemporaryDirectory() as folder:
             path = Path(folder) / "day.journal"
-            write(path, source, HOURS)
-            figures.append(Figure(f"a day of {source}", path.stat().st_size / 1e6 * 24 / HOURS, "MB", most=50))
+            asyncio.run(record(path, source, hours))
+            figures.append(Figure(f"a day of {source}", path.stat().st_size / 1e6 * 24 / hours, "MB", most=50))
     return figures

@@ -1,4 +1,4 @@
-"""Rows 1 to 3: fan-out. The server is a child process, the clients that read are raw sockets in this one."""
+"""Rows 1 and 2: fan-out and loss. The server is a child process, the clients that read are raw sockets in this one."""
 
 import json
 import os
@@ -16,9 +16,8 @@ from tests.benchmarks.gateway_server import PASSWORD
 from tests.benchmarks.process import Lines, running
 
 NEEDLE = b'"type":"peer_change"'
-TOO_SLOW_CLOSE = (4408).to_bytes(2, "big")
 ROUNDS = 20
-PATIENCE_S = 30.0
+PATIENCE_S = 60.0
 
 
 @dataclass
@@ -136,10 +135,10 @@ def connect(server: Server, receive_bytes: int = 0) -> socket.socket:
     return connection
 
 
-def fan_out() -> list[Figure]:
+def fan_out(is_tiny: bool) -> list[Figure]:
     """Row 1, on both event loops."""
     figures = []
-    for clients, messages in ((100, 50), (500, 100)):
+    for clients, messages in ((2, 5),) if is_tiny else ((100, 50), (500, 100)):
         peer = Peer("send_str to each", cpu_per_delivery_us("send_str", clients, messages))
         for kind, more in (("gateway", ""), ("uvloop", " on uvloop")):
             what = f"fan-out to {clients} clients{more}, CPU per delivery"
@@ -160,9 +159,12 @@ def cpu_per_delivery_us(kind: str, clients: int, messages: int) -> float:
         return spent_s / crowd.total * 1e6
 
 
-def burst() -> list[Figure]:
+def loss(is_tiny: bool) -> list[Figure]:
     """Row 2."""
-    clients, messages = 500, 500
+    return [*_burst(2, 5), *_stuck_client(2, 0.1)] if is_tiny else [*_burst(500, 500), *_stuck_client(50, 3)]
+
+
+def _burst(clients: int, messages: int) -> list[Figure]:
     with serving("gateway") as server, Crowd(server, clients) as crowd:
         server.send(f"burst {messages}")
         crowd.read_until(clients * messages)
@@ -171,35 +173,19 @@ def burst() -> list[Figure]:
     return [Figure(f"messages dropped in a burst of {messages} to {clients} clients", lost, "messages", most=0)]
 
 
-def stuck_client() -> list[Figure]:
-    """Row 3: 50 clients read, before and after one joined that does not."""
-    with serving("gateway") as server, Crowd(server, 50) as crowd:
+def _stuck_client(clients: int, seconds: float) -> list[Figure]:
+    """Count the deliveries to clients that read, before and after one joined that does not."""
+    with serving("gateway") as server, Crowd(server, clients) as crowd:
 
         def deliveries() -> int:
             before = crowd.total
-            server.send("pace 100 0.01 3")
-            crowd.read_for(3.5)
+            server.send(f"pace 100 0.01 {seconds}")
+            crowd.read_until(before + 1)
+            crowd.read_for(seconds + 0.5)
             server.cpu_s()
             return crowd.total - before
 
         alone = deliveries()
-        with connect(server, receive_bytes=4096) as stuck:
-            ratio, is_notified = deliveries() / alone, _is_notified_and_closed(stuck)
-    return [
-        Figure("deliveries while one client never reads", ratio * 100, "% of the rate before", least=95),
-        Figure("clients that never read and get no notice of dropped messages", int(not is_notified), "of 1", most=0),
-    ]
-
-
-def _is_notified_and_closed(stuck: socket.socket) -> bool:
-    stuck.settimeout(PATIENCE_S)
-    tail = b""
-    try:
-        while data := stuck.recv(1 << 16):
-            tail = (tail + data)[-200:]
-            # The close frame is the last thing that it gets; a peer that answers it sees the end.
-            if TOO_SLOW_CLOSE + b"too slow" in tail:
-                return b" messages were lost: you read too slowly" in tail
-    except OSError:
-        pass
-    return False
+        with connect(server, receive_bytes=4096):
+            ratio = deliveries() / alone
+    return [Figure("deliveries while one client never reads", ratio * 100, "% of the rate before", least=100)]

@@ -14,14 +14,14 @@ import uvloop
 from aiohttp import web
 
 from helios_desktop.protocol.codec import encode
-from helios_desktop.protocol.messages import PeerChange, Status
+from helios_desktop.protocol.messages import PeerChange
 from helios_gateway.access import AccessPolicy, AccessRules
 from helios_gateway.accounts.accounts import Account, AccountRole, FixedAccounts
 from helios_gateway.accounts.auth import AuthService
 from helios_gateway.admission.connections import ClientLimits, Port
 from helios_gateway.admission.limits import Limits
-from helios_gateway.clusters.cluster import AdminReads, NodeEvent, Notice
-from helios_gateway.clusters.simulated import SimulatedAdmin
+from helios_gateway.clusters.cluster import NodeEvent, Notice
+from helios_gateway.clusters.simulated import SimulatedCluster
 from helios_gateway.gateway import create_app
 from helios_gateway.metrics import Metrics
 from helios_gateway.simulation.simulation import Simulation
@@ -33,44 +33,12 @@ CHANGE = PeerChange("node4", "added", "localhost:8004")
 Publish = Callable[[], Awaitable[None]]
 
 
-class BurstCluster:
-    """A cluster of one node that reports a peer change on request."""
+class BurstCluster(SimulatedCluster):
+    """A simulated cluster that does not run, and reports a peer change on request."""
 
-    is_simulated = True
-
-    def __init__(self) -> None:
-        simulation = Simulation(seed=1, is_calm=True)
-        self._admin = SimulatedAdmin(simulation.view, lambda: simulation.now_s, lambda _: 0)
-        self._see: Callable[[Notice], None] = print
-
-    def members(self) -> tuple[str, ...]:
-        """Only one."""
-        return ("node1",)
-
-    def is_running(self, node: str) -> bool:
-        """It is."""
-        return node == "node1"
-
-    def listen(self, see: Callable[[Notice], None]) -> None:
+    def listen(self, listener: Callable[[Notice], None]) -> None:
         """Keep the listener."""
-        self._see = see
-
-    def status(self, node: str) -> Status:
-        """Any."""
-        return Status(node_id=node, state="Leader", term=1, commit_index=1, last_applied=1, leader=node, peers=())
-
-    def latency(self, node: str) -> None:
-        """Never asked for."""
-        raise NotImplementedError
-
-    def uptime(self, node: str) -> None:
-        """Never asked for."""
-        raise NotImplementedError
-
-    @property
-    def admin(self) -> AdminReads:
-        """Never asked for, but there."""
-        return self._admin
+        self._see = listener
 
     async def publish(self) -> None:
         """Report a peer change."""
@@ -80,11 +48,11 @@ class BurstCluster:
 async def serve_gateway() -> tuple[str, Publish]:
     """Our hub and socket, with cadences so slow that only bursts are sent; a slow reader is given up early."""
     limits = Limits(status_s=3600, latency_s=3600, uptime_s=3600, lag_s=0.2)
-    cluster = BurstCluster()
+    cluster = BurstCluster(Simulation(seed=1, is_calm=True), now_ns=time.time_ns)
     accounts = FixedAccounts({Account("admin", AccountRole.ADMIN): PASSWORD})
     authority = AuthService(accounts, now_s=time.time)
     metrics = Metrics()
-    hub = Hub(cluster, authority, Envelopes("bench", time.time_ns), limits, metrics)  # type: ignore[arg-type]  # no latency, no uptime: no beat asks
+    hub = Hub(cluster, authority, Envelopes("bench", time.time_ns), limits, metrics)
     bounds = ClientLimits(limits, metrics, accounts)
     app = create_app(
         node="node1",

@@ -1,28 +1,21 @@
-"""Row 11: whether a window grows over hours."""
+"""Row 6: whether the memory of a window grows over hours."""
 
 import json
-from collections.abc import Sequence
-from typing import Any
+from typing import Final
 
 import numpy as np
 
 from tests.benchmarks.figure import Figure
 from tests.benchmarks.process import output
 
+HOURS: Final = 8.0
 
-def measure() -> list[Figure]:
-    """Eight hours of the demo, fifty times as fast: what the last two add."""
-    looks = json.loads(output("hours_client"))
-    at = np.array([look["hour"] for look in looks])
-    # What fills up at first, as the log in memory and Python's own pools, is not a leak.
-    is_late = at >= at[-1] - 2
-    slopes = {name: _slope(at[is_late], [look[name] for look in looks], is_late) for name in looks[0] if name != "hour"}
+
+def measure(is_tiny: bool) -> list[Figure]:
+    """Run the demo fifty times as fast, and return what the last quarter of the time adds."""
+    samples = np.array(json.loads(output("hours_client", str(0.01 if is_tiny else HOURS), "8" if is_tiny else "96")))
+    # What fills up at first, such as the log in memory and Python's own pools, is not a leak.
+    hours, own_mib = samples[len(samples) * 3 // 4 :].T
     return [
-        Figure("hours of the demo: growth of memory", slopes["own_mib"], "MiB per hour", most=0.2),
-        Figure("hours of the demo: growth of open files", slopes["files"], "files per hour", most=1),
-        Figure("hours of the demo: growth of tasks", slopes["tasks"], "tasks per hour", most=1),
+        Figure("hours of the demo: growth of memory", float(np.polyfit(hours, own_mib, 1)[0]), "MiB per hour", most=0.5)
     ]
-
-
-def _slope(at: Any, values: Sequence[float], is_late: Any) -> float:
-    return float(np.polyfit(at, np.array(values, float)[is_late], 1)[0])

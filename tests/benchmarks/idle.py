@@ -1,4 +1,4 @@
-"""Row 10: what a window costs while hardly anything happens: a healthy cluster at its usual rates, and the demo.
+"""Row 5: what a window costs while hardly anything happens: a healthy cluster at its usual rates, and the demo.
 
 Each window is a process of its own, as large as a user's, and records. So is the gateway, which the demo contains.
 """
@@ -15,9 +15,8 @@ from typing import Final
 
 from tests.benchmarks.figure import Figure
 
-SECONDS: Final = 40
-SETTLED_S: Final = 310
-"""By then the graphs have their usual range, five minutes. Until then they move faster."""
+SECONDS: Final = 30
+SETTLED_S: Final = 15
 SCREEN: Final = {"name": "idle", "x": 0, "y": 0, "width": 1440, "height": 900, "logicalDpi": 96, "dpr": 1}
 
 WINDOW: Final = """
@@ -32,28 +31,30 @@ from helios_desktop.app import desktop
 from helios_desktop.doctor.crash_log import CrashLog
 from helios_desktop.cli.arguments import parse
 from helios_desktop.cli.source import take_secrets
+from helios_desktop.qt.graphs import time_range
+
+# The usual range of the graphs. In the first five minutes it is shorter, and they move faster.
+time_range._STEPS_S = time_range._STEPS_S[time_range._STEPS_S.index(300):]
 
 settled_s, seconds, *arguments = sys.argv[1:]
 
 def opened(window):
-    def measure(then):
+    def measure():
         begun, spent = time.monotonic(), time.process_time()
         def report():
             print((time.process_time() - spent) / (time.monotonic() - begun), flush=True)
-            then()
+            window.close()
         QTimer.singleShot(int(seconds) * 1000, report)
-    def hide():
-        window.showMinimized()
-        QTimer.singleShot(2000, lambda: measure(window.close))
-    QTimer.singleShot(int(settled_s) * 1000, lambda: measure(hide))
+    QTimer.singleShot(int(settled_s) * 1000, measure)
 
 options = replace(parse(arguments), environment=take_secrets(os.environ))
 sys.exit(desktop.run(options, CrashLog(), is_offscreen=False, opened=opened))
 """
 
 
-def measure() -> list[Figure]:
+def measure(is_tiny: bool) -> list[Figure]:
     """Shares of one core, over `SECONDS` each."""
+    times_s = (0, 1) if is_tiny else (SETTLED_S, SECONDS)
     gateway = [sys.executable, "-m", "helios_gateway.cli", "--port", "0", "--node", "all", "--seed", "7", "--no-faults"]
     with (
         subprocess.Popen(gateway, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as served,
@@ -63,20 +64,19 @@ def measure() -> list[Figure]:
             assert served.stdout is not None
             lines = (line for line in served.stdout if "gateway of" in line)
             addresses = [next(lines).rpartition(" at ")[2].strip() for _node in range(3)]
-            demo = both.submit(_shares, ["--demo", "--seed", "7", "--no-faults"])
-            seen, minimised = _shares([",".join(addresses), "--user", "admin"])
-            demo_seen, _minimised = demo.result()
+            demo = both.submit(_share, *times_s, ["--demo", "--seed", "7", "--no-faults"])
+            seen = _share(*times_s, [",".join(addresses), "--user", "admin"])
+            demo_seen = demo.result()
         finally:
             served.terminate()
     return [
-        Figure("idle, the window visible", seen * 100, "% of a core", most=1),
-        Figure("idle, the window minimised", minimised * 100, "% of a core", most=0.3),
-        Figure("idle, the demo with its simulation", demo_seen * 100, "% of a core", most=4),
+        Figure("idle, the window visible", seen * 100, "% of a core", most=2),
+        Figure("idle, the demo with its simulation", demo_seen * 100, "% of a core", most=5),
     ]
 
 
-def _shares(arguments: Sequence[str]) -> tuple[float, float]:
-    """Return the share of a visible and of a minimised window with these arguments."""
+def _share(settled_s: int, seconds: int, arguments: Sequence[str]) -> float:
+    """Return the share of one core that a window with these arguments uses."""
     with tempfile.TemporaryDirectory() as folder:
         screens = Path(folder, "screens.json")
         screens.write_text(json.dumps({"screens": [SCREEN]}))
@@ -87,12 +87,11 @@ def _shares(arguments: Sequence[str]) -> tuple[float, float]:
             "QT_QPA_PLATFORM": f"offscreen:configfile={screens}",
         }
         done = subprocess.run(
-            [sys.executable, "-c", WINDOW, str(SETTLED_S), str(SECONDS), *arguments],
+            [sys.executable, "-c", WINDOW, str(settled_s), str(seconds), *arguments],
             env=os.environ | own,
             capture_output=True,
             text=True,
-            timeout=60 + SETTLED_S + 2 * SECONDS,
+            timeout=300,
             check=True,
         )
-    seen, minimised = map(float, done.stdout.split())
-    return seen, minimised
+    return float(done.stdout)

@@ -1,6 +1,5 @@
 """Processes of this folder's modules, and what one holds in memory."""
 
-import os
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -58,9 +57,3 @@ def own_mib() -> float:
     """What this process holds without the pages of files, which the system can drop at any time."""
     status = Path("/proc/self/status").read_text()
     return int(status.partition("RssAnon:")[2].split()[0]) / 1024
-
-
-def resident_mib() -> float:
-    """What this process holds."""
-    pages = int(Path("/proc/self/statm").read_text().split()[1])
-    return pages * os.sysconf("SC_PAGE_SIZE") / 2**20

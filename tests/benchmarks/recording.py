@@ -1,81 +1,65 @@
-"""Rows 13 and 15: a recording of a million events is exported as CSV, and opened.
+"""Row 7: a recorded week of three etcd members is opened, its incidents are listed, and its report is written."""
 
-The yardstick of the export is the shell of SQLite, which writes fewer columns of the same events from a plain table.
-"""
-
+import asyncio
+import hashlib
 import os
-import shutil
-import sqlite3
 import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Callable
-from contextlib import closing
-from functools import partial
 from pathlib import Path
+from typing import Final
 
-from helios_desktop.journal.reader import JournalReader
-from tests.benchmarks.figure import Figure, Peer, spaced
+from tests.benchmarks.day import record
+from tests.benchmarks.figure import Figure, Peer
+from tests.benchmarks.process import ROOT
 from tests.benchmarks.start import first_paint_s
-from tests.benchmarks.timeline import EVENTS, million_events
 
-ROUNDS = 3
-QUERY = "SELECT datetime(at_ns / 1000000000, 'unixepoch'), type, node, severity, summary FROM event ORDER BY id"
-
-
-def export() -> list[Figure]:
-    """The best of three exports, in turn with SQLite's."""
-    if (shell := shutil.which("sqlite3")) is None:
-        raise FileNotFoundError("the sqlite3 shell, which is what the export is compared with")
-    with million_events() as path, tempfile.TemporaryDirectory() as folder:
-        plain, written = Path(folder) / "plain.db", Path(folder) / "events.csv"
-        _write_plain(path, plain)
-        command = [
-            sys.executable,
-            "-m",
-            "helios_desktop",
-            "export",
-            str(path),
-            "--format",
-            "csv",
-            "--out",
-            str(written),
-        ]
-        env = os.environ | {"PYTHONDONTWRITEBYTECODE": ""}  # an installed program has compiled modules
-        ours, theirs = float("inf"), float("inf")
-        for _ in range(ROUNDS):
-            with (Path(folder) / "plain.csv").open("wb") as out:
-                theirs = min(theirs, _taken_s(partial(subprocess.run, [shell, "-csv", plain, QUERY], stdout=out)))
-            ours = min(ours, _taken_s(partial(subprocess.run, command, env=env, check=True, capture_output=True)))
-    return [Figure(f"CSV of {spaced(EVENTS)} events", ours, "s", most=5, peer=Peer("sqlite3, five columns", theirs))]
+ROUNDS: Final = 3
+HOURS: Final = 7 * 24
+ELECTIONS: Final = 14
+_WRITERS: Final = ("helios_desktop/journal/**/*.py", "helios_desktop/cluster/**/*.py", "tests/benchmarks/day.py")
+"""The code that decides what a recording contains."""
 
 
-def opening() -> list[Figure]:
-    """The best of three starts with the recording, in turn with those without any."""
-    with million_events() as path:
-        first_paint_s(str(path))
-        pairs = [(first_paint_s(str(path)), first_paint_s()) for _ in range(ROUNDS)]
-    ours, without = (min(times) for times in zip(*pairs, strict=True))
-    return [Figure(f"open {spaced(EVENTS)} events", ours, "s", most=1.5, peer=Peer("without a recording", without))]
-
-
-def _write_plain(path: Path, plain: Path) -> None:
-    """Write the events as rows of a table that has only these columns."""
-    with closing(sqlite3.connect(plain)) as connection, JournalReader(path) as reader, reader.snapshot() as blocks:
-        connection.execute("CREATE TABLE event (id INTEGER PRIMARY KEY, at_ns, type, node, severity, summary)")
-        for block in blocks:
-            connection.executemany(
-                "INSERT INTO event VALUES (?, ?, ?, ?, ?, ?)",
-                [
-                    (one.number, one.at_ns, one.facet.type, one.facet.node, one.facet.severity, one.summary)
-                    for one in reader.events_of_block(block)
-                ],
+def measure(is_tiny: bool) -> list[Figure]:
+    """Return the best of some runs of each, in turn with starts of the window without a recording."""
+    with tempfile.TemporaryDirectory() as name:
+        folder = Path(name)
+        path = _recording(folder, 0.05) if is_tiny else _recording(ROOT / "build" / "bench", HOURS)
+        rounds = [
+            (
+                first_paint_s(),
+                first_paint_s(str(path)),
+                _command_s(folder, "incidents", str(path)),
+                _command_s(folder, "report", str(path), "--out", str(folder / "report.html")),
             )
-        connection.commit()
+            for _ in range(1 if is_tiny else ROUNDS)
+        ]
+    without, *ours = (min(times) for times in zip(*rounds, strict=True))
+    return [
+        Figure(f"a recorded week: {what}", taken_s, "s", most=3, peer=Peer("a start without it", without))
+        for what, taken_s in zip(("open it", "list its incidents", "write its report"), ours, strict=True)
+    ]
 
 
-def _taken_s(call: Callable[[], object]) -> float:
-    begin = time.perf_counter()
-    call()
-    return time.perf_counter() - begin
+def _recording(folder: Path, hours: float) -> Path:
+    """Return a recording in this folder. Creating a week takes minutes, so it is kept until the code changes."""
+    code = b"".join(path.read_bytes() for pattern in _WRITERS for path in sorted(ROOT.glob(pattern)))
+    path = folder / f"{hashlib.sha256(code).hexdigest()[:12]}.helios"
+    if not path.exists():
+        folder.mkdir(parents=True, exist_ok=True)
+        for old in folder.glob("*.helios*"):
+            old.unlink()
+        unfinished = folder / "unfinished.helios"
+        asyncio.run(record(unfinished, "etcd", hours, ELECTIONS))
+        unfinished.rename(path)
+    return path
+
+
+def _command_s(home: Path, *arguments: str) -> float:
+    own = {"XDG_DATA_HOME": str(home), "XDG_CONFIG_HOME": str(home), "PYTHONDONTWRITEBYTECODE": ""}
+    begun = time.perf_counter()
+    command = [sys.executable, "-m", "helios_desktop", *arguments]
+    subprocess.run(command, env=os.environ | own, stdout=subprocess.DEVNULL, check=True)
+    return time.perf_counter() - begun

@@ -1,4 +1,4 @@
-"""Row 9: from the start of the process to the first paint, and to live demo data in the widgets.
+"""Row 4: from the start of the process to the first paint, and to live demo data in the widgets.
 
 The yardstick is a bare PySide6 + pyqtgraph window on the same loop library, started in turn with ours.
 """
@@ -87,21 +87,22 @@ sys.exit(desktop.run(parse(arguments), CrashLog(), is_offscreen=False, opened=op
 DEMO = ("--demo", "--no-faults")
 
 
-def measure() -> list[Figure]:
+def measure(is_tiny: bool) -> list[Figure]:
     """Median of five starts of each, in turn, after one that leaves compiled modules behind, as installing does."""
-    _start(OURS, *DEMO)
+    if not is_tiny:
+        _start(OURS, *DEMO)
     bare: list[float] = []
     first: list[float] = []
     live: list[float] = []
-    for _ in range(ROUNDS):
+    for _ in range(1 if is_tiny else ROUNDS):
         bare += _start(BARE)
         painted, first_status = _start(OURS, *DEMO)
         first.append(painted)
         live.append(first_status)
     peer = Peer("a bare window", statistics.median(bare))
     return [
-        Figure("process start to first paint", statistics.median(first), "s", most=2, peer=peer),
-        Figure("process start to live demo data", statistics.median(live), "s", most=3, peer=peer),
+        Figure("process start to first paint", statistics.median(first), "s", most=1.6, peer=peer),
+        Figure("process start to live demo data", statistics.median(live), "s", most=2.5, peer=peer),
     ]
 
 
@@ -119,7 +120,7 @@ def _start(program: str, *arguments: str) -> list[float]:
             env=os.environ | {"XDG_DATA_HOME": folder, "XDG_CONFIG_HOME": folder, "PYTHONDONTWRITEBYTECODE": ""},
             capture_output=True,
             text=True,
-            timeout=60,
+            timeout=300,
             check=True,
         )
     return [(int(at) - begun) / 1e9 for at in done.stdout.split()]

@@ -1,4 +1,4 @@
-"""The server process of rows 5 and 6: one WebSocket over which messages come as fast as they are read, or at a pace.
+"""The server process of row 3: one WebSocket over which messages come as fast as they are read, or at a pace.
 
 Nothing of ours and nothing of aiohttp's is in it, so that it is never what one waits for. Its port goes to stdout;
 `go N` on stdin makes and sends N messages of the guide's mix, `go N RATE` so many of them a second; then a line `sent`

@@ -1,4 +1,4 @@
-"""The program with its window, on files of its own: what the client processes of rows 6 and 11 measure."""
+"""The program with its window, on files of its own: what the client processes of rows 3 and 6 measure."""
 
 import json
 from collections.abc import Awaitable, Callable

@@ -1,7 +1,7 @@
-"""The window process of row 6: it watches one gateway for some seconds, records all, and prints what it measured.
+"""The window process of row 3: it watches one gateway for some seconds, records all, and prints what it measured.
 
 `python -m tests.benchmarks.window_client PORT MESSAGES FOLDER`; a line `ready` goes to stdout before the messages are
-due, and one JSON object at the end. Processor time and memory are those of this process alone.
+due, and one JSON object at the end.
 """
 
 import asyncio
@@ -87,26 +87,21 @@ async def measure(window: MainWindow, host: WindowHost, port: int, messages: int
     stop = threading.Event()
     clicking = threading.Thread(target=_click_on, args=(watcher, stop), daemon=True)
     watcher.paints.clear()
-    begun, spent = time.perf_counter(), time.process_time()
+    begun = time.perf_counter()
     print("ready", flush=True)
     clicking.start()
     await _until(lambda: _seen(monitor) > messages)
-    took_s, busy_s = time.perf_counter() - begun, time.process_time() - spent
+    took_s = time.perf_counter() - begun
     stop.set()
     clicking.join()
-    pss_mib = _pss_mib()
-    at = time.perf_counter()
-    await _until(lambda: monitor.recording is not None and monitor.recording.last_event >= monitor.log.end - 1)
-    lag_s = time.perf_counter() - at
+    assert monitor.recording is not None
+    unrecorded = await monitor.close_recording()
     gaps = [after - before for before, after in zip(watcher.paints, watcher.paints[1:], strict=False)]
     return {
         "took_s": took_s,
-        "busy": busy_s / took_s,
         "gaps_s": sorted(gaps),
         "clicks_s": sorted(watcher.answers),
-        "pss_mib": pss_mib,
-        "lag_s": lag_s,
-        "lost": sum(observer.lost for observer in monitor.state.observers.values()),
+        "lost": unrecorded + sum(observer.lost for observer in monitor.state.observers.values()),
     }
 
 
@@ -123,11 +118,6 @@ async def _until(condition: Callable[[], bool]) -> None:
 def _click_on(watcher: Watcher, stop: threading.Event) -> None:
     while not stop.wait(CLICK_EVERY_S):
         watcher.click()
-
-
-def _pss_mib() -> float:
-    lines = Path("/proc/self/smaps_rollup").read_text().splitlines()
-    return next(int(line.split()[1]) / 1024 for line in lines if line.startswith("Pss:"))
 
 
 if __name__ == "__main__":

@@ -22,11 +22,12 @@ PAGE: Final = """\
 ![The figure of each row that is closest to its target, in per cent of the target](pictures/performance-targets.svg)
 
 `make bench` measures and prints these figures. It does not change this page, because the machine may be busy. To update
-the page, use `make bench ARGS=--save`, or `make bench ARGS="--save 4 12"` for two rows.
+the page, use `make bench ARGS=--save`, or `make bench ARGS="--save 6 7"` for two rows. These two take about ten
+minutes each, and run only if they are named. `make test` runs each row once at a tiny size, and ignores its figures.
 
-## Comparison with other libraries
+## Comparisons
 
-Time for the same work in the same run, in per cent of the other library's time:
+Time for the same work in the same run, in per cent of the peer's time:
 
 ![Our time in per cent of the other's](pictures/performance-peers.svg)
 
@@ -40,45 +41,27 @@ The Go gateway and its web page are not included, because they are not installed
 
 ## How each row is measured
 
-Both sides of a ratio are measured in the same run. Absolute figures, like those of row 6, are worse on a busy or slow
-machine. The libraries in rows 5 and 7 show how fast it is: their figures on the machine for which the targets were set
-are below. None of this is a timed test.
+Both sides of a ratio are measured in the same run. Absolute figures, like those of row 3, are worse on a busy or slow
+machine. None of this is a timed test.
 
 1. Gateway fan-out: processor time of the gateway per delivered message, compared with aiohttp's `send_str`.
-2. Dropped messages in a burst to many clients.
-3. Deliveries to other clients after one connects that never reads, compared with before.
-4. Decoding into typed values, compared with `json.loads` alone: documented messages, and the status of the Go gateway.
-5. From the socket to the cluster's state: read, record, decode, apply, infer events. Processor time of all threads
-   until everything is on the disk. The process is bound to one core if the system allows it. The target is 40 000
-   messages per second if a `send_str` of row 1 takes 4.6 µs, and the same ratio on a slower or busy machine.
-6. The live window under load for ten seconds, with all panels visible and everything recorded. Another process sends
-   the messages. The figure for 40 000 events per second has no target.
-7. Graphs: processor time per frame with ten live curves. The targets are 6 and 12 ms if pyqtgraph's default takes 9 and
-   107 ms, and the same ratio on a slower or busy machine.
-8. The timeline with 1 000 000 recorded events: time until the first rows of many filters of each kind, and memory
-   after all of them. The recording is created first, which takes a minute or two. `HELIOS_BENCH_JOURNAL` uses an
-   existing one, and `HELIOS_BENCH_LARGE` one with ten million events, for the memory at that size
-   (`python -m tests.benchmarks.journal_file --events 10000000 FILE`). The file is in the system's cache: from the disk,
-   a search for the most frequent word took a quarter of a second.
-9. From process start to first paint, and to live demo data, compared with an empty PySide6 and pyqtgraph window. The
+2. Dropped messages in a burst to many clients. Deliveries to other clients after one connects that never reads,
+   compared with before.
+3. The live window under load for ten seconds, with all panels visible and everything recorded. Another process sends
+   the messages. Under overload, it sends as many at once: the window can fall behind then, but must lose nothing.
+4. From process start to first paint, and to live demo data, compared with an empty PySide6 and pyqtgraph window. The
    program starts once before the measurement, because installed programs have compiled modules.
-10. Idle: processor time of a window that shows and records a healthy cluster of three nodes at its usual message rate,
-    after five minutes. The demo also runs its simulation and its gateways.
-11. Eight hours of the demo at 50× in the window: growth of memory, open files and tasks in the last two. Memory is
-    what the process has allocated, without mapped files. SQLite's caches, 2 MB per connection, are still filling then.
-12. The simulation: five nodes, 10 ms ticks, against real time.
-13. `export --format csv` of 1 000 000 recorded events, compared with the time in which the shell of SQLite writes the
-    time, type, node, severity and summary of the same events from a plain table.
-
-<!-- -->
-
-15. From process start until the window shows a recording of 1 000 000 events, compared with a start without one.
-
-<!-- -->
-
-18. The size of the journal of three calm nodes, as of a whole day. Two hours are recorded in virtual time.
+5. Idle: processor time of a window that shows and records a healthy cluster of three nodes at its usual message rate,
+   for 30 s in its first minute. The graphs have their usual range of five minutes from the start. The demo also runs
+   its simulation and its gateways.
+6. Eight hours of the demo at 50× in the window: growth of memory in the last two. Memory is what the process has
+   allocated, without mapped files. SQLite's caches, 2 MB per connection, are still filling then.
+7. A recorded week of three etcd members with two elections per day: from process start until the window shows it, until
+   `incidents` ends, and until `report` ends, each compared with a start of the window without a recording. Creating
+   the recording takes most of the time, so it is kept in `build/bench` until the journal or the fold changes.
+8. The size of the journal of three calm nodes, as of a whole day. Two hours are recorded in virtual time.
 """
-ROWS: Final = (*range(1, 14), 15, 18)
+ROWS: Final = range(1, 9)
 
 
 @dataclass(frozen=True)

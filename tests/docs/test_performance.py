@@ -1,7 +1,9 @@
-"""The performance page begins with missed targets, and has all results."""
+"""The performance page begins with missed targets, and has all results. Each benchmark works."""
 
+import math
 import re
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Final
 from xml.etree import ElementTree as ET
@@ -80,7 +82,7 @@ def test_run_of_one_row_replaces_only_that_row() -> None:
 def test_run_prints_missed_targets_and_saves_only_with_the_option(
     results_file: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr(bench, "MEASURES", {1: lambda: [FAST], 2: lambda: [SLOW]})
+    monkeypatch.setattr(bench, "MEASURES", {1: lambda _is_tiny: [FAST], 2: lambda _is_tiny: [SLOW]})
     monkeypatch.setattr(bench, "tune", lambda: None)
     monkeypatch.setenv("QT_QPA_PLATFORM", "offscreen")  # the benchmark changes it
     before = results_file.read_bytes()
@@ -97,3 +99,13 @@ def test_run_prints_missed_targets_and_saves_only_with_the_option(
 def test_page_explains_the_measurement_of_each_row() -> None:
     numbers = re.findall(r"^(\d+)\. ", performance.PAGE, re.MULTILINE)
     assert [int(number) for number in numbers] == list(performance.ROWS) == list(bench.MEASURES)
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="the benchmarks read /proc")
+@pytest.mark.parametrize("row", bench.MEASURES)
+def test_benchmark_runs_at_a_tiny_size(row: int) -> None:
+    # A thread of its own, because some run an event loop, and pytest-asyncio owns that of this thread.
+    with ThreadPoolExecutor(1) as thread:
+        figures = thread.submit(bench.MEASURES[row], True).result()
+    assert figures
+    assert all(math.isfinite(figure.judged) and figure.is_met is not None for figure in figures), figures
