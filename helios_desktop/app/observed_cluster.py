@@ -17,6 +17,7 @@ from helios_desktop.app.program import watch
 from helios_desktop.cli.options import SourceOptions
 from helios_desktop.cli.output import CommandError
 from helios_desktop.cli.source import MissingLoginError, resolve_target
+from helios_desktop.cluster.health import is_state_old
 from helios_desktop.cluster.series import split_samples
 from helios_desktop.cluster.state import ObserverState, find_reporters
 from helios_desktop.config.saved_clusters import Profiles
@@ -104,7 +105,9 @@ async def _find_nats(servers: str, secrets: Secrets) -> "NatsAccess":
     try:
         from helios_desktop.app.shared_stream import find_access  # noqa: PLC0415 - needs an extra
     except ModuleNotFoundError:
-        raise SourceError("nats-py is missing: install helios-desktop[nats], or leave out --nats") from None
+        raise SourceError(
+            "nats-py is missing: run pip install '.[nats]' in the project's folder, or leave out --nats"
+        ) from None
     try:
         return await find_access(servers, secrets)
     except ValueError as error:
@@ -171,7 +174,10 @@ class ObservedCluster:
 
     def is_running(self, node: str) -> bool:
         """Return whether the node reports a status at present."""
-        return node in self._running
+        # A shared stream reports its own silence, and what its gateways send must not depend on their clocks.
+        monitor = self._monitor if self._stream is None else None
+        is_stuck = monitor is not None and is_state_old(monitor.state, monitor.now_ns())
+        return node in self._running and not is_stuck
 
     def listen(self, listener: Callable[[Notice], None]) -> None:
         """Call `listener` with each notice."""

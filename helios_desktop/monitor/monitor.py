@@ -236,6 +236,7 @@ class Monitor:
         """Whether a gateway passes on its observations, ticks included."""
         self._is_cut_off = False
         """Whether the connection to such a gateway is lost. What happens here meanwhile is not recorded."""
+        self._held_checkpoint: Checkpoint | None = None
         self.is_recording = True
         """False while the relay repeats what happened before this process started."""
         self._history_fetcher = fetch_history if relay is None else None
@@ -475,7 +476,15 @@ class Monitor:
     # A gateway that passes on its observations
 
     def _on_relayed(self, text: str) -> None:
-        self.apply_relayed(read_relayed(text))
+        message = read_relayed(text)
+        if self._is_cut_off and isinstance(message, Checkpoint):
+            # A gateway whose monitor is stuck sends its old state, too. Only an observation shows that it works again.
+            self._held_checkpoint = message
+        elif message:
+            held, self._held_checkpoint = self._held_checkpoint, None
+            if held is not None:
+                self.apply_relayed(held)
+            self.apply_relayed(message)
 
     def apply_relayed(self, message: Checkpoint | Sequence[Observation]) -> None:
         """Apply what another process has observed. It begins with a checkpoint, also after `cut_off`."""

@@ -7,6 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.programs import skip_unless_ci
+
 ROOT = Path(__file__).parents[2]
 
 
@@ -79,3 +81,28 @@ def test_ci_runs_the_test_command_of_the_readme() -> None:
     assert "make test" in (ROOT / ".ci" / "run").read_text()
     assert "make test" in (ROOT / "README.md").read_text()
     assert os.access(ROOT / ".ci" / "run", os.X_OK)
+
+
+@pytest.mark.parametrize(("failing", "code"), [("etcd", 2), ("nats", 2), ("nothing", 0)])
+def test_ci_fails_if_a_server_cannot_be_downloaded(tmp_path: Path, failing: str, code: int) -> None:
+    tools = tools_in(tmp_path, "dirname", "sort", "head", "cut")
+    scripts = {
+        "make": f'case "$*" in *{failing}*) exit 2;; esac; echo "$* $CI"',
+        "id": "echo 1000",
+        "python3": "echo 3.11.2 /python",
+    }
+    for name, script in scripts.items():
+        (tools / name).write_text(f"#!/bin/sh\n{script}\n")
+        (tools / name).chmod(0o755)
+    done = subprocess.run(["/bin/sh", ROOT / ".ci" / "run"], env={"PATH": str(tools)}, capture_output=True, text=True)
+    assert (done.returncode, "test true" in done.stdout) == (code, code == 0)
+
+
+@pytest.mark.parametrize(("ci", "outcome"), [("true", pytest.fail.Exception), ("", pytest.skip.Exception)])
+def test_missing_program_fails_a_test_only_in_ci(
+    monkeypatch: pytest.MonkeyPatch, ci: str, outcome: type[BaseException]
+) -> None:
+    monkeypatch.setenv("CI", ci)
+    with pytest.raises((pytest.fail.Exception, pytest.skip.Exception)) as raised:
+        skip_unless_ci("etcd is missing")
+    assert raised.type is outcome

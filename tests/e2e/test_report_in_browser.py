@@ -3,7 +3,6 @@
 import asyncio
 import random
 import re
-import shutil
 import struct
 import subprocess
 from collections.abc import Callable
@@ -24,12 +23,9 @@ from helios_desktop.observation import Observation
 from helios_desktop.sources.helios.address import parse_address
 from helios_desktop.sources.helios.credentials import Credentials
 from helios_gateway.gateway import embedded_gateway
+from tests.page.browser import find_chromium
 from tests.unit.export.reported import Element, read_page, section, sentences
 
-CHROMIUM = next(
-    (found for name in ("chromium", "chromium-browser", "google-chrome") if (found := shutil.which(name))), None
-)
-needs_chromium = pytest.mark.skipif(CHROMIUM is None, reason="Chromium is not installed")
 MEASURE = """<!DOCTYPE html><title>measuring</title>
 <iframe src="{url}" style="width:{width}px;height:800px;border:0"></iframe>
 <script>
@@ -102,10 +98,10 @@ def recorded(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, str]:
 
 def chromium(folder: Path, *arguments: str) -> str:
     """Run Chromium without a screen, and return its output."""
-    assert CHROMIUM is not None
     done = subprocess.run(
         [
-            CHROMIUM, "--headless", "--no-sandbox", "--disable-gpu", "--hide-scrollbars", "--disable-dev-shm-usage",
+            find_chromium(), "--headless", "--no-sandbox", "--disable-gpu", "--hide-scrollbars",
+            "--disable-dev-shm-usage",
             f"--user-data-dir={folder / 'profile'}", *arguments,
         ],
         capture_output=True, text=True, timeout=180, check=True,
@@ -125,7 +121,6 @@ def test_report_of_the_demo_has_the_election(recorded: tuple[Path, str]) -> None
     assert [name.text for name in section(page, "Timeline").all("bdi")] == ["node1", "node2", "node3"]
 
 
-@needs_chromium
 def test_browser_finds_the_same_elements(recorded: tuple[Path, str], tmp_path: Path) -> None:
     report, _stopped = recorded
     read = read_page(chromium(tmp_path, "--dump-dom", report.as_uri()))
@@ -137,7 +132,6 @@ def _tags(page: Element) -> list[str]:
     return [element.tag for element in page.all()]
 
 
-@needs_chromium
 @pytest.mark.parametrize("width", [320, 375, 768, 1280])
 def test_page_fits_every_screen_width(recorded: tuple[Path, str], tmp_path: Path, width: int) -> None:
     report, _stopped = recorded
@@ -149,7 +143,6 @@ def test_page_fits_every_screen_width(recorded: tuple[Path, str], tmp_path: Path
     assert measured.groups() == (str(width), str(width))
 
 
-@needs_chromium
 def test_page_is_drawn_and_printed_on_few_pages(recorded: tuple[Path, str], tmp_path: Path) -> None:
     report, _stopped = recorded
     picture, paper = tmp_path / "report.png", tmp_path / "report.pdf"

@@ -1,4 +1,4 @@
-"""Real etcd clusters for tests, which are skipped if etcd is missing."""
+"""Real etcd clusters for tests, which are skipped if etcd is missing, except in CI."""
 
 import subprocess
 from collections.abc import AsyncIterator, Callable
@@ -8,16 +8,17 @@ import pytest
 import trustme
 
 from tests.etcd.cluster import ETCD, Certificates, Cluster
+from tests.programs import skip_unless_ci
 
 
 @pytest.fixture(scope="session")
 def etcd_version() -> str:
     """The version of etcd, for example `3.5.16`."""
     if not ETCD:
-        pytest.skip("etcd is missing: run `make etcd`, or set HELIOS_ETCD to the folder that contains it")
+        skip_unless_ci("etcd is missing: run `make etcd`, or set HELIOS_ETCD to the folder that contains it")
     version = subprocess.run([ETCD, "--version"], capture_output=True, check=True, text=True).stdout.split()[2]
     if version.startswith("3.4."):
-        pytest.skip(f"etcd {version} is too old: run `make etcd`, or set HELIOS_ETCD to the folder of a newer one")
+        skip_unless_ci(f"etcd {version} is too old: run `make etcd`, or set HELIOS_ETCD to the folder of a newer one")
     return version
 
 

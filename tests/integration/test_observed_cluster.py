@@ -3,6 +3,7 @@
 import asyncio
 import math
 import random
+import re
 import time
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager, closing
@@ -19,6 +20,8 @@ from helios_desktop.app.observed_cluster import ObservedCluster
 from helios_desktop.app.program import journal_of, watch
 from helios_desktop.cli.fetch import fetch
 from helios_desktop.cli.options import FetchOptions
+from helios_desktop.cli.overview import show_overview
+from helios_desktop.cluster import health
 from helios_desktop.cluster.health import Health, assess
 from helios_desktop.cluster.series import new_samples
 from helios_desktop.config.settings_file import SettingsFile
@@ -33,6 +36,7 @@ from helios_desktop.monitor.state_at import place_at
 from helios_desktop.observation import Cause
 from helios_desktop.protocol.rest import LOGIN_PATHS
 from helios_desktop.protocol.timestamps import NS
+from helios_desktop.sources.helios import connection, timers
 from helios_desktop.sources.helios.address import parse_address
 from helios_desktop.sources.helios.credentials import Credentials
 from helios_desktop.sources.helios.failures import CallError
@@ -194,6 +198,36 @@ async def test_desktop_app_knows_nothing_without_the_gateway_and_everything_afte
         async with observed.serving():
             monitor.reconnect_now()
             await until(lambda: assess(monitor.state).level is Health.HEALTHY)
+
+
+async def test_no_client_says_healthy_while_the_gateways_monitor_is_stuck(
+    observed: Observed, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(timers, "_RECEIVE_TIMEOUT_NS", 2 * NS)
+    monkeypatch.setattr(connection, "PING_INTERVAL_S", 0.2)
+    monkeypatch.setattr(health, "STALE_AFTER_NS", 3 * NS)
+    terminal = StringIO()
+
+    def headline() -> str:
+        return ["", *re.findall("^(Healthy|Unknown)", terminal.getvalue(), re.MULTILINE)][-1]
+
+    async with observed.serving(), connected(observed.url) as socket:
+        target = ClusterConfig("Test", (parse_address(observed.url),), ADMIN)
+        monitor = Monitor(target, now_ns=make_clock(), rng=random.Random(1))
+        showing = asyncio.create_task(show_overview(monitor, out=terminal, err=StringIO(), colour=False))
+        try:
+            await until(lambda: headline() == "Healthy")
+            with monkeypatch.context() as stuck:
+                stuck.setattr(observed.cluster._monitor, "_on_observation", lambda _observation: None)
+                stuck.setattr(observed.cluster._monitor, "_apply", lambda: None)
+                await until(lambda: headline() == "Unknown")
+                assert (await next_of(socket, "error"))["data"]["error"].startswith("no status from ")
+                assert (observed.cluster.overview() or {})["health"] == "unknown"
+                assert assess(monitor.state).level is Health.UNKNOWN
+            await until(lambda: headline() == "Healthy")
+        finally:
+            showing.cancel()
+            await asyncio.wait({showing})
 
 
 async def test_desktop_app_that_connects_before_the_journal_is_open_gets_the_state(

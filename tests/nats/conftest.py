@@ -1,9 +1,10 @@
-"""Gateways that share a stream. These tests are skipped if nats-server or etcd is missing."""
+"""Gateways that share a stream. These tests are skipped if nats-server or etcd is missing, except in CI."""
 
 import pytest
 
 from tests.etcd.conftest import create_cluster, etcd_version
 from tests.nats.gateways import NATS_SERVER
+from tests.programs import skip_unless_ci
 
 __all__ = ["create_cluster", "etcd_version"]
 
@@ -11,4 +12,4 @@ __all__ = ["create_cluster", "etcd_version"]
 @pytest.fixture(autouse=True)
 def _nats() -> None:
     if not NATS_SERVER:
-        pytest.skip("nats-server is missing: run `make nats`, or set HELIOS_NATS to the folder that contains it")
+        skip_unless_ci("nats-server is missing: run `make nats`, or set HELIOS_NATS to the folder that contains it")

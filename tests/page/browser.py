@@ -13,9 +13,8 @@ from typing import Any, Final
 
 import aiohttp
 
-CHROMIUM: Final = next(
-    (found for name in ("chromium", "chromium-browser", "google-chrome") if (found := shutil.which(name))), None
-)
+from tests.programs import skip_unless_ci
+
 _OPTIONS: Final = (
     "--headless",
     "--disable-gpu",
@@ -26,6 +25,12 @@ _OPTIONS: Final = (
     "--disable-sync",
     "--remote-debugging-port=0",
 )
+
+
+def find_chromium() -> str:
+    """Return the path of the browser. Without one, the test is skipped, except in CI."""
+    paths = filter(None, map(shutil.which, ("chromium", "chromium-browser", "google-chrome")))
+    return next(paths, None) or skip_unless_ci("Chromium is not installed")
 
 
 class Page:
@@ -73,11 +78,10 @@ class Page:
 @asynccontextmanager
 async def browsing(profile: Path) -> AsyncIterator[Page]:
     """Start the browser with a new profile, and give its page."""
-    assert CHROMIUM is not None
     # Chromium does not start as root with its sandbox.
     options = [*_OPTIONS, *(["--no-sandbox"] if hasattr(os, "geteuid") and os.geteuid() == 0 else [])]
     process = await asyncio.create_subprocess_exec(
-        CHROMIUM, *options, f"--user-data-dir={profile}", "about:blank", stderr=asyncio.subprocess.PIPE
+        find_chromium(), *options, f"--user-data-dir={profile}", "about:blank", stderr=asyncio.subprocess.PIPE
     )
     try:
         assert process.stderr is not None

@@ -436,7 +436,9 @@ class Session:
                 burst = 0
 
     async def _send(self, socket: LiveSocket, text: str) -> None:
-        if not self._connection.is_current(socket.epoch):
+        # A gateway that passes on its observations needs no subscription, and sends a tick every second. Its pongs
+        # would keep the connection alive while it observes nothing.
+        if socket.ws.protocol or not self._connection.is_current(socket.epoch):
             return
         self._on_observation(Observation(self._name, socket.epoch, self._now_ns(), Kind.SENT, text))
         await socket.send(text)

@@ -10,20 +10,36 @@ const PATHS = {
 const LOST = ["unreachable", "partitioned"];
 const REFRESH = "helios-refresh-token";
 const TIME = { day: "numeric", month: "short", hour: "2-digit", minute: "2-digit", second: "2-digit", hour12: false };
-const SIGN_IN_AGAIN = [4401, 4403];
+const FORBIDDEN = "This account may not watch the clusters of this gateway.";
+// The gateway sends an overview every second. This also limits an attempt to connect, and each request.
+const TIMEOUT_MS = 10_000;
 
 let token = "";
 let socket = null;
 let overview = null;
 let failures = 0;
 let retry = 0;
+// Counts the connections that were given up, so that a late response to one of them is ignored.
+let epoch = 0;
+// By `Date`, which goes on while the machine sleeps: when the last overview came, and when the socket last made progress.
+let dataAt = 0;
+let aliveAt = 0;
 
-async function post(path, body, headers = {}) {
-  const response = await fetch(path, {
-    method: "POST", body: JSON.stringify(body), headers: { "Content-Type": "application/json", ...headers },
-  });
+// Throws an error with `status` if the gateway refuses the request, and one without if it does not respond.
+async function request(path, options) {
+  const response = await fetch(path, { ...options, cache: "no-store", signal: AbortSignal.timeout(TIMEOUT_MS) });
   if (!response.ok) throw Object.assign(new Error((await response.text()).trim()), { status: response.status });
   return response.json();
+}
+
+function post(path, body, headers = {}) {
+  return request(path, {
+    method: "POST", body: JSON.stringify(body), headers: { "Content-Type": "application/json", ...headers },
+  });
+}
+
+function listClusters() {
+  return request("api/clusters", { headers: { Authorization: `Bearer ${token}` } });
 }
 
 function accept(login) {
@@ -36,7 +52,9 @@ async function renew() {
   const refreshToken = sessionStorage.getItem(REFRESH);
   if (!refreshToken) return false;
   try {
-    accept(await post("api/auth/refresh", { refresh_token: refreshToken }));
+    const login = await post("api/auth/refresh", { refresh_token: refreshToken });
+    // The user may have signed out meanwhile.
+    if (sessionStorage.getItem(REFRESH) === refreshToken) accept(login);
     return true;
   } catch (error) {
     if (error.status === 401) sessionStorage.removeItem(REFRESH);
@@ -76,10 +94,13 @@ $("logout").addEventListener("click", () => {
 // The clusters. The one that is shown is in the fragment of the address, so that a link can point to it.
 
 async function start() {
-  const response = await fetch("api/clusters", { headers: { Authorization: `Bearer ${token}` } });
-  if (response.status === 403) return askForLogin("This account may not watch the clusters of this gateway.");
-  if (!response.ok) throw new Error(await response.text());
-  const { clusters } = await response.json();
+  let clusters;
+  try {
+    ({ clusters } = await listClusters());
+  } catch (error) {
+    if (error.status === 403) return askForLogin(FORBIDDEN);
+    throw error;
+  }
   $("clusters").replaceChildren(...clusters.map(({ name, path }) => {
     const option = document.createElement("option");
     option.textContent = name;
@@ -98,6 +119,7 @@ function choose() {
   (options.find((option) => option.textContent === wanted) ?? options[0]).selected = true;
   // What is known about the previous cluster must not stay under the name of this one.
   overview = null;
+  dataAt = Date.now();
   document.title = "Helios";
   $("cluster").className = "";
   for (const id of ["environment", "headline", "since", "detail", "members", "incidents"]) $(id).replaceChildren();
@@ -115,6 +137,7 @@ $("clusters").addEventListener("change", (event) => {
 
 function disconnect() {
   clearTimeout(retry);
+  epoch += 1;
   const closing = socket;
   socket = null;
   closing?.close();
@@ -126,28 +149,62 @@ function connect() {
   url.protocol = url.protocol.replace("http", "ws");
   // Browsers cannot set headers here, and the address may be logged.
   socket = new WebSocket(url, ["helios-overview", `bearer.${token}`]);
+  aliveAt = Date.now();
   socket.onmessage = (event) => {
-    const message = JSON.parse(event.data);
-    if (message.type !== "overview") return;
+    // What arrives after the tab has slept can be as old as that sleep.
+    checkSilence();
+    if (event.target !== socket) return;
+    const { type, data } = JSON.parse(event.data);
+    if (type !== "overview" || !data) return;
     failures = 0;
-    overview = message.data;
-    show();
+    dataAt = aliveAt = Date.now();
+    $("connection").textContent = "Live";
+    // Showing the same again would remove the user's selection of text.
+    if (JSON.stringify(data) !== JSON.stringify(overview)) show(data);
   };
-  socket.onclose = async (event) => {
-    if (event.target !== socket) return;
-    overview = overview && { ...overview, health: "unknown", headline: "Unknown", detail: "", since: null };
-    $("connection").textContent = "Reconnecting…";
-    if (overview) show();
-    failures += 1;
-    try {
-      // The gateway gives no reason if it refuses the connection, so the token may have expired.
-      if ((SIGN_IN_AGAIN.includes(event.code) || failures > 1) && !(await renew())) {
-        return askForLogin("The session has ended. Sign in again.");
-      }
-    } catch { /* the gateway is not there: try again later */ }
-    if (event.target !== socket) return;
-    retry = setTimeout(connect, Math.min(30_000, 1000 * 2 ** Math.min(failures - 1, 5)) * (0.5 + Math.random() / 2));
-  };
+  socket.onclose = (event) => event.target === socket && onLost();
+}
+
+// A socket does not close if the gateway freezes, or the route to it is lost.
+function checkSilence() {
+  // The difference is negative if the clock was set back.
+  if (socket && Math.abs(Date.now() - aliveAt) > TIMEOUT_MS) onLost();
+}
+
+function onLost() {
+  disconnect();
+  $("connection").textContent = "Reconnecting…";
+  show({
+    cluster: $("clusters").selectedOptions[0].textContent,
+    environment: overview?.environment ?? "",
+    health: "unknown",
+    headline: "Unknown",
+    detail: `No data from the gateway since ${new Date(dataAt).toLocaleString([], TIME)}. `
+      + "Check that it is running, and the network path to it.",
+    since: new Date(dataAt).toISOString(),
+    members: (overview?.members ?? []).map(({ id }) => ({ id, role: "unknown", term: null })),
+    incidents: overview?.incidents ?? [],
+  });
+  $("no-incidents").hidden = true;
+  retry = setTimeout(reconnect, Math.min(30_000, 1000 * 2 ** failures) * (0.5 + Math.random() / 2));
+  failures += 1;
+}
+
+async function reconnect() {
+  const begun = epoch;
+  let next = connect;
+  try {
+    // A refused WebSocket has no reason, so ask whether the token is valid. It is renewed only at a gateway that responds:
+    // a frozen one would use up the refresh token when it wakes up, and the next attempt would end the session.
+    await listClusters().catch(async (error) => {
+      if (error.status === 403) next = () => askForLogin(FORBIDDEN);
+      else if (error.status !== 401 || begun !== epoch) throw error;
+      else if (!(await renew())) next = () => askForLogin("The session has ended. Sign in again.");
+    });
+  } catch {
+    next = onLost;
+  }
+  if (begun === epoch) next();
 }
 
 // What is shown
@@ -198,7 +255,8 @@ function incident({ since, until, text }) {
   return item;
 }
 
-function show() {
+function show(data) {
+  overview = data;
   const { cluster, environment, health, headline, detail, since, members, incidents } = overview;
   document.title = `${headline} – ${cluster}`;
   $("cluster").className = health;
@@ -209,7 +267,6 @@ function show() {
   $("members").replaceChildren(...members.map(member));
   $("incidents").replaceChildren(...incidents.map(incident));
   $("no-incidents").hidden = incidents.length > 0;
-  if (socket.readyState === WebSocket.OPEN) $("connection").textContent = "Live";
 }
 
 function showAge() {
@@ -219,7 +276,14 @@ function showAge() {
   $("since").textContent = age && health === "healthy" ? `for ${age}` : age;
 }
 
-setInterval(showAge, 1000);
+function tick() {
+  checkSilence();
+  showAge();
+}
+
+setInterval(tick, 1000);
+// Timers of a hidden tab run rarely, or not at all.
+document.addEventListener("visibilitychange", tick);
 
 try {
   if (await renew()) await start();

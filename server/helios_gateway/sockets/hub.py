@@ -5,7 +5,7 @@ import logging
 import math
 from collections.abc import Callable, Collection
 from functools import partial
-from typing import Any, Final
+from typing import Final
 
 from helios_desktop.protocol.messages import Metric, PeerChange, ServerError, Snapshot, StateChange
 from helios_desktop.protocol.subscription import Topic
@@ -57,7 +57,6 @@ class Hub:
         self._limits = limits
         self._metrics = metrics
         self._channels: dict[str, Channel] = {}
-        self._last_overview: Any = None
         self._periodic: Final = (
             (limits.status_s, self._publish_statuses),
             (limits.latency_s, self._publish_latencies),
@@ -282,9 +281,9 @@ class Hub:
                 channel.publish("uptime", uptime)
 
     def _publish_overview(self) -> None:
-        if self.audience(OVERVIEW) and (overview := self.cluster.overview()) != self._last_overview:
-            self._last_overview = overview
-            self._channel(OVERVIEW).publish("overview", overview)
+        # Also if nothing has changed: otherwise a calm cluster looks like a silent gateway to the page.
+        if self.audience(OVERVIEW):
+            self._channel(OVERVIEW).publish("overview", self.cluster.overview())
 
     def _running(self) -> list[tuple[str, Channel]]:
         running = (node for node in self.cluster.members() if self.cluster.is_running(node))
