@@ -129,13 +129,13 @@ def _open_window(options: Options, faults: CrashLog) -> int:
         if getattr(sys, "frozen", False):
             sentence = _("This package has no window. Specify a cluster to see it in this terminal: {command}")
             raise CommandError(ExitCode.FAILURE, sentence.format(command=f"{PROGRAM} etcd")) from None
-        sentence = _("The window needs the packages of the extra “gui” ({name} is missing): {command}")
-        command = 'pip install "helios-desktop[gui]"'
+        sentence = _("The window needs the extra “gui” ({name} is missing). In the project's folder, run: {command}")
+        command = "pip install '.[gui]'"
         raise CommandError(ExitCode.FAILURE, sentence.format(name=error.name, command=command)) from None
     except ImportError as error:
         _check_system_libraries()
-        sentence = _("Cannot load Qt: {reason}. Reinstall it: {command}")
-        command = 'pip install --force-reinstall "helios-desktop[gui]"'
+        sentence = _("Cannot load Qt: {reason}. To reinstall it, run in the project's folder: {command}")
+        command = "pip install --force-reinstall '.[gui]'"
         raise CommandError(ExitCode.FAILURE, sentence.format(reason=error, command=command)) from None
     _check_system_libraries()
     if not _can_connect_to_x11():

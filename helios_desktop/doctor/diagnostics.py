@@ -225,7 +225,8 @@ def _check_versions(found: Versions) -> Finding:
     )
     if found.missing:
         missing = _("{text} Missing: {names}.").format(text=text, names=", ".join(found.missing))
-        return _failed(missing, _("Reinstall the program: {command}").format(command="pip install helios-desktop"))
+        advice = _("To reinstall the program, run in the project's folder: {command}")
+        return _failed(missing, advice.format(command="pip install '.'"))
     return ok(text)
 
 
@@ -258,7 +259,8 @@ def _check_qt(windows: WindowFacts) -> Finding:
     missing, advice = [*windows.libraries], list[str]()
     if windows.missing:
         missing.insert(0, windows.missing)
-        advice.append(_("For the desktop app: {command}").format(command='pip install "helios-desktop[gui]"'))
+        sentence = _("For the desktop app, run in the project's folder: {command}")
+        advice.append(sentence.format(command="pip install '.[gui]'"))
     if windows.libraries:
         command = install_command(windows.libraries.values())
         advice.append(_("On Debian or Ubuntu: {command}").format(command=command))

@@ -129,5 +129,5 @@ def _import(name: str) -> Any:
     try:
         return importlib.import_module(name)
     except ImportError:
-        sentence = _("Parquet files need the package pyarrow. Install it with {command}, or choose another format.")
-        raise ExportError(sentence.format(command='pip install "helios-desktop[parquet]"')) from None
+        sentence = _("Parquet files need pyarrow. Run {command} in the project's folder, or choose another format.")
+        raise ExportError(sentence.format(command="pip install '.[parquet]'")) from None

@@ -49,7 +49,7 @@ def test_commands_work_without_qt(tmp_path: Path) -> None:
 def test_window_without_qt_names_the_missing_extra(tmp_path: Path) -> None:
     code, _, err = run(["-c", WITHOUT_QT, "--demo"], {"DISPLAY": ":99"}, tmp_path)
     assert code == 1
-    assert "helios-desktop[gui]" in err
+    assert "pip install '.[gui]'" in err
 
 
 def test_cluster_without_qt_is_shown_in_the_terminal(tmp_path: Path) -> None:

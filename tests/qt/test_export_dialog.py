@@ -187,7 +187,7 @@ async def test_a_format_whose_package_is_missing_says_so(
     monkeypatch.setitem(sys.modules, "pyarrow", None)
     dialog = dialog_of(qtbot, monitor)
     dialog.formats.buttons[Format.PARQUET].click()
-    await until(lambda: "helios-desktop[parquet]" in preview_of(dialog))
+    await until(lambda: ".[parquet]" in preview_of(dialog))
     assert not dialog.write.isEnabled()
     await settled()
 

@@ -38,7 +38,7 @@ async def test_all_checks_run_in_order_and_have_names(machine: Machine, monkeypa
 @pytest.mark.parametrize(
     ("facts", "step", "outcome", "word"),
     [
-        (WindowFacts(missing="PySide6"), DiagnosticStep.WINDOWS, Outcome.NOTE, "helios-desktop[gui]"),
+        (WindowFacts(missing="PySide6"), DiagnosticStep.WINDOWS, Outcome.NOTE, "pip install '.[gui]'"),
         (WindowFacts(libraries={"libdbus-1.so.3": "libdbus-1-3"}), DiagnosticStep.WINDOWS, Outcome.NOTE, "libdbus-1-3"),
         (WindowFacts(failure="no plugin"), DiagnosticStep.WINDOWS, Outcome.FAILED, "QT_QPA_PLATFORM"),
         (WindowFacts(missing="PySide6"), DiagnosticStep.DRAWING, Outcome.SKIPPED, ""),

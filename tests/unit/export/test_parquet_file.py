@@ -83,6 +83,6 @@ def test_invalid_timestamps_and_types_are_kept_as_text(tmp_path: Path, parquet: 
 
 def test_missing_pyarrow_is_an_error_with_the_install_command(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "pyarrow", None)
-    with pytest.raises(ExportError, match=r"helios-desktop\[parquet\]"):
+    with pytest.raises(ExportError, match=r"\.\[parquet\]"):
         check_format(Format.PARQUET)
     check_format(Format.CSV)

@@ -1,0 +1,57 @@
+"""No message or page gives advice that is dangerous, or promises what does not work."""
+
+import re
+from collections.abc import Callable
+from pathlib import Path
+from typing import Final
+
+import pytest
+
+ROOT: Final = Path(__file__).parents[2]
+PAGES: Final = ("*.md", "docs/*.md", "packaging/linux/*", "helios_desktop/cli/*.py")
+SOURCES: Final = ("helios_desktop/**/*.py", "server/**/*.py", "packaging/**/*.py", "packaging/*.sh", "packaging/*file")
+_NAME: Final = r"helios[-_.]desktop(?![\w/-]|\.\w)"
+_INSTALLER: Final = r"\b(?:pip3?\s+install|pipx\s+(?:install|run)|uv\s+(?:add|tool\s+(?:install|run))|uvx)"
+_BY_NAME: Final = re.compile(rf"""{_INSTALLER}(?:\s+-\S+)*[\s"'\\]+{_NAME}|{_NAME}\[\w""", re.IGNORECASE)
+
+
+def installs_by_name(text: str) -> list[str]:
+    """Return the advice to install this project from an index, where a stranger could register its name."""
+    return _BY_NAME.findall(text)
+
+
+def promises_of_k3s(text: str) -> list[str]:
+    """Return the paragraphs that name k3s or RKE2 without saying that the program cannot connect to them."""
+    named = [part for part in text.split("\n\n") if re.search(r"\b(k3s|RKE2)\b", part)]
+    return [part for part in named if not re.search(r"cannot\s+connect", part)]
+
+
+@pytest.mark.parametrize(("check", "patterns"), [(installs_by_name, PAGES + SOURCES), (promises_of_k3s, PAGES)])
+def test_no_file_has_a_false_claim(check: Callable[[str], list[str]], patterns: tuple[str, ...]) -> None:
+    for pattern in patterns:
+        paths = [path for path in ROOT.glob(pattern) if path.name != "CHANGELOG.md"]
+        assert paths, pattern
+        assert {path: found for path in paths if (found := check(path.read_text("utf-8")))} == {}
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "`pip install\nhelios-desktop` is enough",
+        "Run python -m pip install --user -U 'Helios_Desktop==0.1'.",
+        "install helios-desktop[nats], or leave out --nats",
+        "Run pipx install helios-desktop.",
+        "uv tool install helios-desktop",
+        "uvx helios-desktop",
+    ],
+)
+def test_install_by_name_is_found(text: str) -> None:
+    assert installs_by_name(text)
+
+
+def test_install_from_a_path_is_allowed() -> None:
+    assert not installs_by_name("pip install '.[gui]'; pip install 'helios_desktop-0.1.0-py3-none-any.whl[gui]'")
+
+
+def test_promise_of_k3s_is_found() -> None:
+    assert promises_of_k3s("It cannot connect to RKE2.\n\nIt works on k3s.") == ["It works on k3s."]
