@@ -31,6 +31,7 @@ from helios_desktop.i18n import _
 from helios_desktop.monitor.clock import make_clock
 from helios_desktop.monitor.monitor import Monitor
 from helios_desktop.observation import Observation
+from helios_desktop.tasks import in_background
 
 __all__ = [
     "Cluster",
@@ -151,16 +152,12 @@ async def connect(
     except CommandError as error:
         raise ConnectError(str(error)) from None
     monitor = Monitor(target, now_ns=make_clock(), rng=random.SystemRandom(), wall_ns=time.time_ns)
-    running = asyncio.create_task(monitor.run(), name="monitor")
-    try:
-        await _wait_until_connected(monitor, running)
+    async with in_background(monitor.run(), "monitor") as running:
+        await _wait_until_connected(monitor)
         yield Cluster(monitor, running)
-    finally:
-        running.cancel()
-        await asyncio.wait({running})
 
 
-async def _wait_until_connected(monitor: Monitor, running: "asyncio.Task[None]") -> None:
+async def _wait_until_connected(monitor: Monitor) -> None:
     first = FirstConnection(needs_status=True, gateways=len(monitor.target.addresses))
     done = asyncio.Event()
 
@@ -173,13 +170,9 @@ async def _wait_until_connected(monitor: Monitor, running: "asyncio.Task[None]")
             asyncio.get_running_loop().call_later(SETTLE_S, done.set)
 
     remove_listener = monitor.listen(listener)
-    waiting = asyncio.create_task(done.wait())
     try:
-        await asyncio.wait({waiting, running}, return_when=asyncio.FIRST_COMPLETED)
+        await done.wait()
     finally:
         remove_listener()
-        waiting.cancel()
-    if running.done():
-        await running
     if first.failure is not None:
         raise ConnectError(str(first.failure))

@@ -100,6 +100,7 @@ class Cause(StrEnum):
     SOCKET_BLOCKED = "socket_blocked"  # REST works, but a proxy blocks WebSockets
     MESSAGE_TOO_BIG = "message_too_big"  # a message exceeded our size limit
     SLEPT = "slept"  # this machine was asleep, or the program was frozen
+    INTERNAL_ERROR = "internal_error"  # an unexpected exception in this program
 
 
 class ConnectionChange(Struct, frozen=True, gc=False, omit_defaults=True):

@@ -7,8 +7,7 @@ import random
 import sys
 import tempfile
 import time
-from collections.abc import AsyncIterator, Callable, Coroutine
-from contextlib import asynccontextmanager
+from collections.abc import Callable, Coroutine
 from functools import partial
 from pathlib import Path
 from typing import Any, Final, NoReturn
@@ -44,9 +43,9 @@ from helios_desktop.qt import loop
 from helios_desktop.qt.live_settings import LiveSettings, take_over
 from helios_desktop.qt.loop import first_paint
 from helios_desktop.qt.style.theme import DARK, LIGHT, load_fonts
-from helios_desktop.qt.tasks import Tasks
 from helios_desktop.qt.window.main_window import MainWindow, window_settings
 from helios_desktop.root import resolve_output
+from helios_desktop.tasks import Tasks, in_background
 
 LAST_OPEN: Final = "last_open.json"
 """The session file, next to the folder of the journals."""
@@ -156,8 +155,12 @@ async def _show(
         # This start opens only what the command line specifies. The next plain start restores the last session.
         await windows.wait_closed()
     else:
-        async with _in_background(restore(), "session restore"):
+        tasks = Tasks()
+        tasks.start(restore(), "session restore")
+        try:
             await windows.wait_closed()
+        finally:
+            await tasks.close()
 
 
 def _limits(settings: LiveSettings) -> RetentionLimits:
@@ -240,7 +243,7 @@ async def _in_terminal(options: Options, program: Program, window: MainWindow) -
         ),
         file=sys.stderr,
     )
-    async with demo_cluster(options.demo) as demo, _in_background(_keep_drawing(window), "pictures"):
+    async with demo_cluster(options.demo) as demo, in_background(_keep_drawing(window), "pictures"):
         # `tail` runs the monitor, and nothing is recorded.
         opened = OpenCluster(demo.target(), demo.access)
         opened.monitor = monitor = Monitor(
@@ -260,17 +263,6 @@ async def _keep_drawing(window: MainWindow) -> NoReturn:
     while True:
         await asyncio.sleep(PICTURE_INTERVAL_S)
         _save_picture(window, DEMO_PICTURE)
-
-
-@asynccontextmanager
-async def _in_background(coroutine: Coroutine[Any, Any, None], name: str) -> AsyncIterator[None]:
-    """Run a coroutine until the block is left."""
-    task = asyncio.create_task(coroutine, name=name)
-    try:
-        yield
-    finally:
-        task.cancel()
-        await asyncio.wait({task})
 
 
 def _save_picture(window: MainWindow, path: Path) -> None:

@@ -22,8 +22,8 @@ from helios_desktop.qt.alerts.notifications import DesktopNotifications
 from helios_desktop.qt.alerts.tray import Tray
 from helios_desktop.qt.graphs.definitions import crossed
 from helios_desktop.qt.live_settings import LiveSettings
-from helios_desktop.qt.tasks import Tasks
 from helios_desktop.qt.window.main_window import MainWindow
+from helios_desktop.tasks import Tasks
 
 if TYPE_CHECKING:
     from helios_desktop.qt.alerts.notification_service import NotificationService

@@ -4,6 +4,7 @@ import asyncio
 import dataclasses
 import logging
 import math
+import random
 import time
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
@@ -30,7 +31,7 @@ from helios_desktop.journal.retention import RetentionLimits
 from helios_desktop.journal.writer import Checkpoint
 from helios_desktop.monitor.alerting import notifying
 from helios_desktop.monitor.cluster_config import ClusterConfig, limits_of
-from helios_desktop.monitor.monitor import Monitor
+from helios_desktop.monitor.monitor import Monitor, internal_error
 from helios_desktop.monitor.recordings import Maker, save
 from helios_desktop.monitor.relay import PROTOCOL
 from helios_desktop.observation import Kind, Observation
@@ -45,6 +46,7 @@ from helios_desktop.protocol.messages import (
     Uptime,
 )
 from helios_desktop.protocol.timestamps import NS, format_duration, format_timestamp
+from helios_desktop.tasks import keep_running
 from helios_desktop.version import program_version
 from helios_gateway.clusters.cluster import (
     ClusterBackend,
@@ -137,6 +139,7 @@ class ObservedCluster:
         self._members: tuple[str, ...] = ()
         self._running: frozenset[str] = frozenset()
         self._last_tick_s = math.inf
+        self._has_failed = False
         self._stream: SharedStream | None = None
         if nats is not None:
             from helios_desktop.app import shared_stream  # noqa: PLC0415 - needs an extra
@@ -144,23 +147,38 @@ class ObservedCluster:
             self._stream = shared_stream.SharedStream(nats, target, self._apply_shared)
 
     async def run(self) -> None:
-        """Watch and record the cluster until cancelled."""
+        """Watch and record the cluster until cancelled. After an error, start again: other clusters continue."""
         settings, mistakes = self._settings.read()
         for mistake in mistakes:
             _log.warning("%s, line %s: %s", self._settings.path, mistake.line, mistake.reason)
         async with notifying(settings.alerts, lambda: self._stream is None or self._stream.is_holder) as alerting:
 
             def follow(monitor: Monitor) -> None:
+                self._has_failed = False
                 alerting.follow(monitor)
                 self._follow(monitor)
 
             relay = None if self._stream is None else self._stream.run
-            await watch(self._target, journal_folder(), time.time_ns, follow, _log.warning, self._limits, relay=relay)
+            await keep_running(
+                lambda: watch(
+                    self._target, journal_folder(), time.time_ns, follow, _log.warning, self._limits, relay=relay
+                ),
+                f"watching {self._target.name}",
+                self._on_failure,
+            )
+
+    def _on_failure(self, error: Exception, pause_s: float) -> None:
+        """Show the error instead of the last state, which is no longer updated."""
+        self._has_failed, self._last_tick_s = True, math.inf
+        idle = Monitor(self._target, now_ns=time.time_ns, rng=random.SystemRandom())
+        idle.cut_off(self._target.name, internal_error(error, idle.now_ns(), pause_s))
+        self._follow(idle)
+        self._update_members()
 
     @property
     def last_tick_s(self) -> float:
         """Return when the cluster was last alive. There are no ticks while another gateway takes over."""
-        return self._last_tick_s if self._stream is None else self._stream.last_run_s
+        return self._last_tick_s if self._stream is None or self._has_failed else self._stream.last_run_s
 
     def members(self) -> tuple[str, ...]:
         """Return the names of all members that are known."""

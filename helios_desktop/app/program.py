@@ -52,6 +52,7 @@ from helios_desktop.observation import STATUS_PERIOD_NS, Kind, Observation
 from helios_desktop.protocol.timestamps import NS
 from helios_desktop.sources.helios.address import Address, AddressError, parse_address
 from helios_desktop.sources.helios.credentials import Credentials, RefusedPasswords
+from helios_desktop.tasks import in_background
 from helios_desktop.version import program_version
 
 KEPT_DEMOS: Final = 3
@@ -258,15 +259,9 @@ async def watch(
 
 
 async def _run_until_unlocked(monitor: Monitor, path: Path) -> None:
-    running = asyncio.create_task(monitor.run(), name="unrecorded monitor")
-    try:
-        while await in_thread(partial(is_locked, path)):
-            done, _running = await asyncio.wait({running}, timeout=LOCK_POLL_S)
-            for task in done:
-                task.result()
-    finally:
-        running.cancel()
-        await asyncio.wait({running})
+    async with in_background(monitor.run(), "unrecorded monitor"):
+        while await in_thread(partial(is_locked, path)):  # noqa: ASYNC110 - another process has the lock
+            await asyncio.sleep(LOCK_POLL_S)
 
 
 def saved_journal(profile_id: str, folder: Path) -> Path:

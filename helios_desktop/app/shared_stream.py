@@ -48,6 +48,7 @@ from helios_desktop.monitor.cluster_config import ClusterConfig
 from helios_desktop.monitor.monitor import Monitor
 from helios_desktop.observation import Cause, ConnectionChange, Kind, Observation, Phase
 from helios_desktop.sources.redaction import Redactor
+from helios_desktop.tasks import run_until_first_end
 
 LEASE_S: Final = 2.0
 RENEWAL_S: Final = 0.4
@@ -398,23 +399,16 @@ class SharedStream:
         outbox = _Outbox()
         _log.warning("this gateway observes %s now", self._target.name)
         self.is_holder = True
-        # No task group: before Python 3.13, one forgets that it was cancelled if a task of it fails at the same time.
-        tasks = [
-            asyncio.create_task(self._renew(lease, revision)),
-            asyncio.create_task(self._observe(monitor, stream, outbox)),
-            asyncio.create_task(self._keep_checkpoints(monitor, stream)),
-        ]
         try:
-            ended, _running = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
-            for task in ended:
-                task.result()
+            await run_until_first_end(
+                self._renew(lease, revision),
+                self._observe(monitor, stream, outbox),
+                self._keep_checkpoints(monitor, stream),
+            )
         except* LeaseLostError:
             _log.warning("this gateway no longer observes %s", self._target.name)
         finally:
             self.is_holder = False
-            for task in tasks:
-                task.cancel()
-            await asyncio.gather(*tasks, return_exceptions=True)
             if outbox:
                 _log.warning("%d observations of %s were not shared", len(outbox), self._target.name)
             # Otherwise the others wait until it expires.

@@ -1,6 +1,5 @@
 """The windows of the desktop app. Each shows one of the open clusters; the app exits with its last window."""
 
-import asyncio
 from collections.abc import Callable
 from itertools import count
 from pathlib import Path
@@ -22,6 +21,7 @@ from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.window.appearance import Appearance
 from helios_desktop.qt.window.main_window import MainWindow
+from helios_desktop.tasks import Tasks
 
 if TYPE_CHECKING:
     from helios_desktop.doctor.diagnostics import Machine
@@ -229,7 +229,7 @@ class Windows:
         self._settings = settings
         self._looks = Appearance(app, settings, theme)
         self._hosts: dict[MainWindow, WindowHost] = {}
-        self._tasks: set[asyncio.Task[None]] = set()
+        self._tasks = Tasks()
         self._numbers = count(1)
         self.joined: Callable[[MainWindow], None] = lambda window: None
         """Called with each window before it is shown."""
@@ -253,7 +253,7 @@ class Windows:
         if opened is not None:
             host.show(opened)
         self._hosts[window] = host
-        self._tasks.add(asyncio.create_task(self._run(window, host), name="window"))
+        self._tasks.start(self._run(window, host), "window")
         return window, host
 
     def free(self) -> tuple[MainWindow, WindowHost]:
@@ -287,11 +287,7 @@ class Windows:
 
     async def wait_closed(self) -> None:
         """Wait until all windows are closed."""
-        while self._tasks:
-            done, _others = await asyncio.wait(self._tasks, return_when=asyncio.FIRST_COMPLETED)
-            self._tasks -= done
-            for task in done:
-                task.result()
+        await self._tasks.wait()
 
     def quit(self) -> None:
         """Close all windows, as the user would."""

@@ -35,6 +35,7 @@ from helios_desktop.monitor.cluster_config import ClusterConfig
 from helios_desktop.monitor.monitor import Monitor
 from helios_desktop.monitor.notifications import Notifier, TargetResult, target_name
 from helios_desktop.observation import Observation
+from helios_desktop.tasks import in_background
 
 _SIGNS: Final = {Outcome.OK: "✓", Outcome.FAILED: "✗", Outcome.SKIPPED: "–", Outcome.NOTE: "!"}
 _ASCII_SIGNS: Final = {Outcome.OK: "+", Outcome.FAILED: "x", Outcome.SKIPPED: "-", Outcome.NOTE: "!"}
@@ -111,15 +112,11 @@ async def _compare_data(monitor: Monitor, output: Output, *, as_json: bool, has_
             is_complete.set()
 
     monitor.listen(on_observation)
-    running = asyncio.create_task(monitor.run())
-    try:
+    async with in_background(monitor.run(), "monitor"):
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(STATUS_WITHIN_S):
                 await is_complete.wait()
         result = await monitor.compare_data()
-    finally:
-        running.cancel()
-        await asyncio.wait({running})
     if as_json:
         compared = result.compared
         record = {

@@ -46,6 +46,7 @@ from helios_desktop.monitor.monitor import Monitor
 from helios_desktop.monitor.recordings import Maker, save
 from helios_desktop.observation import Observation
 from helios_desktop.protocol.timestamps import NS
+from helios_desktop.tasks import Tasks
 from helios_desktop.version import program_version
 
 SAVE_ERRORS: Final = (RecordingError, CancelledError)
@@ -185,12 +186,12 @@ async def record_live(
     watch = Watch(monitor, progress.print_message, on_connected=lambda: progress.print_message(connected))
     counters = EventCounters(monitor)
     remove_listeners = [monitor.listen(progress.count), monitor.listen(counters.count)]
-    showing = asyncio.create_task(progress.run(), name="progress")
+    showing = Tasks()  # the recording continues without its progress
+    showing.start(progress.run(), "progress")
     try:
         result = await watch.run(for_s)
     finally:
-        showing.cancel()
-        await asyncio.wait({showing})
+        await showing.close()
         progress.line.clear()
         for remove_listener in remove_listeners:
             remove_listener()

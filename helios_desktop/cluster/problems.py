@@ -323,17 +323,17 @@ def _find_learners_to_promote(members: Reporters, state: ClusterState, now_ns: i
 def _find_certificates(members: Reporters, state: ClusterState, now_ns: int) -> Iterator[Problem]:
     """Find the certificate that expires first. Often all members have certificates of the same day."""
     known = [
-        (own.report.certificate.value.expires_ns // _DAY_NS, node, own.report.certificate)
+        (own.report.certificate.value.expires_s * NS // _DAY_NS, node, own.report.certificate)
         for node, own in members.items()
         if own.report.certificate is not None
     ]
     _day, node, certificate = min(known, key=lambda one: one[:2], default=(0, "", None))
     if certificate is None:
         return
-    days = (certificate.value.expires_ns - now_ns) // _DAY_NS
+    days = (certificate.value.expires_s * NS - now_ns) // _DAY_NS
     if days >= EXPIRES_DAYS:
         return
-    date = format_timestamp(certificate.value.expires_ns)[:10]
+    date = format_timestamp(certificate.value.expires_s * NS)[:10]
     headline = ngettext(
         "The certificate of {node} expires in {n} day", "The certificate of {node} expires in {n} days", days
     )

@@ -1,6 +1,5 @@
 """Finds the alerts of a cluster while it is monitored, and notifies the user as the settings say. Needs no window."""
 
-import asyncio
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
 from datetime import datetime
@@ -17,6 +16,7 @@ from helios_desktop.monitor.clock import shifted
 from helios_desktop.monitor.cluster_source import ClusterSource, environment_of
 from helios_desktop.monitor.notifications import Notification, Notifier
 from helios_desktop.observation import ClockChange, Kind, Observation
+from helios_desktop.tasks import in_background
 
 FindLimits = Callable[[ClusterSource], Sequence[Condition]]
 """Returns which thresholds of the user are crossed at present."""
@@ -166,10 +166,8 @@ async def notifying(
             send_alert(notifier, alerting.source, alert)
 
     alerting = ClusterAlerting(lambda: settings, notify)
-    running = asyncio.create_task(notifier.run(), name="notifier")
-    try:
-        yield alerting
-    finally:
-        alerting.stop()
-        running.cancel()
-        await asyncio.wait({running})
+    async with in_background(notifier.run(), "notifier"):
+        try:
+            yield alerting
+        finally:
+            alerting.stop()

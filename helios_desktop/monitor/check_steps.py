@@ -30,6 +30,7 @@ from helios_desktop.sources.helios.session import close_text
 from helios_desktop.sources.helios.timers import MIN_SOCKET_AGE_S
 from helios_desktop.sources.http import CONNECT_TIMEOUT_S, failure_of_error, proxy_of
 from helios_desktop.sources.registry import SOURCES
+from helios_desktop.tasks import in_background
 
 PING_INTERVAL_S: Final = 2.0
 
@@ -285,15 +286,11 @@ async def try_session(address: Address, target: ClusterConfig, now_ns: Callable[
         tls_server_name=target.tls_server_name,
         allows_plain_text=target.allows_plain_text,
     )
-    running = asyncio.create_task(session.run())
     try:
-        async with asyncio.timeout(status_s):
+        async with in_background(session.run(), "check: session"), asyncio.timeout(status_s):
             observer = await found
     except TimeoutError:
         return failed(Failure(Cause.TIMEOUT))
-    finally:
-        running.cancel()
-        await asyncio.wait({running})
     if observer.report.status is None:
         explanation = explain(observer.cause, observer.detail, observer.server)
         return Finding(Outcome.FAILED, explanation.sentence, explanation.next_step, observer.cause)

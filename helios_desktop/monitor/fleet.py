@@ -12,6 +12,7 @@ from helios_desktop.i18n import _
 from helios_desktop.monitor.cluster_config import ClusterConfig, DemoAccess
 from helios_desktop.monitor.monitor import Monitor
 from helios_desktop.sources.helios.credentials import RefusedPasswords
+from helios_desktop.tasks import Tasks
 
 Show = Callable[[Monitor], None]
 """Sets what to show from now on."""
@@ -55,6 +56,7 @@ class Fleet:
         self._serve_demo = serve_demo
         self._opened: dict[OpenCluster, asyncio.Task[None] | None] = {}
         self._demo: asyncio.Future[OpenCluster] | None = None
+        self._running = Tasks()
         self._tasks: dict[asyncio.Task[None], ClusterConfig | None] = {}
         """All tasks that have not ended, also of closed clusters; None is the demo."""
         self._listeners: tuple[Callable[[], None], ...] = ()
@@ -133,11 +135,7 @@ class Fleet:
 
     async def end(self) -> None:
         """Close all clusters. None may be opened afterwards."""
-        tasks = tuple(self._tasks)
-        for task in tasks:
-            task.cancel()
-        if tasks:
-            await asyncio.wait(tasks)
+        await self._running.close()
 
     # Tasks
 
@@ -152,7 +150,7 @@ class Fleet:
         self._notify()
 
     def _create_task(self, coroutine: Coroutine[Any, Any, None], target: ClusterConfig | None) -> asyncio.Task[None]:
-        task = asyncio.create_task(coroutine, name="monitor")
+        task = self._running.start(coroutine, "monitor")
         self._tasks[task] = target
         task.add_done_callback(self._tasks.pop)
         return task
@@ -211,7 +209,6 @@ class Fleet:
             return  # another task watches it now
         error = None if task.cancelled() else task.exception()
         if error is not None:
-            task.get_loop().call_exception_handler({"message": "a monitor failed", "exception": error, "task": task})
             opened.message = _("The monitor stopped because of an error in Helios Desktop: {error}").format(error=error)
         opened.is_ready.set()
         self._notify()

@@ -64,6 +64,7 @@ from helios_desktop.sources.helios.credentials import RefusedPasswords
 from helios_desktop.sources.helios.failures import CallError
 from helios_desktop.sources.registry import SOURCES
 from helios_desktop.sources.source import ComparingSession, Download, SourceSession
+from helios_desktop.tasks import error_name, keep_running, run_until_first_end
 
 TICK_S: Final = 1.0
 MAX_BATCH: Final = 64
@@ -116,19 +117,31 @@ class ClusterProjection:
         (recorded,) = self.apply_all((observation,))
         return recorded
 
-    def apply_all(self, observations: Sequence[Observation]) -> Sequence[RecordedObservation]:
-        """Apply several observations, oldest first. This is faster than one by one, as the log is extended once."""
+    def apply_all(
+        self, observations: Sequence[Observation], can_skip: Callable[[Observation, Exception], bool] | None = None
+    ) -> Sequence[RecordedObservation]:
+        """Apply several observations, oldest first. This is faster than one by one, as the log is extended once.
+
+        can_skip: is called if an observation raises an exception, and returns whether to continue without it
+        """
         state, add_samples = self.state, self.series.add
+        applied: list[Observation] = []
         events_of: list[tuple[Event, ...]] = []
         for observation in observations:
-            before = state
-            state, events = fold(before, observation)
-            add_samples(before, state, observation)
+            try:
+                after, events = fold(state, observation)
+                add_samples(state, after, observation)
+            except Exception as error:
+                if can_skip is not None and can_skip(observation, error):
+                    continue
+                raise
+            state = after
+            applied.append(observation)
             events_of.append(events)
         self.state = state
         numbers = self.log.extend(chain.from_iterable(events_of))
         recorded, start = [], 0
-        for observation, events in zip(observations, events_of, strict=True):
+        for observation, events in zip(applied, events_of, strict=True):
             end = start + len(events)
             recorded.append(RecordedObservation(observation, events, numbers[start:end]))
             start = end
@@ -229,6 +242,8 @@ class Monitor:
         self._refused = RefusedPasswords() if refused is None else refused
         self._relay = relay
         self._sessions: dict[str, SourceSession] = {}
+        self._fold_errors: dict[str, asyncio.Future[Exception]] = {}
+        """By session: it fails with the first exception that one of its observations raises."""
         self._found: dict[str, str] = {}
         """The members that a source has found, by session. Their address may have belonged to another one before."""
         self._group: asyncio.TaskGroup | None = None
@@ -371,8 +386,34 @@ class Monitor:
         return await compare_data(sessions, lambda: self.state)
 
     def _start_session(self, group: asyncio.TaskGroup, name: str, address: Address, node: str | None) -> None:
+        """Run a session. If it raises an exception, that is a problem of its connection, and a new one replaces it."""
+        session = self._sessions[name] = self._open_session(name, address, node)
+
+        async def run() -> None:
+            if self._sessions.get(name) is not session:
+                return  # its member was removed
+            await run_until_first_end(session.run(), _raise_result(self._fold_errors[name]))
+
+        def on_failure(error: Exception, pause_s: float) -> None:
+            nonlocal session
+            if self._sessions.get(name) is not session:
+                return
+            # Replaced before the pause, so that the new one gets what the user asks for meanwhile.
+            session = self._sessions[name] = self._open_session(name, address, node)
+            before, now_ns = self.state.observers.get(name) or ObserverState(name), self._steady_ns()
+            change = replace(
+                internal_error(error, now_ns, pause_s),
+                status_period_ns=before.status_period_ns,
+                is_member=before.is_member,
+            )
+            self._on_observation(connection_observation(name, before.epoch, now_ns, change))
+
+        group.create_task(keep_running(run, f"the session with {name}", on_failure), name=f"session {name}")
+
+    def _open_session(self, name: str, address: Address, node: str | None) -> SourceSession:
+        self._fold_errors[name] = asyncio.get_running_loop().create_future()
         before = self.state.observers.get(name)
-        session = SOURCES[address.source].open_session(
+        return SOURCES[address.source].open_session(
             name,
             address,
             self.target.credentials,
@@ -392,8 +433,6 @@ class Monitor:
             relay_protocol=PROTOCOL if len(self.target.addresses) == 1 and not self.target.follows_members else "",
             on_relayed=self._on_relayed,
         )
-        self._sessions[name] = session
-        group.create_task(session.run(), name=f"session {name}")
 
     def _update_sessions(self) -> None:
         """Start a session for each new member of the cluster, and stop those of removed members."""
@@ -447,11 +486,21 @@ class Monitor:
     def _flush_at_end_of_turn(self) -> None:
         try:
             self._apply()
-        except Exception as error:
-            if self._group is None:
-                raise
-            # Observations were lost, so the monitor must stop, as it does if a session raises an exception.
-            self._group.create_task(_raise(error))
+        except Exception as error:  # noqa: BLE001 - `run` raises it
+            self._fail(error)
+
+    def _fail_session(self, observation: Observation, error: Exception) -> bool:
+        """Restart the session whose observation has raised an exception. Return False if it is not from one."""
+        fold_error = None if self._is_relayed else self._fold_errors.get(observation.observer)
+        if fold_error is not None and not fold_error.done():
+            fold_error.set_result(error)
+        return fold_error is not None
+
+    def _fail(self, error: Exception) -> None:
+        """Let `run` raise an error that is not one of a single session: observations were lost."""
+        if self._group is None:
+            raise error
+        self._group.create_task(_raise(error))
 
     def _apply(self, *further: Observation) -> None:
         """Apply the observations that are pending, and then `further` ones."""
@@ -460,12 +509,15 @@ class Monitor:
             return
         projection = self._projection
         nodes = projection.state.nodes
-        applied = projection.apply_all(observations)
-        if self._journal is not None and self.is_recording and not self._is_cut_off:
-            self._journal.record(applied)
-        for listener in self._listeners:
-            for recorded in applied:
-                listener(recorded.observation, recorded.events)
+        applied = projection.apply_all(observations, self._fail_session)
+        try:
+            if self._journal is not None and self.is_recording and not self._is_cut_off:
+                self._journal.record(applied)
+            for listener in self._listeners:
+                for recorded in applied:
+                    listener(recorded.observation, recorded.events)
+        except Exception as error:  # noqa: BLE001 - `run` raises it
+            self._fail(error)
         for recorded in applied:
             for event in recorded.events:
                 if event.type == "node_reachable":
@@ -635,8 +687,17 @@ Relay = Callable[[Monitor], Coroutine[Any, Any, None]]
 """Passes on what another process observes to the monitor, until cancelled."""
 
 
+def internal_error(error: Exception, now_ns: int, pause_s: float) -> ConnectionChange:
+    """Return the state of a connection that an unexpected exception has ended, and that is retried after a pause."""
+    return ConnectionChange(Phase.BACKOFF, Cause.INTERNAL_ERROR, error_name(error), 1, now_ns + round(pause_s * NS))
+
+
 async def _raise(error: Exception) -> None:
     raise error
+
+
+async def _raise_result(error: Awaitable[Exception]) -> None:
+    raise await error
 
 
 def calls_to_poll(state: ClusterState, observer: ObserverState, now_ns: int) -> frozenset[RestCall]:

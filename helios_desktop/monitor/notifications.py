@@ -4,6 +4,7 @@ The URL of a webhook is a secret: anyone who knows it can post to the channel. E
 """
 
 import asyncio
+import errno
 import logging
 import os
 import random
@@ -12,11 +13,13 @@ import shutil
 import time
 from asyncio import Queue
 from collections.abc import Awaitable, Callable, Mapping
+from contextlib import closing, suppress
 from enum import StrEnum
+from functools import partial
 from http.client import responses
 from pathlib import Path
-from tempfile import TemporaryFile
-from typing import Final
+from subprocess import STDOUT
+from typing import Final, cast
 
 import msgspec
 from msgspec import Struct
@@ -32,6 +35,7 @@ from helios_desktop.protocol.timestamps import NS, format_timestamp
 from helios_desktop.root import UntrustedError, check_trusted
 from helios_desktop.sources.helios.address import Address
 from helios_desktop.sources.helios.failures import TOO_MANY_REQUESTS, Backoff, CallError, detail_of, explain
+from helios_desktop.tasks import error_name, keep_running
 
 RETRY_S: Final = 600.0
 """How long a notification is retried."""
@@ -40,6 +44,9 @@ MAX_QUEUED: Final = 1_000
 """Per target. If more are waiting, the oldest is dropped."""
 _MAX_TEXT_CHARACTERS: Final = 1_000
 _MAX_OUTPUT_BYTES: Final = 1_000
+_LAST_OUTPUT_S: Final = 1.0
+"""How long output is read after a command has exited. A process that it started can keep the pipe open."""
+_NO_RESOURCES: Final = frozenset({errno.EAGAIN, errno.EMFILE, errno.ENFILE, errno.ENOMEM})
 _REQUEST_TIMEOUT: Final = 408
 _CHAT_ESCAPES: Final = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;", "@": "@\u200b"})
 """Without these, the name of a node could contain a link or notify everyone, as `<!channel>` and `@all` do."""
@@ -147,7 +154,7 @@ class Notifier:
         """Deliver notifications until cancelled."""
         async with asyncio.TaskGroup() as group:
             for target in Target:
-                group.create_task(self._deliver_all(target))
+                group.create_task(keep_running(partial(self._deliver_all, target), f"the alert {target}"))
 
     async def send_test(self) -> tuple[TargetResult, ...]:
         """Send a test notification once, and return one result per target that is set. Does not need `run`."""
@@ -193,7 +200,13 @@ class Notifier:
         setting = self._setting(target)
         if not setting:
             return ""
-        return await (_post if target is Target.WEBHOOK else _run)(setting, notification_record(notification))
+        try:
+            return await (_post if target is Target.WEBHOOK else _run)(setting, notification_record(notification))
+        except _DeliveryError:
+            raise
+        except Exception as error:  # noqa: BLE001 - its message is not logged, because it can contain the URL
+            sentence = _("Delivery failed because of an internal error ({error}).").format(error=error_name(error))
+            raise _DeliveryError(sentence, _("If it persists, please report this bug."), is_temporary=True) from None
 
 
 def notification_record(notification: Notification) -> dict[str, str | None]:
@@ -298,6 +311,25 @@ def _check_status(host: str, status: int, retry_after_s: float) -> None:
     raise _DeliveryError(sentence.format(host=host, status=answer), advice)
 
 
+class _CommandProtocol(asyncio.SubprocessProtocol):
+    """Keeps the beginning of what a command prints. Pipes, unlike temporary files, also work if the disk is full."""
+
+    def __init__(self) -> None:
+        self.output = b""
+        self.has_exited = asyncio.Event()
+        self.is_output_closed = asyncio.Event()
+
+    def pipe_data_received(self, _fd: int, data: bytes) -> None:
+        self.output += data[: _MAX_OUTPUT_BYTES - len(self.output)]
+
+    def pipe_connection_lost(self, fd: int, _error: Exception | None) -> None:
+        if fd == 1:
+            self.is_output_closed.set()
+
+    def process_exited(self) -> None:
+        self.has_exited.set()
+
+
 async def _run(command: str, record: Mapping[str, str | None]) -> str:
     """Run the command with the record as JSON on standard input, and in the environment. Log what it prints."""
     try:
@@ -306,45 +338,47 @@ async def _run(command: str, record: Mapping[str, str | None]) -> str:
         raise _DeliveryError(_("The command has a quote without its end."), _("Correct it in the settings.")) from None
     program = arguments[0]
     environment = {f"HELIOS_{key.upper()}": value or "" for key, value in record.items()}
-    # Files and not pipes: a process in the background can keep a pipe open after the command has exited.
-    with TemporaryFile() as stdin, TemporaryFile() as output:
-        stdin.write(msgspec.json.encode(record))
-        stdin.seek(0)
-        try:
-            if found := shutil.which(program):
-                check_trusted(Path(found))
-            process = await asyncio.create_subprocess_exec(
-                *arguments, stdin=stdin, stdout=output, stderr=output, env={**os.environ, **environment}
-            )
-        except UntrustedError as error:
-            raise _DeliveryError(
-                _("Cannot run {program}: {reason}.").format(program=program, reason=error),
-                _("Copy it to a folder that only root can change."),
-            ) from None
-        except (OSError, ValueError) as error:
-            reason = os.strerror(error.errno) if isinstance(error, OSError) and error.errno else _("invalid characters")
-            raise _DeliveryError(
-                _("Cannot run {program}: {reason}.").format(program=program, reason=reason),
-                _("Use the full path of a program, and make sure that you can execute it."),
-            ) from None
-        try:
+    try:
+        if found := shutil.which(program):
+            check_trusted(Path(found))
+        transport, process = await asyncio.get_running_loop().subprocess_exec(
+            _CommandProtocol, *arguments, stderr=STDOUT, env={**os.environ, **environment}
+        )
+    except UntrustedError as error:
+        raise _DeliveryError(
+            _("Cannot run {program}: {reason}.").format(program=program, reason=error),
+            _("Copy it to a folder that only root can change."),
+        ) from None
+    except (OSError, ValueError) as error:
+        number = error.errno if isinstance(error, OSError) else None
+        reason = os.strerror(number) if number else _("invalid characters")
+        raise _DeliveryError(
+            _("Cannot run {program}: {reason}.").format(program=program, reason=reason),
+            _("Use the full path of a program, and make sure that you can execute it."),
+            is_temporary=number in _NO_RESOURCES,
+        ) from None
+    try:
+        with closing(transport):  # kills the command if it still runs
+            stdin = cast("asyncio.WriteTransport", transport.get_pipe_transport(0))
+            stdin.write(msgspec.json.encode(record))
+            stdin.close()
             async with asyncio.timeout(COMMAND_TIMEOUT_S):
-                code = await process.wait()
-        except TimeoutError:
-            sentence = _("{program} did not exit within {limit:.0f} s, and was stopped.")
-            raise _DeliveryError(
-                sentence.format(program=program, limit=COMMAND_TIMEOUT_S),
-                _("Run it in a terminal to see what it waits for."),
-                is_temporary=True,
-            ) from None
-        finally:
-            if process.returncode is None:
-                process.kill()
-                await process.wait()
-            output.seek(0)
-            printed = detail_of(output.read(_MAX_OUTPUT_BYTES).decode(errors="replace"))
-            if printed:
-                _log.info("%s printed: %s", program, printed)
+                await process.has_exited.wait()
+            with suppress(TimeoutError):
+                async with asyncio.timeout(_LAST_OUTPUT_S):
+                    await process.is_output_closed.wait()
+    except TimeoutError:
+        sentence = _("{program} did not exit within {limit:.0f} s, and was stopped.")
+        raise _DeliveryError(
+            sentence.format(program=program, limit=COMMAND_TIMEOUT_S),
+            _("Run it in a terminal to see what it waits for."),
+            is_temporary=True,
+        ) from None
+    finally:
+        await process.has_exited.wait()
+        if printed := detail_of(process.output.decode(errors="replace")):
+            _log.info("%s printed: %s", program, printed)
+    code = transport.get_returncode()
     if code:
         raise _DeliveryError(
             _("{program} failed with exit code {code}.").format(program=program, code=code),

@@ -23,6 +23,7 @@ from helios_desktop.monitor.cluster_source import ClusterSource, Listener
 from helios_desktop.monitor.state_at import EmptyError, ReplayPosition, goes_on, place_at
 from helios_desktop.observation import Observation
 from helios_desktop.protocol.timestamps import NS
+from helios_desktop.tasks import Tasks
 
 FRAME_S: Final = 1 / 30
 """The time between two updates while playing."""
@@ -85,7 +86,7 @@ class Replay:
         self._moving = asyncio.Lock()
         self._reading = asyncio.Lock()
         self._playing: asyncio.Task[None] | None = None
-        self._stopping: set[asyncio.Task[None]] = set()
+        self._tasks = Tasks()
         self._listeners: list[Listener] = []
 
     @property
@@ -172,9 +173,7 @@ class Replay:
     def play(self) -> None:
         """Advance the time at `speed` until `pause`, or until the end of the recording."""
         if self._playing is None:
-            self._playing = playing = asyncio.create_task(self._play(), name="replay")
-            self._stopping.add(playing)
-            playing.add_done_callback(self._stopping.discard)
+            self._playing = self._tasks.start(self._play(), "replay")
 
     def pause(self) -> None:
         """Stop playing."""
@@ -183,8 +182,7 @@ class Replay:
     async def close(self) -> None:
         """Stop playing, and close the file."""
         self.pause()
-        if self._stopping:
-            await asyncio.wait(self._stopping)
+        await self._tasks.wait()
         async with self._moving, self._reading:
             self._reader.close()
 

@@ -22,6 +22,8 @@ _NS_PER_MS: Final = 1_000_000
 LARGEST_WHOLE: Final = 2**63 - 1
 """The largest int64. Terms and indices are uint64, but a larger value is an underflow (0 - 1) in the gateway."""
 Whole = Annotated[int, Meta(ge=-LARGEST_WHOLE, le=LARGEST_WHOLE)]
+LAST_TIME_S: Final = 253_402_300_799
+"""The end of the year 9999, which RFC 5280 uses for a certificate that never expires."""
 
 MAX_TEXT: Final = 1_000
 """Characters per name, address, error or other text."""
@@ -667,9 +669,12 @@ class StorageReport(Struct, frozen=True, gc=False, omit_defaults=True):
 
 
 class Certificate(Struct, frozen=True, gc=False):
-    """The TLS certificate that a server presents: until when it is valid."""
+    """The TLS certificate that a server presents: until when it is valid, in seconds since the epoch.
 
-    expires_ns: int
+    Not in nanoseconds like other times: these end in 2262, and are moved if this machine's clock is corrected.
+    """
+
+    expires_s: Annotated[int, Meta(ge=0, le=LAST_TIME_S)]
 
 
 class DataHash(Struct, frozen=True, gc=False):

@@ -8,7 +8,7 @@ The Go gateway's uptime statistics have `1d4h5s`, without parts that are zero, a
 """
 
 import re
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from decimal import Decimal
 from functools import lru_cache
 from typing import Final
@@ -52,7 +52,8 @@ def parse_unix(unix_s: int | None) -> int | None:
 def format_timestamp(at_ns: int, digits: int = 9) -> str:
     """Return the time in UTC, with `digits` digits after the second (0 to 9, truncated)."""
     seconds, fraction = divmod(at_ns, NS)
-    text = datetime.fromtimestamp(seconds, UTC).strftime("%Y-%m-%dT%H:%M:%S")
+    # Not `fromtimestamp`, which ends in the year 3000 on Windows.
+    text = (_EPOCH + timedelta(0, seconds)).strftime("%Y-%m-%dT%H:%M:%S")
     if digits:
         text += "." + f"{fraction:09d}"[:digits]
     return text + "Z"

@@ -154,6 +154,8 @@ class JournalWorker(QObject):
                 answer = (generation, then, question(self._file.reader()))
             except (*FAILURES, PatternError) as error:
                 answer = (generation, self._failed, error)
+            except Exception as error:  # noqa: BLE001 - raised again on the loop, and the next question is answered
+                answer = (generation, _raise, error)
             finally:
                 is_cancelled.reset(token)
             with suppress(RuntimeError):  # Qt is at its end, and this object with it
@@ -161,6 +163,10 @@ class JournalWorker(QObject):
         self._file.close()
         with suppress(RuntimeError):
             self._ended.emit()
+
+
+def _raise(error: Exception) -> None:
+    raise error
 
 
 _ENDING: Final[set[JournalWorker]] = set()

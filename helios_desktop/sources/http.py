@@ -152,6 +152,17 @@ def _loopback_socket(target: aiohttp.AddrInfoType) -> socket.socket:
     return socket.socket(family, kind, protocol)
 
 
+async def read_body(response: aiohttp.ClientResponse, max_bytes: int) -> bytes:
+    """Return the body of a response, or its first `max_bytes`."""
+    body = bytearray()
+    while len(body) < max_bytes:
+        chunk = await response.content.read(max_bytes - len(body))
+        if not chunk:
+            break
+        body += chunk
+    return bytes(body)
+
+
 def failure_of_request(error: BaseException, address: Address, proxy: URL | None) -> Failure:
     """Return the failure for an error of a request to `address`, which went through `proxy` if it is not None.
 

@@ -6,17 +6,18 @@ import logging
 import secrets
 import ssl
 import time
-from collections.abc import AsyncIterator, Callable, Coroutine, Mapping
+from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from types import MappingProxyType
-from typing import Any, Final, cast
+from typing import Final, cast
 from urllib.parse import quote
 
 from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler, Middleware
 
 from helios_desktop.protocol.rest import LOGIN_PATHS
+from helios_desktop.tasks import Tasks
 from helios_gateway.access import AccessPolicy, AccessRules
 from helios_gateway.accounts.accounts import Account, AccountRole, Accounts, FixedAccounts
 from helios_gateway.accounts.auth import AuthService, TokenLifetimes
@@ -252,20 +253,19 @@ class Gateway:
 
         Raises `PortError` if a port cannot be opened.
         """
-        tasks: list[asyncio.Task[None]] = []
+        tasks = Tasks(self._on_task_failed)
         try:
             await self._open_ports()
             reviews = self._auth.run(self._options.limits.sweep_s / 2)
             runs = (run() for hub in self._hubs.values() for run in (hub.run, hub.cluster.run))
-            tasks = [self._start_task(coroutine) for coroutine in (*runs, reviews)]
+            for coroutine in (*runs, reviews):
+                tasks.start(coroutine)
             if self._options.node is None:
                 self.cluster.listen(self._on_notice)
-                tasks.append(self._start_task(self._follow_members()))
+                tasks.start(self._follow_members())
             yield
         finally:
-            for task in tasks:
-                task.cancel()
-            await asyncio.gather(*tasks, return_exceptions=True)
+            await tasks.close()
             self._close_sockets()
             await asyncio.gather(*(port.close() for port in self.ports.values()))
             self.client_limits.connections.close()
@@ -370,15 +370,8 @@ class Gateway:
             is_ready=not self.health.not_ready_reason(),
         )
 
-    def _start_task(self, coroutine: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
-        task = asyncio.get_running_loop().create_task(coroutine)
-        task.add_done_callback(self._on_task_done)
-        return task
-
-    def _on_task_done(self, task: asyncio.Task[None]) -> None:
-        if task.cancelled() or task.exception() is None:
-            return
-        _log.critical("a task of the gateway failed; all sockets are closed", exc_info=task.exception())
+    def _on_task_failed(self, error: BaseException) -> None:
+        _log.critical("a task of the gateway failed; all sockets are closed", exc_info=error)
         # Without its tasks the cluster is stalled, so the health checks must fail.
         self.health.has_failed = True
         self._close_sockets()

@@ -15,6 +15,7 @@ from typing import Any, Final
 
 import msgspec
 
+from helios_desktop.tasks import run_until_first_end
 from helios_gateway import logs
 from helios_gateway.access import AccessRules
 from helios_gateway.accounts.account_database import AccountFile, AccountFileError, DemoOrStoredAccounts, default_path
@@ -141,19 +142,17 @@ class GatewayService:
             async with self._gateway.serving():
                 announce()
                 self._notifier.send(READY=1, STATUS="serving")
-                coroutines = [self._stop.wait(), self._gateway.failed.wait(), *self._background()]
-                tasks = [asyncio.create_task(work) for work in coroutines]
-                done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
-                shutdown_s = self._config.server.drain_s + _SHUTDOWN_S
-                self._notifier.send(
-                    STOPPING=1, STATUS="waiting for clients to disconnect", EXTEND_TIMEOUT_USEC=round(shutdown_s * 1e6)
-                )
-                is_ok = not self._gateway.failed.is_set() and not any(map(_has_failed, done))
-                if is_ok:
-                    await self._drain()
-                for task in tasks:
-                    task.cancel()
-                await asyncio.gather(*tasks, return_exceptions=True)
+                try:
+                    await run_until_first_end(
+                        self._serve_until_stopped(), self._gateway.failed.wait(), *self._background()
+                    )
+                except Exception:  # noqa: BLE001 - it is logged
+                    _log.critical("a task of the service failed; the gateway stops", exc_info=True)
+                    is_ok = False
+                else:
+                    is_ok = not self._gateway.failed.is_set()
+                if not self._stop.is_set():
+                    self._announce_stop()
         return is_ok
 
     def stop(self) -> None:
@@ -204,13 +203,16 @@ class GatewayService:
                 self._notifier.send(WATCHDOG=1)
             await asyncio.sleep(period_s)
 
-    async def _drain(self) -> None:
-        drained = asyncio.create_task(self._gateway.drain(self._config.server.drain_s))
-        stopped_now = asyncio.create_task(self._stop_now.wait())
-        await asyncio.wait((drained, stopped_now), return_when=asyncio.FIRST_COMPLETED)
-        for task in (drained, stopped_now):
-            task.cancel()
-        await asyncio.gather(drained, stopped_now, return_exceptions=True)
+    async def _serve_until_stopped(self) -> None:
+        await self._stop.wait()
+        self._announce_stop()
+        await run_until_first_end(self._gateway.drain(self._config.server.drain_s), self._stop_now.wait())
+
+    def _announce_stop(self) -> None:
+        shutdown_s = self._config.server.drain_s + _SHUTDOWN_S
+        self._notifier.send(
+            STOPPING=1, STATUS="waiting for clients to disconnect", EXTEND_TIMEOUT_USEC=round(shutdown_s * 1e6)
+        )
 
     @contextmanager
     def _signals(self) -> Iterator[None]:
@@ -227,13 +229,6 @@ class GatewayService:
         finally:
             for number in handlers:
                 loop.remove_signal_handler(number)
-
-
-def _has_failed(task: "asyncio.Task[Any]") -> bool:
-    error = task.exception()
-    if error is not None:
-        _log.critical("a task of the service failed; the gateway stops", exc_info=error)
-    return error is not None
 
 
 def _replace_value(config: Config, path: KeyPath, value: Any) -> Config:

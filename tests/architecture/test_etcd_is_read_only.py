@@ -27,12 +27,9 @@ def network_uses(text: str) -> list[str]:
 
 def test_only_one_call_sends_requests() -> None:
     uses = {path.name: network_uses(path.read_text("utf-8")) for path in FOLDER.glob("*.py")}
-    # Both others parse a URL.
     assert {name: found for name, found in uses.items() if found} == {
         # The connection is only for the handshake, which shows the certificate.
-        "client.py": ["HttpClient", "proxy_of", "redactor", "close", "request", "open_connection"],
-        "reader.py": ["urlsplit"],
-        "session.py": ["urlsplit"],
+        "client.py": ["HttpClient", "proxy_of", "read_body", "redactor", "close", "request", "open_connection"],
     }
 
 

@@ -79,7 +79,7 @@ def test_a_planted_violation_breaks_its_contract(
     [
         ("only qt and app reach Qt", "source_modules", {"__main__", "app", "qt"}),
         ("only app starts", "source_modules", {"__main__", "app"}),
-        ("the gateway sees", "forbidden_modules", {"protocol", "terminal", "root"}),
+        ("the gateway sees", "forbidden_modules", {"protocol", "tasks", "terminal", "root"}),
     ],
 )
 def test_contract_lists_every_other_module(contract: str, listed: str, others: set[str]) -> None:

@@ -65,6 +65,7 @@ GROUPS: Final[dict[str, tuple[str, tuple[Cause, ...]]]] = {
             Cause.MESSAGE_TOO_BIG,
             Cause.SERVER_ERROR,
             Cause.SLEPT,
+            Cause.INTERNAL_ERROR,
         ),
     ),
 }

@@ -34,7 +34,6 @@ from helios_desktop.qt.history.notes_dialog import NotesDialog
 from helios_desktop.qt.history.saving_dialogs import SaveDialog
 from helios_desktop.qt.manage.profiles_dialog import ImportDialog, ProfilesDialog
 from helios_desktop.qt.manage.settings_dialog import SettingsDialog
-from helios_desktop.qt.tasks import Tasks
 from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.window.all_clusters import AllClusters
@@ -50,6 +49,7 @@ from helios_desktop.qt.window.side_panel import SidePanel
 from helios_desktop.qt.window.wall import WallDisplay
 from helios_desktop.qt.window.welcome import Welcome
 from helios_desktop.sources.helios.address import Address
+from helios_desktop.tasks import Tasks
 from tests.gallery.stage import PROFILES, Stage, until
 from tests.gallery.states import STATES
 from tests.qt.scene import NS

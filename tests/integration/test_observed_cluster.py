@@ -465,3 +465,21 @@ async def test_desktop_app_fetches_what_it_lacks(
         assert new_samples(here.series, {}) == new_samples(there.series, {})
     with closing(open_journal(journal)) as connection:
         check_whole(connection)
+
+
+async def test_error_in_one_cluster_does_not_stop_the_gateway(observed: Observed) -> None:
+    cluster = observed.cluster
+    async with observed.serving() as gateway:
+        failed = cluster._monitor
+        assert failed is not None
+
+        def fail(*_arguments: object) -> None:
+            raise RuntimeError("broken on purpose")
+
+        failed.listen(fail)
+        await until(lambda: cluster._monitor is not failed)
+        assert not any(map(cluster.is_running, observed.nodes.members()))
+        assert "internal error" in str(cluster.overview())
+        assert gateway.health.is_alive()
+        await until(lambda: all(map(cluster.is_running, observed.nodes.members())))
+        assert not gateway.failed.is_set()

@@ -21,11 +21,11 @@ from helios_desktop.protocol.rest import RestCall
 from helios_desktop.protocol.subscription import Topic, subscribe_frame
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK
-from helios_desktop.qt.tasks import Tasks
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.wording.times import TimeStyle
 from helios_desktop.sources.helios.address import parse_address
 from helios_desktop.sources.helios.credentials import Credentials
+from helios_desktop.tasks import Tasks
 
 NS = 1_000_000_000
 START_S = 1_700_000_000

@@ -19,7 +19,7 @@ from helios_desktop.observation import Cause, Phase
 from helios_desktop.qt.alerts.alerting import Alerting, ClusterAlert
 from helios_desktop.qt.alerts.notifications import DesktopNotifications, NoServiceError, Notice
 from helios_desktop.qt.live_settings import LiveSettings
-from helios_desktop.qt.tasks import Tasks
+from helios_desktop.tasks import Tasks
 from tests.qt.scene import START_S, Story
 
 STOPPED = {"error": "Failed to retrieve cluster status"}

@@ -4,7 +4,7 @@ from PySide6.QtWidgets import QApplication, QWidget
 
 from helios_desktop.monitor.data_comparison import ComparisonResult
 from helios_desktop.qt.connect.compare_dialog import CompareDialog
-from helios_desktop.qt.tasks import Tasks
+from helios_desktop.tasks import Tasks
 from tests.qt.recordings import Until
 
 

@@ -16,9 +16,9 @@ from helios_desktop.journal.reader import JournalReader
 from helios_desktop.qt.history.changes_dialog import ChangesDialog, Column
 from helios_desktop.qt.history.comparison import ComparisonController
 from helios_desktop.qt.style.theme import DARK, LIGHT
-from helios_desktop.qt.tasks import Tasks
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.wording.times import TimeStyle
+from helios_desktop.tasks import Tasks
 from tests.qt.recordings import ELECTION_S, Until, events_of, go_on
 from tests.qt.scene import NS, FakeHost, Story
 

@@ -12,7 +12,7 @@ from pytestqt.qtbot import QtBot
 from helios_desktop.config.saved_clusters import Profile
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.connect.targets import make_target
-from helios_desktop.qt.tasks import Tasks
+from helios_desktop.tasks import Tasks
 from tests.qt.scene import FakeHost
 
 # The offscreen platform says so of every window whose size is fixed.

@@ -7,7 +7,7 @@ from PySide6.QtWidgets import QApplication, QWidget
 
 from helios_desktop.qt.connect.connect_controller import ConnectController
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
-from helios_desktop.qt.tasks import Tasks
+from helios_desktop.tasks import Tasks
 from tests.qt.recordings import Until
 from tests.qt.scene import FakeHost
 

@@ -15,8 +15,8 @@ from helios_desktop.monitor.cluster_config import ClusterConfig
 from helios_desktop.observation import Cause
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.connect.connection_test import Check, ConnectionTest, check_briefly
-from helios_desktop.qt.tasks import Tasks
 from helios_desktop.sources.helios.address import Address
+from helios_desktop.tasks import Tasks
 from helios_gateway.gateway import embedded_gateway
 from tests.qt.recordings import Until
 from tests.qt.scene import FakeHost

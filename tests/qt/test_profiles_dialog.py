@@ -15,7 +15,7 @@ from helios_desktop.monitor.profile_export import exported
 from helios_desktop.qt.manage.profiles_dialog import ImportDialog, ProfilesDialog
 from helios_desktop.qt.manage.profiles_model import ProfileColumn
 from helios_desktop.qt.style.theme import DARK, LIGHT
-from helios_desktop.qt.tasks import Tasks
+from helios_desktop.tasks import Tasks
 from tests.qt.recordings import Until
 from tests.qt.scene import FakeHost
 

@@ -18,8 +18,8 @@ from helios_desktop.config.settings_file import SettingsFile
 from helios_desktop.qt.live_settings import LiveSettings, take_over
 from helios_desktop.qt.manage.settings_controls import control_for
 from helios_desktop.qt.manage.settings_dialog import AlertTest, SettingsDialog
-from helios_desktop.qt.tasks import Tasks
 from helios_desktop.qt.widgets.fields import Segments
+from helios_desktop.tasks import Tasks
 from tests.qt.recordings import Until
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)

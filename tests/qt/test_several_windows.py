@@ -177,6 +177,7 @@ async def test_a_window_that_is_closed_leaves_no_widget_timer_task_or_listener(
     (opened,) = program.fleet.opened
     watched = opened.monitor
     assert isinstance(watched, Monitor)
+    await until(lambda: bool(watched.state.observers))  # the session has started its tasks
     listeners, tasks = len(watched._listeners), len(asyncio.all_tasks())
     window, _host = windows.open(opened)
     assert len(watched._listeners) > listeners

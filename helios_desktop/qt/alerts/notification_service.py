@@ -17,6 +17,7 @@ from jeepney.wrappers import DBusAddress, DBusErrorResponse, new_method_call, ne
 
 from helios_desktop.i18n import _
 from helios_desktop.qt.alerts.notifications import NoServiceError, Notice
+from helios_desktop.tasks import Tasks, keep_running
 
 NAME: Final = "org.freedesktop.Notifications"
 LAUNCHER: Final = "com.canonical.Unity.LauncherEntry"
@@ -53,7 +54,7 @@ class NotificationService:
         self._stack = AsyncExitStack()
         self._router: DBusRouter | None = None
         self._has_markup = False
-        self._signal_task: asyncio.Task[None] | None = None
+        self._tasks = Tasks()
 
     async def connect(self) -> None:
         """Find out whether there is a service."""
@@ -88,10 +89,7 @@ class NotificationService:
 
     async def close(self) -> None:
         """Leave the bus. What is shown stays."""
-        hearing, self._signal_task = self._signal_task, None
-        if hearing is not None:
-            hearing.cancel()
-            await asyncio.wait({hearing})
+        await self._tasks.close()
         self._router = None
         stack, self._stack = self._stack, AsyncExitStack()
         with suppress(OSError, EOFError):
@@ -113,7 +111,7 @@ class NotificationService:
         await self._ask(message_bus.AddMatch(signals))
         (capabilities,) = await self._ask(new_method_call(_ADDRESS, "GetCapabilities"))
         self._has_markup = "body-markup" in capabilities
-        self._signal_task = asyncio.create_task(self._handle_signals(signals_queue), name="notification service")
+        self._tasks.start(keep_running(lambda: self._handle_signals(signals_queue), "the notification service"))
 
     async def _ask(self, message: Message) -> tuple[Any, ...]:
         """Call a method, and return its response."""

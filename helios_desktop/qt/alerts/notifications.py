@@ -15,8 +15,8 @@ from helios_desktop.i18n import _, ngettext
 from helios_desktop.monitor.fleet import OpenCluster
 from helios_desktop.qt.alerts.alerting import Alerting, ClusterAlert
 from helios_desktop.qt.live_settings import LiveSettings
-from helios_desktop.qt.tasks import Tasks
 from helios_desktop.qt.wording.times import TimeStyle, clock_text, span_text
+from helios_desktop.tasks import Tasks
 
 LONGEST: Final = 400
 """Signs of a text that a server may have a part in."""

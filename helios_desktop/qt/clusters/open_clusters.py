@@ -20,10 +20,10 @@ from helios_desktop.qt.style.icons import LEVEL_SYMBOLS, draw_symbol, line_icon
 from helios_desktop.qt.style.measures import measures_for
 from helios_desktop.qt.style.style_sheet import SMALL
 from helios_desktop.qt.style.theme import Theme, ui_font
-from helios_desktop.qt.tasks import Tasks
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.painting import draw_focus, draw_ground, draw_text
 from helios_desktop.qt.wording.connection_text import gateways_text
+from helios_desktop.tasks import Tasks
 
 LEAST_WINDOW_PX: Final = 1_440
 _BUTTON_PX: Final = 48

@@ -17,10 +17,10 @@ from helios_desktop.qt.connect.compare_dialog import CompareDialog
 from helios_desktop.qt.connect.connect_dialog import Answer, ConnectDialog
 from helios_desktop.qt.connect.targets import TargetError, make_target, unsaved_profile
 from helios_desktop.qt.host import AppInterface
-from helios_desktop.qt.tasks import Tasks
 from helios_desktop.qt.widgets.dialogs import show_dialog
 from helios_desktop.sources.helios.address import AddressError, parse_addresses
 from helios_desktop.sources.helios.credentials import Credentials
+from helios_desktop.tasks import Tasks
 
 Command = Callable[[], Coroutine[Any, Any, str | None]]
 """Runs a command. Returns None, or a sentence with the reason for a failure."""

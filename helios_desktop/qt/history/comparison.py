@@ -23,10 +23,10 @@ from helios_desktop.monitor.state_at import NOW, Comparison, EmptyError, compare
 from helios_desktop.monitor.time_arguments import BeforeEnd, Instant, InstantError
 from helios_desktop.qt.history.changes_dialog import ChangesDialog
 from helios_desktop.qt.style.theme import Theme
-from helios_desktop.qt.tasks import Tasks
 from helios_desktop.qt.widgets.dialogs import bring_up
 from helios_desktop.qt.widgets.fields import Choice
 from helios_desktop.qt.wording.times import TimeStyle, second_text, watch_text, zone_of
+from helios_desktop.tasks import Tasks
 
 AGAIN_MS: Final = 5_000
 """How often a comparison with the present is repeated: once per status period."""

@@ -17,8 +17,8 @@ from helios_desktop.qt.history.notes import NotesController
 from helios_desktop.qt.history.replay_controller import ReplayController
 from helios_desktop.qt.history.saving_dialogs import SaveController
 from helios_desktop.qt.host import AppInterface
-from helios_desktop.qt.tasks import Tasks
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.tasks import Tasks
 
 
 class HistoryController:

@@ -23,11 +23,11 @@ from helios_desktop.monitor.cluster_source import ClusterSource
 from helios_desktop.monitor.monitor import Monitor
 from helios_desktop.qt.history.notes_dialog import NotesDialog, note_about
 from helios_desktop.qt.style.style_sheet import PAD
-from helios_desktop.qt.tasks import Tasks
 from helios_desktop.qt.widgets.dialogs import ModalDialog, bring_up, show_dialog
 from helios_desktop.qt.widgets.labels import make_label, make_note
 from helios_desktop.qt.wording.quantities import count_text
 from helios_desktop.qt.wording.times import TimeStyle, full_text, instant_text
+from helios_desktop.tasks import Tasks
 
 _WIDTH_PX = 560
 _TEXT_PX = 96

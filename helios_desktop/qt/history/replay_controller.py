@@ -1,6 +1,5 @@
 """Going through what is recorded: opening it, and moving in it, one move at a time, of several the latest."""
 
-import asyncio
 import sqlite3
 from collections.abc import Callable, Coroutine
 from functools import partial
@@ -18,9 +17,9 @@ from helios_desktop.monitor.cluster_source import ClusterSource
 from helios_desktop.monitor.replay import ALL, Replay, open_replay
 from helios_desktop.monitor.state_at import EmptyError
 from helios_desktop.qt.host import AppInterface
-from helios_desktop.qt.tasks import Tasks
 from helios_desktop.qt.widgets.dialogs import file_to_open, show_dialog
 from helios_desktop.qt.wording.times import NS
+from helios_desktop.tasks import Tasks
 
 _AT_END_NS: Final = NS
 """Whoever seeks so near to the present of what is live means the present."""
@@ -58,7 +57,7 @@ class ReplayController:
         self._turn = 0  # what was begun in an earlier one is not wanted any more
         self._is_moving = False
         self._is_opening = False
-        self._closing: set[asyncio.Task[None]] = set()
+        self._closing = Tasks()
 
     @property
     def replay(self) -> Replay | None:
@@ -71,9 +70,7 @@ class ReplayController:
         self.forget()
         if before is not None and before is not replay:
             # Not among the window's tasks, which are cancelled at its end.
-            closing = asyncio.get_running_loop().create_task(before.close())
-            self._closing.add(closing)
-            closing.add_done_callback(self._closing.discard)
+            self._closing.start(before.close())
         if replay is not None:
             replay.failed = partial(self._fail, replay)
 
@@ -81,8 +78,7 @@ class ReplayController:
         """Close the file."""
         if self._replay is not None:
             self.set_source(None, None)
-        if self._closing:
-            await asyncio.wait(self._closing)
+        await self._closing.wait()
 
     # Moving
 

@@ -25,7 +25,6 @@ from helios_desktop.journal.recording import CancelledError, Manifest, Recording
 from helios_desktop.monitor.cluster_source import ClusterSource
 from helios_desktop.monitor.recordings import Maker, save
 from helios_desktop.monitor.replay import opened_recording
-from helios_desktop.qt.tasks import Tasks
 from helios_desktop.qt.widgets.dialogs import add_row, make_form
 from helios_desktop.qt.widgets.labels import make_label, make_note
 from helios_desktop.qt.widgets.writing_dialog import Write, WritingDialog, WritingError, first_path, radio_rows
@@ -39,6 +38,7 @@ from helios_desktop.qt.wording.times import (
     zone_label,
     zone_of,
 )
+from helios_desktop.tasks import Tasks
 from helios_desktop.version import program_version
 
 Span = tuple[int | None, int | None]

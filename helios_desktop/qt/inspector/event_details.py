@@ -30,13 +30,13 @@ from helios_desktop.qt.inspector.details_page import (
     steps,
     table,
 )
-from helios_desktop.qt.tasks import Tasks
 from helios_desktop.qt.timeline.event_model import sentence_of
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.wording.connection_text import title_of
 from helios_desktop.qt.wording.event_text import evidence_text, happened_text, origin_text, severity_name
 from helios_desktop.qt.wording.quantities import UNKNOWN
 from helios_desktop.qt.wording.times import NS, TimeStyle, clock_text, exact_text, full_text, watch_text
+from helios_desktop.tasks import Tasks
 
 MAX_CHANGES: Final = 8
 MAX_EVIDENCE: Final = 12

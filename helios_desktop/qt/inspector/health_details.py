@@ -38,10 +38,10 @@ from helios_desktop.qt.inspector.details_page import (
 from helios_desktop.qt.style.icons import ICON_PX, ROLE_SYMBOLS, draw_symbol
 from helios_desktop.qt.style.measures import MARGIN
 from helios_desktop.qt.style.theme import Theme, ui_font
-from helios_desktop.qt.tasks import Tasks
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.wording.quantities import amount_text, latency_text
 from helios_desktop.qt.wording.times import NS, clock_style
+from helios_desktop.tasks import Tasks
 
 MAX_NODES: Final = 7
 """With more nodes, the lines would cross the names."""

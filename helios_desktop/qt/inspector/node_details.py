@@ -18,7 +18,7 @@ from helios_desktop.monitor.check import CheckResult, Outcome, check, step_name
 from helios_desktop.monitor.clock import make_clock
 from helios_desktop.monitor.cluster_config import ClusterConfig
 from helios_desktop.protocol.messages import StorageReport
-from helios_desktop.protocol.timestamps import format_timestamp
+from helios_desktop.protocol.timestamps import NS, format_timestamp
 from helios_desktop.qt.inspector.advice import node_steps
 from helios_desktop.qt.inspector.details_page import (
     DetailLine,
@@ -31,12 +31,12 @@ from helios_desktop.qt.inspector.details_page import (
     table,
 )
 from helios_desktop.qt.style.theme import role_word
-from helios_desktop.qt.tasks import Tasks
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.wording.connection_text import phase_words
 from helios_desktop.qt.wording.quantities import UNKNOWN, amount_text, bytes_text, latency_text
 from helios_desktop.qt.wording.times import TimeStyle, instant_text, span_text
 from helios_desktop.sources.helios.address import Address, parse_address
+from helios_desktop.tasks import Tasks
 
 MAX_HISTORY: Final = 5
 _TEST_S: Final = 1.0
@@ -231,7 +231,7 @@ class NodeDetails(DetailsPage):
 
         def certificate(node: NodeState) -> str:
             known = reports.get(node.id, NodeReport()).certificate
-            return UNKNOWN if known is None else format_timestamp(known.value.expires_ns)[:10]
+            return UNKNOWN if known is None else format_timestamp(known.value.expires_s * NS)[:10]
 
         storage = [known.value for report in reports.values() for known in report.storage]
         for name in dict.fromkeys(writes.name for known in storage for writes in known.writes):

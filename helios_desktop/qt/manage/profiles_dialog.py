@@ -40,11 +40,11 @@ from helios_desktop.monitor.profile_export import Incoming, exported, merged, re
 from helios_desktop.qt.manage.profiles_model import ProfileColumn, ProfilesModel
 from helios_desktop.qt.style.style_sheet import GAP, PAD, SPACE
 from helios_desktop.qt.style.theme import Theme
-from helios_desktop.qt.tasks import Tasks
 from helios_desktop.qt.widgets.dialogs import Index, ModalDialog, file_to_open, show_dialog
 from helios_desktop.qt.widgets.labels import ElidedLabel, make_note, show_text
 from helios_desktop.qt.widgets.painting import draw_environment
 from helios_desktop.qt.wording.connection_text import gateways_text
+from helios_desktop.tasks import Tasks
 
 _HEIGHT_PX: Final = 560
 _IMPORT_PX: Final = (640, 420)

@@ -11,8 +11,8 @@ from helios_desktop.qt.commands.actions import Action, MenuSection
 from helios_desktop.qt.connect.connect_controller import ConnectController
 from helios_desktop.qt.host import AppInterface
 from helios_desktop.qt.style.theme import Theme
-from helios_desktop.qt.tasks import Tasks
 from helios_desktop.qt.widgets.dialogs import bring_up
+from helios_desktop.tasks import Tasks
 
 if TYPE_CHECKING:
     from helios_desktop.qt.manage.profiles_dialog import ProfilesDialog

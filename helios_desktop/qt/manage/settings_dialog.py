@@ -29,11 +29,11 @@ from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.manage.settings_controls import control_for, opener
 from helios_desktop.qt.style.style_sheet import GAP, PAD
 from helios_desktop.qt.style.theme import theme_of
-from helios_desktop.qt.tasks import Tasks
 from helios_desktop.qt.widgets.dialogs import PADDING, Index, ModalDialog
 from helios_desktop.qt.widgets.fields import ClearableField, Switch
 from helios_desktop.qt.widgets.labels import make_label, make_note, make_rule, show_text
 from helios_desktop.qt.widgets.painting import draw_ground, draw_text, draw_text_before
+from helios_desktop.tasks import Tasks
 
 _HEIGHT_PX: Final = 582
 _SECTIONS_PX: Final = 184

@@ -43,7 +43,6 @@ from helios_desktop.export.events_file import (
 from helios_desktop.export.source import EventSource, source_of
 from helios_desktop.i18n import _, ngettext
 from helios_desktop.monitor.cluster_source import ClusterSource
-from helios_desktop.qt.tasks import Tasks
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.dialogs import add_row, make_form
 from helios_desktop.qt.widgets.fields import Segments
@@ -51,6 +50,7 @@ from helios_desktop.qt.widgets.labels import make_label
 from helios_desktop.qt.widgets.writing_dialog import Write, WritingDialog, WritingError, first_path, radio_rows, row_of
 from helios_desktop.qt.wording.quantities import bytes_text, count_text
 from helios_desktop.qt.wording.times import TimeStyle
+from helios_desktop.tasks import Tasks
 
 MAX_COPIED: Final = 2_000
 """Events that fit into the clipboard."""

@@ -14,7 +14,6 @@ from helios_desktop.export.source import EVERYTHING
 from helios_desktop.i18n import _, ngettext
 from helios_desktop.qt.commands.actions import Action, MenuSection, something_shown
 from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for
-from helios_desktop.qt.tasks import Tasks
 from helios_desktop.qt.timeline.event_menu import Copying, event_menu
 from helios_desktop.qt.timeline.event_model import TimelineModel
 from helios_desktop.qt.timeline.event_page import EventPage
@@ -25,6 +24,7 @@ from helios_desktop.qt.timeline.incident_model import IncidentModel
 from helios_desktop.qt.timeline.incidents import clock
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.wording.quantities import count_text
+from helios_desktop.tasks import Tasks
 
 
 class TimelinePanel(QWidget):

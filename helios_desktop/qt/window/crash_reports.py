@@ -18,8 +18,8 @@ from helios_desktop.qt.commands.actions import Action, MenuSection
 from helios_desktop.qt.host import AppInterface
 from helios_desktop.qt.style.style_sheet import GAP, PAD, SPACE
 from helios_desktop.qt.style.theme import LEVEL_GLYPHS, Theme
-from helios_desktop.qt.tasks import Tasks
 from helios_desktop.qt.widgets.labels import fill, make_label, show_text, tint
+from helios_desktop.tasks import Tasks
 
 if TYPE_CHECKING:
     from helios_desktop.qt.window.report_dialog import ReportDialog

@@ -13,10 +13,10 @@ from helios_desktop.i18n import _
 from helios_desktop.monitor.cluster_config import DemoAccess
 from helios_desktop.qt.style.measures import MARGIN
 from helios_desktop.qt.style.theme import ui_font
-from helios_desktop.qt.tasks import Tasks
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.labels import make_label, make_note, show_text, tint
 from helios_desktop.qt.window.header import lasting_text
+from helios_desktop.tasks import Tasks
 
 SLOW_MS: Final = 200
 LOSS: Final = 0.3

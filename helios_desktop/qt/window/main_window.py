@@ -50,7 +50,6 @@ from helios_desktop.qt.host import AppInterface
 from helios_desktop.qt.manage.settings_controller import SettingsController
 from helios_desktop.qt.pacer import Pacer, UpdateNotifier
 from helios_desktop.qt.style.theme import Theme, apply_style_sheet
-from helios_desktop.qt.tasks import Tasks
 from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.actions import window_actions
@@ -64,6 +63,7 @@ from helios_desktop.qt.window.start_page import StartPage
 from helios_desktop.qt.window.wall import WallDisplay
 from helios_desktop.qt.wording.times import TimeStyle
 from helios_desktop.sources.helios.address import LinkError, address_in
+from helios_desktop.tasks import Tasks
 
 ORGANISATION: Final = "helios-desktop"
 

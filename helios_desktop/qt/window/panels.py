@@ -18,7 +18,6 @@ from helios_desktop.qt.inspector.health_details import HealthDetails
 from helios_desktop.qt.inspector.node_details import NodeDetails
 from helios_desktop.qt.pacer import Pacer
 from helios_desktop.qt.style.measures import MARGIN, WIDE_PX, measures_for
-from helios_desktop.qt.tasks import Tasks
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.dialogs import bring_up
@@ -30,6 +29,7 @@ from helios_desktop.qt.window.layout import share_height
 from helios_desktop.qt.window.node_tiles import NodeTiles
 from helios_desktop.qt.window.quality_dialog import QualityDialog
 from helios_desktop.qt.window.side_panel import SidePanel
+from helios_desktop.tasks import Tasks
 
 
 class Panels(QWidget):

@@ -14,10 +14,10 @@ from helios_desktop.qt.connect.connect_controller import ConnectController
 from helios_desktop.qt.history.replay_controller import ReplayController
 from helios_desktop.qt.host import AppInterface
 from helios_desktop.qt.manage.settings_controller import SettingsController
-from helios_desktop.qt.tasks import Tasks
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.example import unpack_example
 from helios_desktop.qt.window.welcome import Welcome
+from helios_desktop.tasks import Tasks
 
 
 class StartPage:

@@ -22,7 +22,6 @@ from helios_desktop.qt.clusters.saved_clusters import (
 )
 from helios_desktop.qt.style.icons import draw_symbol
 from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for
-from helios_desktop.qt.tasks import Tasks
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import PADDING, FlatButton, RowButton
 from helios_desktop.qt.widgets.labels import make_label, make_note, show_text
@@ -37,6 +36,7 @@ from helios_desktop.qt.widgets.painting import (
     scale_of,
 )
 from helios_desktop.qt.window.example import LEAST_HEIGHT, Example
+from helios_desktop.tasks import Tasks
 
 _TOP_PX: Final = 10
 """Between the headline's area and what is below it, as on the page of a cluster."""

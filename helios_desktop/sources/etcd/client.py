@@ -10,22 +10,27 @@ import re
 import ssl
 import time
 from enum import Enum
-from typing import Final
+from typing import Annotated, Final
 
 import msgspec
 
 from helios_desktop.observation import Cause
+from helios_desktop.protocol.codec import UNREADABLE
 from helios_desktop.sources.etcd.reader import DATA_HASH, MEMBER_LIST, METRICS, STATUS
 from helios_desktop.sources.helios.address import Address
 from helios_desktop.sources.helios.credentials import Credentials
 from helios_desktop.sources.helios.failures import CallError, Failure
-from helios_desktop.sources.http import HttpClient, proxy_of
+from helios_desktop.sources.http import HttpClient, proxy_of, read_body
 from helios_desktop.sources.redaction import Redactor
 
 STATUS_TIMEOUT_S: Final = 3.0
 LOGIN_TIMEOUT_S: Final = 10.0
 """Longer than etcd's own limit of 7 s, after which it says that there is no quorum."""
 LOGIN_PAUSE_S: Final = 60.0
+MAX_RESPONSE_BYTES: Final = 256 * 1024
+"""A status has 300 bytes, and a member list 200 per member."""
+MAX_METRICS_BYTES: Final = 8 * 1024 * 1024
+"""They usually have 160 kB."""
 _LOGIN_ERRORS: Final = re.compile("user name is empty|invalid auth token|permission denied")
 
 
@@ -44,7 +49,7 @@ class _Error(msgspec.Struct):
 
 
 class _Token(msgspec.Struct):
-    token: str = msgspec.field()
+    token: Annotated[str, msgspec.Meta(pattern=r"\A[!-~]+\Z")]  # it is sent in a header
 
 
 class EtcdClient:
@@ -127,12 +132,13 @@ class EtcdClient:
             raise CallError(Failure(cause, _failure(status, text, self._redactor).detail))
         try:
             self._token = msgspec.json.decode(text, type=_Token).token
-        except msgspec.MsgspecError:
-            raise CallError(Failure(Cause.NOT_FOUND, "the response to the login has no token")) from None
+        except UNREADABLE:
+            raise CallError(Failure(Cause.NOT_FOUND, "the response to the login has no valid token")) from None
 
     async def _send(self, request: Request, timeout_s: float, body: bytes = b"") -> tuple[int, str]:
         source, fixed_body = request.value
         method, path = source.split()
+        limit = MAX_METRICS_BYTES if request is Request.METRICS else MAX_RESPONSE_BYTES
         self._redactor.remember(self._token)
         async with self._http.request(
             method,
@@ -141,8 +147,13 @@ class EtcdClient:
             has_secret=request is Request.LOGIN or bool(self._token),
             data=body or fixed_body.encode(),
             headers={"Authorization": self._token} if self._token else None,
+            skip_auto_headers=("Accept-Encoding",),
+            auto_decompress=False,  # a few kilobytes can expand to gigabytes
         ) as response:
-            return response.status, await response.text("utf-8", "replace")
+            content = await read_body(response, limit + 1)
+        if len(content) > limit:
+            raise CallError(Failure(Cause.SERVER_ERROR, f"the response has more than {limit // 1024} KiB"))
+        return response.status, content.decode(errors="replace")
 
 
 def _needs_login(status: int, text: str) -> bool:
@@ -150,7 +161,7 @@ def _needs_login(status: int, text: str) -> bool:
 
 
 def _failure(status: int, text: str, redactor: Redactor) -> Failure:
-    with contextlib.suppress(msgspec.MsgspecError):
+    with contextlib.suppress(*UNREADABLE):
         text = msgspec.json.decode(text, type=_Error).message or text
     if _needs_login(status, text):
         return Failure(Cause.BAD_CREDENTIALS, redactor.detail(f"{status} {text}"))

@@ -37,9 +37,12 @@ _DEFRAGMENTING: Final = "etcd_disk_defrag_inflight"
 _GAUGES: Final = frozenset({_SIZE, _USED, _QUOTA, _DEFRAGMENTING})
 _RECEIVED: Final = re.compile(r'etcd_network_peer_received_bytes_total\{From="([1-9a-f][0-9a-f]*)"\}')
 """From another member, by its id. Followers respond to each heartbeat of the leader."""
+_LIMIT: Final = r"[0-9]{1,9}(?:\.[0-9]{1,20})?"
+_MAX_USED: Final = 1_000
+"""A member has about 40 of the metrics that are used, and one more for each peer that it ever had."""
 _USED_LINE: Final = re.compile(
     rf"^((?:{'|'.join((*_GAUGES, _LATE_HEARTBEATS))})|{_RECEIVED.pattern.replace('(', '(?:')}"
-    rf'|(?:{"|".join(histogram.family for histogram in _HISTOGRAMS)})_bucket\{{le="(?:[0-9.]+|\+Inf)"\}}) (\S+)$',
+    rf'|(?:{"|".join(histogram.family for histogram in _HISTOGRAMS)})_bucket\{{le="(?:{_LIMIT}|\+Inf)"\}}) (\S+)$',
     re.MULTILINE,
 )
 
@@ -50,7 +53,8 @@ Metrics = Mapping[str, float]
 def read_metrics(text: str) -> Metrics:
     """Return the metrics that are used. Raises `ValueError` if a value is not a count or size, or if there are none."""
     found = {name: float(value) for name, value in _USED_LINE.findall(text)}
-    if not found or not all(0 <= value <= LARGEST_WHOLE for value in found.values()):
+    are_counts = all(value.is_integer() and 0 <= value <= LARGEST_WHOLE for value in found.values())
+    if not are_counts or not 0 < len(found) <= _MAX_USED:
         raise ValueError("no metrics of etcd")
     return found
 

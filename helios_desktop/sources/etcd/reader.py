@@ -7,15 +7,18 @@ arrive as strings, and fields that are 0, false or empty are missing.
 import re
 from collections import Counter
 from collections.abc import Iterator, Mapping
-from typing import Final, TypeVar
-from urllib.parse import urlsplit
+from typing import Annotated, Final, TypeVar
 
 import msgspec
-from msgspec import Struct
+from msgspec import Meta, Struct
 from msgspec.structs import replace
 
 from helios_desktop.protocol.codec import UNREADABLE
 from helios_desktop.protocol.messages import (
+    LARGEST_WHOLE,
+    LAST_TIME_S,
+    MAX_MEMBERS,
+    MAX_TEXT,
     Alarm,
     Certificate,
     DataHash,
@@ -24,8 +27,9 @@ from helios_desktop.protocol.messages import (
     Status,
     StatusIndices,
     StatusPeer,
+    Text,
+    Whole,
 )
-from helios_desktop.protocol.timestamps import NS
 from helios_desktop.sources.etcd.metrics import read_metrics, silent_members, storage_of
 from helios_desktop.sources.source import Reader
 
@@ -35,7 +39,10 @@ METRICS: Final = "GET /metrics"
 DATA_HASH: Final = "POST /v3/maintenance/hashkv"
 CERTIFICATE: Final = "TLS certificate"
 """Not a request: a handshake shows until when the certificate is valid, in seconds since the epoch."""
-_ALARM: Final = re.compile(r"(?:memberID:\s*(\d+)\s+)?alarm:\s*(\w+)")
+_ALARM: Final = re.compile(r"(?:memberID:\s*(\d{1,20})\s+)?alarm:\s*(\w{1,100})", re.ASCII)
+_URL: Final = re.compile(r"(\w+)://(?:[^/?#]*@)?([^/?#]*)")
+_BRACKETED_IPV4: Final = re.compile(r"\A\[([0-9.]+)\]")
+_COUNT: Final = re.compile("[0-9]{1,19}")
 _ALARMS: Final = {"NOSPACE": "no_space", "CORRUPT": "corrupt"}
 
 T = TypeVar("T")
@@ -44,8 +51,8 @@ T = TypeVar("T")
 class ResponseHeader(Struct, frozen=True, gc=False):
     """The header of each response: which member of which cluster sent it."""
 
-    member_id: str = "0"
-    cluster_id: str = "0"
+    member_id: Text = "0"
+    cluster_id: Text = "0"
     revision: str = "0"
 
 
@@ -55,12 +62,12 @@ class Member(Struct, frozen=True, gc=False):
     node_id: what this program calls it; "" as etcd sends the list, and set by `MemberList.identified`
     """
 
-    id: str = msgspec.field(name="ID", default="0")
+    id: Text = msgspec.field(name="ID", default="0")
     name: str = ""
     client_urls: tuple[str, ...] = msgspec.field(name="clientURLs", default=())
     peer_urls: tuple[str, ...] = msgspec.field(name="peerURLs", default=())
     is_learner: bool = msgspec.field(name="isLearner", default=False)
-    node_id: str = ""
+    node_id: Text = ""
 
     @property
     def is_started(self) -> bool:
@@ -72,14 +79,14 @@ class MemberList(Struct, frozen=True, gc=False):
     """The response to `MEMBER_LIST`."""
 
     header: ResponseHeader = ResponseHeader()
-    members: tuple[Member, ...] = ()
+    members: Annotated[tuple[Member, ...], Meta(max_length=MAX_MEMBERS)] = ()
 
     def names(self) -> Mapping[str, str]:
         """Return the name of each member by its id; without a unique name, the id as `etcdctl` prints it."""
         count = Counter(member.name for member in self.members)
+        usable = {name for name, times in count.items() if times == 1 and 0 < len(name) <= MAX_TEXT}
         return {
-            member.id: member.node_id
-            or (member.name if member.name and count[member.name] == 1 else _hexadecimal(member.id))
+            member.id: member.node_id or (member.name if member.name in usable else _hexadecimal(member.id))
             for member in self.members
         }
 
@@ -112,13 +119,18 @@ class MemberStatus(Struct, frozen=True, gc=False, rename="camel"):
     """The response to `STATUS`. `leader` is "0" if the member knows no leader, and `errors` also has the alarms."""
 
     header: ResponseHeader = ResponseHeader()
-    leader: str = "0"
+    leader: Text = "0"
     raft_term: str = "0"
     raft_index: str = "0"
     raft_applied_index: str = "0"
     is_learner: bool = False
     errors: tuple[str, ...] = ()
     db_size: str = "0"
+
+    def __post_init__(self) -> None:
+        counts = (self.raft_term, self.raft_index, self.raft_applied_index, self.db_size, self.header.revision)
+        if not all(map(_is_count, counts)):
+            raise ValueError("not a count")  # msgspec turns it into a `ValidationError`
 
     @property
     def claims_leadership(self) -> bool:
@@ -138,17 +150,17 @@ class MemberStatus(Struct, frozen=True, gc=False, rename="camel"):
 class DataHashResult(Struct, frozen=True, gc=False):
     """The response to `DATA_HASH`."""
 
-    hash: int
-    compact_revision: str = "0"
+    hash: Whole
+    compact_revision: Text = "0"
     header: ResponseHeader = ResponseHeader()
 
 
 class DataHashResponse(Struct, frozen=True, gc=False):
     """The response with the revision that was asked for, which it does not repeat; 0 for the one in its header."""
 
-    revision: int
+    revision: Whole
     response: DataHashResult
-    comparison: int = 0
+    comparison: Whole = 0
 
 
 def parse(kind: type[T], text: str) -> T | None:
@@ -157,6 +169,19 @@ def parse(kind: type[T], text: str) -> T | None:
         return msgspec.json.decode(text, type=kind)
     except UNREADABLE:
         return None
+
+
+def split_url(url: str) -> tuple[str, str]:
+    """Return the scheme of a member's URL, and its `host:port`; both are "" if it is not a URL.
+
+    `urlsplit` rejects URLs that etcd accepts, such as `http://[127.0.0.1]:2379`.
+    """
+    match = _URL.match(url)
+    return ("", "") if match is None else (match[1].lower(), _BRACKETED_IPV4.sub(r"\1", match[2])[:MAX_TEXT])
+
+
+def _is_count(text: str) -> bool:
+    return _COUNT.fullmatch(text) is not None and int(text) <= LARGEST_WHOLE
 
 
 def _hexadecimal(member_id: str) -> str:
@@ -172,8 +197,8 @@ def _read_member_list(text: str, context: str) -> tuple[PolledBody | None, str]:
 
 
 def _read_certificate(text: str, context: str) -> tuple[PolledBody | None, str]:
-    is_time = text.isdecimal() and len(text) < 12
-    return Certificate(int(text) * NS) if is_time else Malformed("not the time of a certificate", text), context
+    is_time = _is_count(text) and int(text) <= LAST_TIME_S
+    return Certificate(int(text)) if is_time else Malformed("not the time of a certificate", text), context
 
 
 def _read_data_hash(text: str, context: str) -> tuple[PolledBody | None, str]:
@@ -205,24 +230,21 @@ def _read_status(text: str, context: str) -> tuple[PolledBody | None, str]:
     own, leader = status.header.member_id, status.leader
     if listed is not None and not any(member.id == own and member.is_started for member in members):
         return None, ""  # a member that responds was started, so this list is older
-    try:
-        index = int(status.raft_index)
-        body = Status(
-            node_id=names.get(own) or _hexadecimal(own),
-            state=status.state,
-            term=int(status.raft_term),
-            commit_index=index,
-            last_applied=int(status.raft_applied_index),
-            leader="" if leader == "0" else names.get(leader) or _hexadecimal(leader),
-            peers=None if listed is None else tuple(_peer(one, names) for one in members if one.id != own),
-            # The end of the log is unknown. Otherwise, an idle cluster would look stalled.
-            indices=StatusIndices(last_log=index),
-            alarms=tuple(_alarms(status.errors, names)),
-            cluster_id=_hexadecimal(status.header.cluster_id),
-            revision=int(status.header.revision),
-        )
-    except ValueError:
-        return Malformed("not a status of etcd", text), context
+    index = int(status.raft_index)
+    body = Status(
+        node_id=names.get(own) or _hexadecimal(own),
+        state=status.state,
+        term=int(status.raft_term),
+        commit_index=index,
+        last_applied=int(status.raft_applied_index),
+        leader="" if leader == "0" else names.get(leader) or _hexadecimal(leader),
+        peers=None if listed is None else tuple(_peer(one, names) for one in members if one.id != own),
+        # The end of the log is unknown. Otherwise, an idle cluster would look stalled.
+        indices=StatusIndices(last_log=index),
+        alarms=tuple(_alarms(status.errors, names)),
+        cluster_id=_hexadecimal(status.header.cluster_id),
+        revision=int(status.header.revision),
+    )
     return body, context
 
 
@@ -245,7 +267,7 @@ def _peer(member: Member, names: Mapping[str, str]) -> StatusPeer:
 
 def _address(member: Member) -> str:
     """Return the host and port of a member for the user: where it serves clients, otherwise its peers."""
-    return next((urlsplit(url).netloc for url in (*member.client_urls, *member.peer_urls)), "")
+    return next((split_url(url)[1] for url in (*member.client_urls, *member.peer_urls)), "")
 
 
 READERS: Final[Mapping[str, Reader]] = {

@@ -12,7 +12,6 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from pathlib import Path
 from typing import Final
-from urllib.parse import urlsplit
 
 from helios_desktop.observation import Cause, ConnectionChange, Kind, Observation, Phase, connection_observation
 from helios_desktop.protocol.rest import RestCall
@@ -29,6 +28,7 @@ from helios_desktop.sources.etcd.reader import (
     MemberList,
     MemberStatus,
     parse,
+    split_url,
 )
 from helios_desktop.sources.helios.address import Address, AddressError, parse_address
 from helios_desktop.sources.helios.credentials import Credentials
@@ -109,8 +109,9 @@ class EtcdSession:
     async def run(self) -> None:
         """Ask until cancelled or stopped."""
         client = self._client = self._create_client(self._address)
-        self._announce(Phase.CONNECTING)
         try:
+            if self._phase is Phase.IDLE:
+                self._announce(Phase.CONNECTING)
             while not self._is_stopping:
                 if self._phase not in (Phase.CLOSED, Phase.REJECTED):
                     await self._ask(client)
@@ -315,7 +316,9 @@ class EtcdSession:
         self._is_late = True
         if failure.cause is Cause.TIMEOUT and self._phase is Phase.LIVE and self._has_responded:
             return
-        is_final = needs_user(failure.cause, has_worked=self._has_worked)
+        # If the address has worked, it is not wrong: one odd response must not end the polling.
+        is_odd = failure.cause is Cause.NOT_FOUND and self._has_worked
+        is_final = needs_user(failure.cause, has_worked=self._has_worked) and not is_odd
         self._announce(Phase.REJECTED if is_final else Phase.BACKOFF, failure)
 
     def _observe(self, source: str, text: str) -> None:
@@ -349,7 +352,7 @@ def _is_different(before: MemberStatus, after: MemberStatus) -> bool:
 
 def _parsed_status(text: str) -> MemberStatus:
     status = parse(MemberStatus, text)
-    if status is None or status.header.member_id == "0" or not (status.db_size + status.header.revision).isdecimal():
+    if status is None or status.header.member_id == "0":
         raise CallError(Failure(Cause.NOT_FOUND, "the response is not a status of etcd"))
     return status
 
@@ -357,7 +360,7 @@ def _parsed_status(text: str) -> MemberStatus:
 def _address_of(client_urls: tuple[str, ...]) -> Address | None:
     """Return the first client URL as an address; None if there is none."""
     for url in client_urls:
-        parts = urlsplit(url)
+        scheme, host_and_port = split_url(url)
         with contextlib.suppress(AddressError):
-            return parse_address(f"{'etcds' if parts.scheme == 'https' else 'etcd'}://{parts.netloc}")
+            return parse_address(f"{'etcds' if scheme == 'https' else 'etcd'}://{host_and_port}")
     return None

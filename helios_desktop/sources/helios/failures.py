@@ -105,6 +105,10 @@ _MESSAGES: Final[dict[Cause, tuple[str, str]]] = {
         _("Disconnected: this machine was asleep or frozen."),
         _("It reconnects by itself; the missing time shows as a gap."),
     ),
+    Cause.INTERNAL_ERROR: (
+        _("Disconnected: internal error in Helios Desktop."),
+        _("It reconnects after a pause. The log has the details; please report this bug."),
+    ),
 }
 _NEXT_STEPS: Final = {
     "requires a client certificate": _("Set a client certificate and its key."),

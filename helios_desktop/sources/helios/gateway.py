@@ -28,7 +28,7 @@ from helios_desktop.protocol.rest import (
 from helios_desktop.sources.helios.address import Address
 from helios_desktop.sources.helios.credentials import Credentials
 from helios_desktop.sources.helios.failures import TOO_MANY_REQUESTS, CallError, Failure, detail_of
-from helios_desktop.sources.http import HttpClient
+from helios_desktop.sources.http import HttpClient, read_body
 
 REQUEST_TIMEOUT_S: Final = 15.0
 """For a whole request, including the connection; for a WebSocket, until it is open."""
@@ -146,7 +146,7 @@ class GatewayClient:
             middlewares=(),
         ) as response:
             status, retry_after_s = response.status, parse_retry_after(response.headers)
-            body = await _read_body(response, MAX_MESSAGE_BYTES + 1)
+            body = await read_body(response, MAX_MESSAGE_BYTES + 1)
         if len(body) > MAX_MESSAGE_BYTES:
             raise CallError(Failure(Cause.MESSAGE_TOO_BIG, f"{call.value}: {TOO_BIG}"))
         text = body.decode("utf-8", "replace")
@@ -209,7 +209,7 @@ class GatewayClient:
         async with self._http.request(
             hdrs.METH_POST, path, REQUEST_TIMEOUT_S, data=body, headers={"Content-Type": "application/json"}
         ) as response:
-            text = await _read_body(response)
+            text = await read_body(response, _MAX_BODY_BYTES)
         token = decode_as(LoginAnswer, text)
         if isinstance(token, Malformed):
             # The message does not quote the response, which may contain a token anyway.
@@ -236,7 +236,7 @@ class GatewayClient:
             if 300 <= response.status < 400:
                 body = "redirects to another address"
             else:
-                body = (await _read_body(response)).decode("utf-8", "replace")
+                body = (await read_body(response, _MAX_BODY_BYTES)).decode("utf-8", "replace")
         failure = failure_of_status(response.status, self.redactor.detail(body))
         wait_s = parse_retry_after(response.headers)
         if request.method == hdrs.METH_POST:  # a login
@@ -269,16 +269,6 @@ def parse_retry_after(headers: Mapping[str, str]) -> float:
         except (ValueError, OverflowError):
             wait_s = 0.0
     return min(max(0.0, wait_s), _MAX_RETRY_AFTER_S)
-
-
-async def _read_body(response: aiohttp.ClientResponse, max_bytes: int = _MAX_BODY_BYTES) -> bytes:
-    body = bytearray()
-    while len(body) < max_bytes:
-        chunk = await response.content.read(max_bytes - len(body))
-        if not chunk:
-            break
-        body += chunk
-    return bytes(body)
 
 
 def failure_of_status(status: int, body: str) -> Failure:

@@ -14,6 +14,7 @@ from typing import Final, NamedTuple, cast
 
 from aiohttp import web
 
+from helios_desktop.tasks import Tasks, keep_running
 from helios_gateway.accounts.accounts import Accounts
 from helios_gateway.admission.http_protocol import RETRY_WHEN_FULL_S, HttpConnection, RejectionLog
 from helios_gateway.admission.limits import Limits, SocketQuota
@@ -257,35 +258,35 @@ class TlsAcceptor:
         self._protocol = protocol
         self._tls = tls
         self._handshake_s = handshake_s
-        self._tasks: set[asyncio.Task[None]] = set()
+        self._tasks = Tasks()
 
     async def serve(self, listener: socket.socket) -> None:
         """Accept connections until cancelled. Then abort unfinished handshakes and close the listener."""
-        loop = asyncio.get_running_loop()
         try:
-            while True:
-                try:
-                    client, peer = await loop.sock_accept(listener)
-                except ConnectionAbortedError:
-                    # This client has disconnected, but others may be waiting.
-                    continue
-                except OSError as error:
-                    _log.warning("cannot accept connections: %s", error.strerror)
-                    await asyncio.sleep(_ACCEPT_RETRY_S)
-                    continue
-                self._take(client, str(peer[0]))
+            await keep_running(lambda: self._accept(listener), "accepting connections")
         finally:
             listener.close()
-            for task in self._tasks:
-                task.cancel()
+            await self._tasks.close()
+
+    async def _accept(self, listener: socket.socket) -> None:
+        loop = asyncio.get_running_loop()
+        while True:
+            try:
+                client, peer = await loop.sock_accept(listener)
+            except ConnectionAbortedError:
+                # This client has disconnected, but others may be waiting.
+                continue
+            except OSError as error:
+                _log.warning("cannot accept connections: %s", error.strerror)
+                await asyncio.sleep(_ACCEPT_RETRY_S)
+                continue
+            self._take(client, str(peer[0]))
 
     def _take(self, client: socket.socket, host: str) -> None:
         if not self._connections.begin_handshake(host):
             client.close()
             return
-        task = asyncio.get_running_loop().create_task(self._handshake(client))
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
+        task = self._tasks.start(self._handshake(client))
         task.add_done_callback(lambda _task: self._connections.end_handshake(host))
 
     async def _handshake(self, client: socket.socket) -> None:
@@ -366,7 +367,7 @@ class Port:
             return
         factory = connections.factory(server, is_admitted=True)
         handshakes = TlsAcceptor(connections, factory, self._tls, self._handshake_s)
-        self._accepting = loop.create_task(handshakes.serve(listener), name="accept")
+        self._accepting = Tasks().start(handshakes.serve(listener), "accept")
 
     async def close(self) -> None:
         """Stop listening, and close all connections within half a second."""

@@ -9,6 +9,7 @@ from typing import Final
 
 from helios_desktop.protocol.messages import Metric, PeerChange, ServerError, Snapshot, StateChange
 from helios_desktop.protocol.subscription import Topic
+from helios_desktop.tasks import keep_running
 from helios_gateway.accounts.auth import AuthService, SessionState
 from helios_gateway.admission.limits import Limits
 from helios_gateway.clusters.cluster import (
@@ -190,12 +191,15 @@ class Hub:
 
     async def run(self) -> None:
         """Send the periodic messages, and check the clients, until cancelled."""
-        limits = self._limits
-        async with asyncio.TaskGroup() as tasks:
-            for period_s, publish in self._periodic:
-                tasks.create_task(_repeat(period_s, partial(self._publish_unless_shared, publish)))
-            tasks.create_task(_repeat(_OVERVIEW_PERIOD_S, self._publish_overview))
-            tasks.create_task(_repeat(limits.sweep_s, self._sweep))
+        actions: list[tuple[float, Callable[[], None]]] = [
+            *((period_s, partial(self._publish_unless_shared, publish)) for period_s, publish in self._periodic),
+            (_OVERVIEW_PERIOD_S, self._publish_overview),
+            (self._limits.sweep_s, self._sweep),
+        ]
+        async with asyncio.TaskGroup() as group:
+            for period_s, action in actions:
+                # What one cluster reports must not stop the gateway, which serves others, too.
+                group.create_task(keep_running(partial(_repeat, period_s, action), "a periodic task of the gateway"))
 
     def start_drain(self, within_s: float) -> None:
         """Send a close frame to every client.

@@ -4,6 +4,7 @@ import asyncio
 import logging
 import shlex
 import sys
+import tempfile
 from collections import deque
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -317,3 +318,27 @@ async def test_each_of_several_gateways_reports_that_its_recording_failed(
         cluster.run(20, but=("node3",))
         assert (await chat.bodies.get())["summary"] == "Not recording: disk full."
     assert chat.bodies.empty()
+
+
+async def test_command_needs_no_disk_space(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(tempfile, "tempdir", "no-such-folder")
+    result = await result_of_test(AlertSettings(command=python("import json, sys; json.load(sys.stdin)")))
+    assert result.outcome is Outcome.OK
+
+
+async def test_unexpected_error_of_one_delivery_ends_no_other(
+    chat: Chat, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    def record(notification: Notification) -> dict[str, str | None]:
+        if notification is LOST:
+            raise RuntimeError(KEY)
+        return notification_record(notification)
+
+    monkeypatch.setattr(notifications, "notification_record", record)
+    clock = SleepClock()
+    async with running(AlertSettings(webhook=chat.url), now_ns=clock.now_ns, sleep=clock.sleep) as notifier:
+        notifier.send(LOST)
+        notifier.send(RESOLVED)
+        assert (await asyncio.wait_for(chat.bodies.get(), 60))["status"] == "resolved"
+    assert "internal error (RuntimeError)" in caplog.text
+    assert KEY not in caplog.text

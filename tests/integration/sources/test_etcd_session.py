@@ -13,6 +13,7 @@ from aiohttp.test_utils import TestServer
 from helios_desktop.monitor.check_steps import try_session
 from helios_desktop.monitor.cluster_config import ClusterConfig
 from helios_desktop.observation import Cause, Kind, Observation, Phase, connection_change
+from helios_desktop.sources.etcd.client import MAX_RESPONSE_BYTES
 from helios_desktop.sources.etcd.session import EtcdSession
 from helios_desktop.sources.helios.address import Address
 from helios_desktop.sources.helios.credentials import Credentials
@@ -211,3 +212,30 @@ async def test_check_of_a_learner_counts_no_members() -> None:
         "1 is a learner, and does not know the other members.",
         "Connect to a voting member.",
     )
+
+
+@pytest.mark.parametrize(
+    "odd",
+    [(200, status(2)[1] + " " * MAX_RESPONSE_BYTES), (200, '{"header":{"member_id":"1"},"dbSize":""}')],
+    ids=["too large", "empty number"],
+)
+async def test_odd_response_is_a_connection_problem_and_polling_continues(
+    odd: tuple[int, str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("helios_desktop.sources.etcd.session.PERIOD_NS", 10_000_000)
+    async with watching(Member(status(2), odd, status(3))) as watched:
+        await watched.until(lambda: "3" in watched.leaders)
+    assert [phase for phase, _cause in watched.phases] == [Phase.CONNECTING, Phase.LIVE, Phase.BACKOFF, Phase.LIVE]
+
+
+async def test_compressed_response_is_not_expanded() -> None:
+    class Compressing(Member):
+        async def respond(self, request: web.Request) -> web.Response:
+            assert "Accept-Encoding" not in request.headers
+            response = await super().respond(request)
+            response.enable_compression(web.ContentCoding.gzip)
+            return response
+
+    async with watching(Compressing(status(2))) as watched:
+        await watched.until(lambda: len(watched.phases) > 1)
+    assert watched.phases[1] == (Phase.REJECTED, Cause.NOT_FOUND)

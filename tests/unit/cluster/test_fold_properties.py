@@ -8,6 +8,7 @@ from typing import Any
 from hypothesis import given
 from hypothesis import strategies as st
 
+from helios_desktop.cluster.checkpoint import restore, store
 from helios_desktop.cluster.event_log import EventLog
 from helios_desktop.cluster.fold import fold
 from helios_desktop.cluster.health import assess
@@ -153,6 +154,7 @@ def test_fold_never_raises_an_exception(recording: list[Observation]) -> None:
         assert len(summary(event)) <= MAX_CHARACTERS
         assert event.severity is not None
     assert assess(state).text
+    assert restore(store(state)).observers == state.observers
     assert set(state.nodes) == state.members
     assert all(span.until_ns is not None for span in state.leaderships[:-1])
     for event in events:

@@ -8,9 +8,11 @@ from dataclasses import replace
 
 import pytest
 
+from helios_desktop.cluster.fold import Step, fold
+from helios_desktop.cluster.state import ClusterState
 from helios_desktop.monitor.cluster_config import ClusterConfig
 from helios_desktop.monitor.monitor import MAX_BATCH, Monitor
-from helios_desktop.observation import ConnectionChange, Kind, Observation, Phase, connection_observation
+from helios_desktop.observation import Cause, ConnectionChange, Kind, Observation, Phase, connection_observation
 from helios_desktop.sources.helios.address import parse_address
 from helios_desktop.sources.helios.credentials import Credentials
 
@@ -121,3 +123,46 @@ async def test_new_member_gets_no_session_while_the_monitor_stops(watching: Watc
     await asyncio.wait({running}, timeout=60)
     assert running.cancelled()
     assert monitor.state.members == {"node1", "node2"}
+
+
+async def test_exception_of_a_session_stays_at_its_member(watching: Watching, monkeypatch: pytest.MonkeyPatch) -> None:
+    started: asyncio.Queue[FakeSession] = asyncio.Queue()
+    errors = [ValueError("a secret")]
+
+    async def run(session: FakeSession) -> None:
+        started.put_nowait(session)
+        if errors:
+            raise errors.pop()
+        await asyncio.Event().wait()
+
+    monkeypatch.setattr(FakeSession, "run", run)
+    monkeypatch.setattr("helios_desktop.tasks.FIRST_PAUSE_S", 0.001)
+    monitor, running = await watching(replace(TARGET, addresses=(*TARGET.addresses, parse_address("127.0.0.1:8081"))))
+    async with asyncio.timeout(60):
+        assert len({await started.get() for _ in range(3)}) == 3
+    (failed,) = monitor.state.observers.values()
+    assert (failed.name, failed.cause, failed.detail) == ("127.0.0.1:8080", Cause.INTERNAL_ERROR, "ValueError")
+    running.cancel()
+    await asyncio.wait({running})
+    assert running.cancelled()
+
+
+async def test_frame_that_breaks_the_fold_stays_at_its_member(
+    watching: Watching, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def broken_fold(state: ClusterState, observation: Observation) -> Step:
+        if observation.text == "odd":
+            raise ValueError("a bug")
+        return fold(state, observation)
+
+    monkeypatch.setattr("helios_desktop.monitor.monitor.fold", broken_fold)
+    monitor, running = await watching(TARGET)
+    causes: asyncio.Queue[Cause] = asyncio.Queue()
+    monitor.listen(lambda one, _events: causes.put_nowait(monitor.state.observers[one.observer].cause))
+    FakeSession.on_observation(Observation("127.0.0.1:8080", 1, 1, Kind.FRAME, "odd"))
+    FakeSession.on_observation(Observation("other", 1, 1, Kind.FRAME, PONG))
+    async with asyncio.timeout(60):
+        assert [await causes.get(), await causes.get()] == [Cause.NONE, Cause.INTERNAL_ERROR]
+    running.cancel()
+    await asyncio.wait({running})
+    assert running.cancelled()

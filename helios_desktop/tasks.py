@@ -1,0 +1,140 @@
+"""Runs background tasks so that none of them can fail unnoticed. The gateway uses this module, too.
+
+- `asyncio.TaskGroup`, `in_background` and `run_until_first_end`: if a task fails, its owner fails.
+- `keep_running`: the failure is logged, and the task starts again.
+- `Tasks`: the failure is reported, and the other tasks continue.
+"""
+
+import asyncio
+import logging
+from collections.abc import AsyncIterator, Callable, Coroutine
+from contextlib import asynccontextmanager
+from typing import Any, Final
+
+FIRST_PAUSE_S: Final = 1.0
+MAX_PAUSE_S: Final = 30.0
+
+_log = logging.getLogger(__name__)
+
+
+def report_error(error: BaseException, name: str = "a background task") -> None:
+    """Pass an unexpected error to the exception handler of the running loop, which logs it."""
+    asyncio.get_running_loop().call_exception_handler({"message": f"{name} failed", "exception": error})
+
+
+def error_name(error: BaseException) -> str:
+    """Return the type of an unexpected error. Its message is left out, because it can contain a secret."""
+    return error_name(error.exceptions[0]) if isinstance(error, BaseExceptionGroup) else type(error).__name__
+
+
+class Tasks:
+    """Runs coroutines on the running loop. `failed` is called with their exceptions, but not if they are cancelled."""
+
+    def __init__(self, failed: Callable[[BaseException], None] = report_error) -> None:
+        self._failed = failed
+        self._running: set[asyncio.Task[Any]] = set()
+
+    def start(self, coroutine: Coroutine[Any, Any, Any], name: str | None = None) -> asyncio.Task[None]:
+        """Start a coroutine. The caller does not have to keep the returned task."""
+        task = asyncio.get_running_loop().create_task(coroutine, name=name)
+        self._running.add(task)
+        task.add_done_callback(self._end)
+        return task
+
+    async def wait(self) -> None:
+        """Wait until all tasks have ended, also those that are started meanwhile."""
+        while self._running:
+            await asyncio.wait(self._running)
+
+    async def close(self) -> None:
+        """Cancel all tasks, and wait for them."""
+        running = tuple(self._running)
+        for task in running:
+            task.cancel()
+        await asyncio.gather(*running, return_exceptions=True)
+
+    def _end(self, task: asyncio.Task[Any]) -> None:
+        self._running.discard(task)
+        error = None if task.cancelled() else task.exception()
+        if error is not None:
+            self._failed(error)
+
+
+@asynccontextmanager
+async def in_background(coroutine: Coroutine[Any, Any, Any], name: str) -> AsyncIterator[asyncio.Task[None]]:
+    """Run a coroutine until the block is left. If it fails, the block is cancelled and raises its exception.
+
+    Unlike a task group, this wraps no exception in an `ExceptionGroup`, and never forgets that it was cancelled.
+    """
+    owner = asyncio.current_task()
+    cancellations = 0 if owner is None else owner.cancelling()
+    errors: list[BaseException] = []
+    is_inside = True
+
+    def fail(error: BaseException) -> None:
+        if is_inside and owner is not None and owner.cancel():
+            errors.append(error)
+        else:
+            report_error(error, name)
+
+    tasks = Tasks(fail)
+    task = tasks.start(coroutine, name)
+    try:
+        yield task
+    finally:
+        is_inside = False
+        if errors and owner is not None:
+            if owner.uncancel() <= cancellations:
+                raise errors[0]
+            report_error(errors[0], name)  # the owner was also cancelled from outside, which takes precedence
+        await tasks.close()
+
+
+async def run_until_first_end(*coroutines: Coroutine[Any, Any, Any]) -> None:
+    """Run coroutines until one of them ends, then cancel the others. Raises the exception of the first that fails."""
+    errors: list[BaseException] = []
+    tasks = Tasks(errors.append)
+    try:
+        await asyncio.wait([tasks.start(coroutine) for coroutine in coroutines], return_when=asyncio.FIRST_COMPLETED)
+        if errors:
+            raise errors.pop(0)
+    finally:
+        await tasks.close()
+        for error in errors:
+            report_error(error)
+
+
+async def keep_running(
+    run: Callable[[], Coroutine[Any, Any, None]],
+    name: str,
+    on_failure: Callable[[Exception, float], None] = lambda _error, _pause_s: None,
+) -> None:
+    """Call `run` until it returns. After an exception, log it, and call `run` again after a pause.
+
+    The pause doubles up to `MAX_PAUSE_S` while the failures continue; only the first of them is reported in full.
+
+    name:       what runs, for the log
+    on_failure: is called with the exception and the pause in seconds
+    """
+    loop, owner = asyncio.get_running_loop(), asyncio.current_task()
+    pause_s = 0.0
+    while True:
+        started_s = loop.time()
+        try:
+            # A task of its own: before Python 3.13, a task group that fails can leave its task marked as cancelled.
+            attempt = asyncio.create_task(run(), name=name)
+            await attempt
+        except Exception as error:  # noqa: BLE001 - it is reported
+            if owner is not None and owner.cancelling():
+                report_error(error, name)
+                raise asyncio.CancelledError from None
+            if not pause_s or loop.time() - started_s > MAX_PAUSE_S:
+                report_error(error, name)
+                pause_s = FIRST_PAUSE_S
+            else:
+                pause_s = min(2 * pause_s, MAX_PAUSE_S)
+            _log.error("%s failed (%s), and starts again in %.0f s", name, error_name(error), pause_s)
+            loop.call_soon(on_failure, error, pause_s)  # as a callback, so that its own failure is only reported
+        else:
+            return
+        await asyncio.sleep(pause_s)

@@ -1,0 +1,80 @@
+"""No background task can fail unnoticed: it is in a task group or `tasks.py`, or its creator takes its result."""
+
+import ast
+from pathlib import Path
+from typing import Final
+
+import pytest
+
+ROOT: Final = Path(__file__).parents[2]
+SOURCES: Final = [path for folder in ("helios_desktop", "server") for path in (ROOT / folder).rglob("*.py")]
+STARTERS: Final = frozenset({"create_task", "ensure_future", "run_coroutine_threadsafe", "Task", "Thread", "submit"})
+WATCHED_ELSEWHERE: Final = {
+    "helios_desktop/tasks.py: start": "`_end` reports its exception",
+    "helios_desktop/cli/watch.py: run": "`_on_monitor_done` passes its exception to the command",
+    "helios_desktop/config/secrets.py: _call_in_thread": "the thread catches every exception",
+    "helios_desktop/journal/recorder.py: open": "the thread's failure is logged, and raises the alert `not_recording`",
+    "helios_desktop/qt/event_rows.py: __init__": "the thread passes every exception to the loop, and continues",
+    "helios_desktop/qt/history/overview_loader.py: _load_next": "the receiver of `_done` takes the result",
+    "helios_desktop/sources/helios/session.py: _perform": "`_run_socket` awaits it, in the task group",
+}
+
+
+def unwatched(source: str) -> list[str]:
+    """Return the name of the function for each task or thread that it starts, and whose result it does not take."""
+    tree = ast.parse(source)
+    parents = {child: node for node in ast.walk(tree) for child in ast.iter_child_nodes(node)}
+    groups = _task_groups(tree)
+    found = []
+    for call in ast.walk(tree):
+        if not isinstance(call, ast.Call):
+            continue
+        receiver, _dot, name = ast.unparse(call.func).rpartition(".")
+        if name not in STARTERS or receiver.rpartition(".")[2] in groups:
+            continue
+        scope = parent = parents[call]
+        while not isinstance(scope, ast.FunctionDef | ast.AsyncFunctionDef | ast.Module):
+            scope = parents[scope]
+        if not (isinstance(parent, ast.Assign) and _takes_result(scope, ast.unparse(parent.targets[0]))):
+            found.append(getattr(scope, "name", "<module>"))
+    return found
+
+
+def _task_groups(tree: ast.AST) -> set[str]:
+    """Return the names of the variables and attributes that are task groups."""
+    names = set()
+    for node in ast.walk(tree):
+        match node:
+            case ast.withitem(kind, ast.expr() as target) | ast.AnnAssign(target, kind):
+                if "TaskGroup" in ast.unparse(kind):
+                    names.add(ast.unparse(target).rpartition(".")[2])
+    return names
+
+
+def _takes_result(scope: ast.AST, task: str) -> bool:
+    uses = {f"await {task}", f"await asyncio.shield({task})", f"{task}.result()"}
+    return any(ast.unparse(node) in uses for node in ast.walk(scope) if isinstance(node, ast.Await | ast.Call))
+
+
+def test_every_task_is_watched() -> None:
+    texts = {path.relative_to(ROOT).as_posix(): path.read_text("utf-8") for path in SOURCES}
+    found = [
+        f"{path}: {function}"
+        for path, text in texts.items()
+        if any(f"{starter}(" in text for starter in STARTERS)
+        for function in unwatched(text)
+    ]
+    assert sorted(found) == sorted(WATCHED_ELSEWHERE)
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        "asyncio.create_task(work())",
+        "task = loop.create_task(work()); task.cancel(); await asyncio.wait({task})",
+        "self._tasks.add(ensure_future(work()))",
+        "threading.Thread(target=work).start()",
+    ],
+)
+def test_unwatched_task_is_found(body: str) -> None:
+    assert unwatched(f"async def planted():\n    {body}") == ["planted"]
