@@ -1,5 +1,6 @@
 """The HTTP client of one session, over aiohttp: login, refresh, REST requests, and opening the WebSocket."""
 
+import asyncio
 import ssl
 import time
 from collections.abc import AsyncGenerator, Mapping, Sequence
