@@ -27,7 +27,6 @@ from helios_desktop.config.secrets import Secrets
 from helios_desktop.events.event import Event, Incident, IncidentCause
 from helios_desktop.events.event_types import Severity
 from helios_desktop.export.event_json import event_record
-from helios_desktop.i18n import _
 from helios_desktop.monitor.clock import make_clock
 from helios_desktop.monitor.monitor import Monitor
 from helios_desktop.observation import Observation
@@ -147,8 +146,7 @@ async def connect(
             options, profiles=Profiles(), secrets=Secrets(), environment=environment, prompt=None
         )
     except MissingLoginError:
-        sentence = _("The login at {source} is incomplete: pass username and password, or a token.")
-        raise ConnectError(sentence.format(source=source)) from None
+        raise ConnectError(f"The login at {source} is incomplete: pass username and password, or a token.") from None
     except CommandError as error:
         raise ConnectError(str(error)) from None
     monitor = Monitor(target, now_ns=make_clock(), rng=random.SystemRandom(), wall_ns=time.time_ns)

@@ -14,7 +14,6 @@ from helios_desktop.config.secrets import Secrets
 from helios_desktop.config.settings_file import SettingsFile
 from helios_desktop.doctor.crash_log import CrashLog
 from helios_desktop.doctor.diagnostics import Machine, look_at_windows, versions
-from helios_desktop.i18n import _
 from helios_desktop.monitor.cluster_config import ClusterConfig, DemoAccess
 from helios_desktop.sources.helios.address import parse_address
 from helios_desktop.sources.helios.credentials import Credentials
@@ -33,7 +32,7 @@ class DemoCluster:
     def target(self) -> ClusterConfig:
         """Return the connection settings for the current members of the cluster."""
         return ClusterConfig(
-            _("Demo"),
+            "Demo",
             (parse_address(self.gateway.url),),
             Credentials(self.gateway.username, self.gateway.password),
             environment="DEMO",
@@ -56,7 +55,7 @@ async def demo_cluster(options: DemoOptions) -> AsyncIterator[DemoCluster]:
 
 def why_no_demo(error: OSError) -> str:
     """Return the sentence for an error of `demo_cluster`."""
-    return _("The demo cluster cannot start: {reason}.").format(reason=error.strerror or error)
+    return f"The demo cluster cannot start: {error.strerror or error}."
 
 
 async def named_target(

@@ -31,7 +31,6 @@ from helios_desktop.config.secrets import Secrets
 from helios_desktop.config.settings_file import SettingsFile
 from helios_desktop.doctor.crash_log import CrashLog
 from helios_desktop.export.atomic_file import AtomicFile
-from helios_desktop.i18n import _
 from helios_desktop.journal.database import journal_folder
 from helios_desktop.journal.recording import RecordingError
 from helios_desktop.journal.retention import RetentionLimits
@@ -70,7 +69,7 @@ def run(
     app.setDesktopFileName(PROGRAM)
     instance = None if is_offscreen else SingleInstance(journal_folder().parent)
     if instance is not None and instance.pass_on(OpenRequest.of(options)):
-        print(_("Helios Desktop is already running, and opens this in its window."), file=sys.stderr)
+        print("Helios Desktop is already running, and opens this in its window.", file=sys.stderr)
         return ExitCode.WELL
     load_fonts()
     gc.freeze()  # the modules stay until the end, so no collection has to look at them
@@ -122,7 +121,7 @@ async def _main(
             restore = partial(reopening.run, windows.say, reopens=settings.now.window.reopen)
             await _show(options, windows, window, host, restore)
         except CommandError as error:
-            print(_("helios-desktop: {sentence}").format(sentence=error), file=sys.stderr)
+            print(f"helios-desktop: {error}", file=sys.stderr)
             return error.code
         finally:
             if instance is not None:
@@ -238,9 +237,7 @@ async def _in_terminal(options: Options, program: Program, window: MainWindow) -
     is_terminal = sys.stdout.isatty()
     for_s = None if is_terminal else WITHOUT_TERMINAL_S
     print(
-        _("No display found: printing the events of the demo cluster. {path} is a picture of the window.").format(
-            path=DEMO_PICTURE
-        ),
+        f"No display found: printing the events of the demo cluster. {DEMO_PICTURE} is a picture of the window.",
         file=sys.stderr,
     )
     async with demo_cluster(options.demo) as demo, in_background(_keep_drawing(window), "pictures"):
@@ -269,7 +266,7 @@ def _save_picture(window: MainWindow, path: Path) -> None:
     window.pacer.refresh()
     picture = QBuffer()
     if not QImageWriter(picture, os.fsencode(path.suffix[1:].lower())).write(window.grab().toImage()):
-        raise _not_written(path, _("the file name does not end in .png"))
+        raise _not_written(path, "the file name does not end in .png")
     try:
         resolve_output(path).parent.mkdir(parents=True, exist_ok=True)
         with AtomicFile(path) as target:
@@ -281,4 +278,4 @@ def _save_picture(window: MainWindow, path: Path) -> None:
 
 
 def _not_written(path: Path, reason: str | None) -> CommandError:
-    return CommandError(ExitCode.FAILURE, _("Cannot write {path}: {reason}.").format(path=path, reason=reason))
+    return CommandError(ExitCode.FAILURE, f"Cannot write {path}: {reason}.")

@@ -20,7 +20,6 @@ from helios_desktop.config.saved_clusters import Profiles
 from helios_desktop.config.secrets import Secrets
 from helios_desktop.doctor.crash_log import CrashLog
 from helios_desktop.doctor.log_file import logging_to
-from helios_desktop.i18n import _
 from helios_desktop.monitor.cluster_config import ClusterConfig
 
 _log = logging.getLogger(__name__)
@@ -65,12 +64,12 @@ def tune() -> None:
 
 
 def _print_message(message: str) -> None:
-    print(_("helios-desktop: {sentence}").format(sentence=message), file=sys.stderr)
+    print(f"helios-desktop: {message}", file=sys.stderr)
 
 
 def _print_crash(message: str) -> None:
     command = f"{PROGRAM} doctor --bundle report.zip"
-    _print_message(_("{sentence} Create a bug report: {command}").format(sentence=message, command=command))
+    _print_message(f"{message} Create a bug report: {command}")
 
 
 async def _run_command(options: Options, faults: CrashLog) -> int:
@@ -102,16 +101,14 @@ def _open_window(options: Options, faults: CrashLog) -> int:
     if not is_offscreen and not _has_display():
         if not options.window.falls_back_to_terminal:
             if command := command_like(options.source.name):
-                sentence = _("There is no display for a window. Did you mean the command “{command}”?")
-                raise CommandError(ExitCode.FAILURE, sentence.format(command=command))
+                sentence = f"There is no display for a window. Did you mean the command “{command}”?"
+                raise CommandError(ExitCode.FAILURE, sentence)
             if options.source.is_given:
                 return asyncio.run(_run_command(options, faults))
             raise CommandError(
                 ExitCode.FAILURE,
-                _(
-                    "There is no display for a window. Use “helios-desktop tail” in this terminal, or --screenshot "
-                    "FILE for a picture."
-                ),
+                "There is no display for a window. "
+                "Use “helios-desktop tail” in this terminal, or --screenshot FILE for a picture.",
             )
         is_offscreen = True
     if is_offscreen:
@@ -127,19 +124,19 @@ def _open_window(options: Options, faults: CrashLog) -> int:
             # A server that is reached with `ssh -X` has a display, but often no Qt.
             return asyncio.run(_run_command(options, faults))
         if getattr(sys, "frozen", False):
-            sentence = _("This package has no window. Specify a cluster to see it in this terminal: {command}")
-            raise CommandError(ExitCode.FAILURE, sentence.format(command=f"{PROGRAM} etcd")) from None
-        sentence = _("The window needs the extra “gui” ({name} is missing). In the project's folder, run: {command}")
+            sentence = f"This package has no window. Specify a cluster to see it in this terminal: {PROGRAM} etcd"
+            raise CommandError(ExitCode.FAILURE, sentence) from None
+        sentence = "The window needs the extra “gui” ({name} is missing). In the project's folder, run: {command}"
         command = "pip install '.[gui]'"
         raise CommandError(ExitCode.FAILURE, sentence.format(name=error.name, command=command)) from None
     except ImportError as error:
         _check_system_libraries()
-        sentence = _("Cannot load Qt: {reason}. To reinstall it, run in the project's folder: {command}")
+        sentence = "Cannot load Qt: {reason}. To reinstall it, run in the project's folder: {command}"
         command = "pip install --force-reinstall '.[gui]'"
         raise CommandError(ExitCode.FAILURE, sentence.format(reason=error, command=command)) from None
     _check_system_libraries()
     if not _can_connect_to_x11():
-        sentence = _("Cannot connect to the display {display}. Check that it is running, or use “{command}”.")
+        sentence = "Cannot connect to the display {display}. Check that it is running, or use “{command}”."
         display, command = os.environ.get("DISPLAY", ""), f"{PROGRAM} tail"
         raise CommandError(ExitCode.FAILURE, sentence.format(display=display, command=command))
     return desktop.run(options, faults, is_offscreen=is_offscreen)
@@ -177,6 +174,6 @@ def _check_system_libraries() -> None:
     from helios_desktop.doctor.system_libraries import install_command, missing_libraries  # noqa: PLC0415 - no command needs it
 
     if missing := missing_libraries():
-        sentence = _("The window needs system libraries that are missing: {names}. On Debian or Ubuntu: {command}")
+        sentence = "The window needs system libraries that are missing: {names}. On Debian or Ubuntu: {command}"
         command = install_command(missing.values())
         raise CommandError(ExitCode.FAILURE, sentence.format(names=", ".join(missing), command=command))

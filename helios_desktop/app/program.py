@@ -21,7 +21,6 @@ from helios_desktop.config.saved_clusters import ProfileError, Profiles
 from helios_desktop.config.secrets import Secrets
 from helios_desktop.doctor.crash_log import CrashLog
 from helios_desktop.events.event import Event
-from helios_desktop.i18n import _, ngettext
 from helios_desktop.journal.database import (
     DEMO,
     FAILURES,
@@ -144,7 +143,7 @@ class Opener:
         try:
             return await open_replay(found.path, target_of(found.manifest, path), found.at_ns), found.sentence
         except EmptyError:
-            raise RecordingError(_("{path} is empty.").format(path=path)) from None
+            raise RecordingError(f"{path} is empty.") from None
         except FAILURES as error:
             raise unreadable(path, error) from error
 
@@ -167,14 +166,14 @@ class Opener:
         made = rebuild(path, target, Maker(program_version(), now_ns))
         with open_reader(target) as reader:
             found = _Readable(target, made.manifest, _start_ns(reader, made.manifest))
-        reason = _("{path} is damaged, or was recorded by another version of Helios Desktop.").format(path=path)
+        reason = f"{path} is damaged, or was recorded by another version of Helios Desktop."
         if made.lost:
-            reason = ngettext(
-                "{path} is damaged: at least {n} message could not be read, and is shown as a gap.",
-                "{path} is damaged: at least {n} messages could not be read, and are shown as gaps.",
-                made.lost,
-            ).format(path=path, n=made.lost)
-        copy = _("You see a temporary copy: save it as a recording to keep it and the notes that you add.")
+            reason = (
+                f"{path} is damaged: at least {made.lost} message could not be read, and is shown as a gap."
+                if made.lost == 1
+                else f"{path} is damaged: at least {made.lost} messages could not be read, and are shown as gaps."
+            )
+        copy = "You see a temporary copy: save it as a recording to keep it and the notes that you add."
         return replace(found, sentence=f"{reason} {copy}")
 
 
@@ -250,10 +249,8 @@ async def watch(
         monitor = make_monitor()
         show(monitor)
         say(
-            _(
-                "Not recorded: another process is recording this cluster to {path}. Recording starts when that "
-                "process exits."
-            ).format(path=path)
+            f"Not recorded: another process is recording this cluster to {path}. "
+            "Recording starts when that process exits."
         )
         await _run_until_unlocked(monitor, path)
 

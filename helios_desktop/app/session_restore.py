@@ -15,7 +15,6 @@ from helios_desktop.app.commands import why_no_demo
 from helios_desktop.app.program import Program
 from helios_desktop.config.saved_clusters import Profile, ProfileError
 from helios_desktop.config.text_file import write_whole
-from helios_desktop.i18n import _
 from helios_desktop.journal.database import in_thread
 from helios_desktop.monitor.cluster_config import ClusterConfig, kept_credentials
 from helios_desktop.monitor.fleet import OpenCluster
@@ -108,7 +107,7 @@ class Reopening:
             return
         if last.attempts >= MOST_ATTEMPTS:
             # One of these clusters may have caused the crashes.
-            show_error(_("Session not restored: the last two starts failed. Choose what to open."))
+            show_error("Session not restored: the last two starts failed. Choose what to open.")
             return
         self._remaining, self._attempts = last.clusters, last.attempts + 1
         self._file.write(self._session())

@@ -39,7 +39,6 @@ from helios_desktop.doctor.log_file import LEVELS
 from helios_desktop.events.event_filter import EventFilter
 from helios_desktop.events.event_types import PERIODIC_TYPES, Severity
 from helios_desktop.export.events_file import Format
-from helios_desktop.i18n import _
 from helios_desktop.journal.database import RECORDING_SUFFIX
 from helios_desktop.monitor.time_arguments import BeforeEnd, Instant, InstantError, parse_instant, parse_span
 from helios_desktop.protocol.timestamps import NS
@@ -113,8 +112,7 @@ def _number(kind: Callable[[str], int | float], lowest: float, highest: float) -
         except ValueError:
             value = math.nan
         if not lowest <= value <= highest:
-            sentence = _("“{text}” is not a number from {lowest} to {highest}.")
-            raise argparse.ArgumentTypeError(sentence.format(text=text, lowest=lowest, highest=highest))
+            raise argparse.ArgumentTypeError(f"“{text}” is not a number from {lowest} to {highest}.")
         return value
 
     return read
@@ -124,8 +122,7 @@ def _names(metavar: str, example: str) -> Callable[[str], frozenset[str]]:
     def read(text: str) -> frozenset[str]:
         names = frozenset(name.strip() for name in text.split(",")) - {""}
         if not names:
-            sentence = _("{metavar} is empty: enter at least one name, like {example}.")
-            raise argparse.ArgumentTypeError(sentence.format(metavar=metavar, example=example))
+            raise argparse.ArgumentTypeError(f"{metavar} is empty: enter at least one name, like {example}.")
         return names
 
     return read
@@ -134,7 +131,7 @@ def _names(metavar: str, example: str) -> Callable[[str], frozenset[str]]:
 def _new_file(text: str) -> Path:
     # A file is written under a temporary name first, which is not possible for standard output.
     if text == "-":
-        raise argparse.ArgumentTypeError(_("“-” is not a file. To write to the terminal or a pipe, use “tail”."))
+        raise argparse.ArgumentTypeError("“-” is not a file. To write to the terminal or a pipe, use “tail”.")
     return Path(text)
 
 
@@ -142,7 +139,7 @@ def _size(text: str) -> tuple[int, int]:
     match = _SIZE.fullmatch(text)
     sides = (0, 0) if match is None else (int(match[1]), int(match[2]))
     if not all(0 < side <= _MAX_SIDE for side in sides):
-        raise argparse.ArgumentTypeError(_("“{text}” is not a size like 1280x800.").format(text=text))
+        raise argparse.ArgumentTypeError(f"“{text}” is not a size like 1280x800.")
     return sides
 
 
@@ -175,8 +172,8 @@ class _Parser(argparse.ArgumentParser):
 
     def error(self, message: str) -> NoReturn:
         """Exit with the code of a usage error."""
-        sentence = _("{program}: error: {message}").format(program=self.prog, message=message)
-        hint = _("Try “{program} --help” for more information.").format(program=self.prog)
+        sentence = f"{self.prog}: error: {message}"
+        hint = f"Try “{self.prog} --help” for more information."
         self.exit(ExitCode.USAGE, f"{sentence}\n{hint}\n")
 
 
@@ -194,10 +191,8 @@ class _Version(argparse.Action):
 class _RefusedSecret(argparse.Action):
     def __call__(self, parser: argparse.ArgumentParser, *_found: Any, **_named: Any) -> NoReturn:
         parser.error(
-            _(
-                "a password or token is never an argument, because every user of this machine could read it: use "
-                "HELIOS_PASSWORD or HELIOS_TOKEN, --password-file or --token-file, or the prompt."
-            )
+            "a password or token is never an argument, because every user of this machine could read it: "
+            "use HELIOS_PASSWORD or HELIOS_TOKEN, --password-file or --token-file, or the prompt."
         )
 
 
@@ -221,76 +216,74 @@ class _Source:
 
 def add_source(parser: argparse.ArgumentParser, *, takes_recording: bool = True) -> None:
     """Add SOURCE and its options."""
-    source = parser.add_argument_group(_("source"))
-    cluster_help = _("a URL like localhost:8080, several separated by commas, or the name of a saved cluster")
-    recording_help = _("; or a recording: a name that ends in .helios, or any existing file")
+    source = parser.add_argument_group("source")
+    cluster_help = "a URL like localhost:8080, several separated by commas, or the name of a saved cluster"
+    recording_help = "; or a recording: a name that ends in .helios, or any existing file"
     source.add_argument(
         "source", metavar="SOURCE", nargs="?", help=cluster_help + (recording_help if takes_recording else "")
     )
     source.add_argument(
-        "--connect", metavar="SOURCE", help=_("a cluster, even if its name is that of a file or a command")
+        "--connect", metavar="SOURCE", help="a cluster, even if its name is that of a file or a command"
     )
-    source.add_argument("--demo", action="store_true", help=_("a simulated cluster"))
+    source.add_argument("--demo", action="store_true", help="a simulated cluster")
     access = parser.add_argument_group(
-        _("authentication"),
-        _(
-            "The password comes from HELIOS_PASSWORD, a file, the keyring or a prompt,\n"
-            "a token from HELIOS_TOKEN, a file or the keyring."
-        ),
+        "authentication",
+        "The password comes from HELIOS_PASSWORD, a file, the keyring or a prompt,\na token from HELIOS_TOKEN, a "
+        "file or the keyring.",
     )
-    access.add_argument("--user", metavar="NAME", default="", help=_("username"))
+    access.add_argument("--user", metavar="NAME", default="", help="username")
+    access.add_argument("--password-file", metavar="FILE", type=Path, help="file with the password in its first line")
+    access.add_argument("--token-file", metavar="FILE", type=Path, help="file with the token in its first line")
     access.add_argument(
-        "--password-file", metavar="FILE", type=Path, help=_("file with the password in its first line")
+        "--ca-file", "--cacert", metavar="FILE", type=Path, help="trust the certificates in this file (PEM)"
     )
-    access.add_argument("--token-file", metavar="FILE", type=Path, help=_("file with the token in its first line"))
-    access.add_argument(
-        "--ca-file", "--cacert", metavar="FILE", type=Path, help=_("trust the certificates in this file (PEM)")
-    )
-    access.add_argument("--cert", metavar="FILE", type=Path, help=_("client certificate (PEM)"))
-    access.add_argument("--key", metavar="FILE", type=Path, help=_("private key of the client certificate (PEM)"))
+    access.add_argument("--cert", metavar="FILE", type=Path, help="client certificate (PEM)")
+    access.add_argument("--key", metavar="FILE", type=Path, help="private key of the client certificate (PEM)")
     access.add_argument(
         "--tls-server-name",
         metavar="HOST",
         default="",
-        help=_("host name in the gateway's certificate, if it differs from the address, as with an SSH tunnel"),
+        help="host name in the gateway's certificate, if it differs from the address, as with an SSH tunnel",
     )
     access.add_argument(
-        "--allow-plain-text", action="store_true", help=_("send the password or token unencrypted to another machine")
+        "--allow-plain-text", action="store_true", help="send the password or token unencrypted to another machine"
     )
     for secret in ("--password", "--token"):
         access.add_argument(secret, action=_RefusedSecret, nargs="?", help=argparse.SUPPRESS)
-    demo = parser.add_argument_group(_("the demo cluster"))
-    demo.add_argument("--nodes", metavar="N", type=_number(int, 1, _MAX_NODES), help=_("number of nodes, 3 by default"))
+    demo = parser.add_argument_group("the demo cluster")
+    demo.add_argument("--nodes", metavar="N", type=_number(int, 1, _MAX_NODES), help="number of nodes, 3 by default")
     demo.add_argument(
-        "--seed", metavar="N", type=_number(int, 0, 2**63 - 1), help=_("random seed, for a reproducible run")
+        "--seed", metavar="N", type=_number(int, 0, 2**63 - 1), help="random seed, for a reproducible run"
     )
     demo.add_argument(
-        "--speed", metavar="X", type=_number(float, 1, _MAX_SPEED), help=_("simulated seconds per second, 1 by default")
+        "--speed", metavar="X", type=_number(float, 1, _MAX_SPEED), help="simulated seconds per second, 1 by default"
     )
-    demo.add_argument("--no-faults", action="store_true", help=_("do not inject random faults"))
+    demo.add_argument("--no-faults", action="store_true", help="do not inject random faults")
 
 
 def _source(parser: argparse.ArgumentParser, found: argparse.Namespace) -> _Source:
     """Read what `add_source` added. Combinations that make no sense are usage errors."""
     if found.source is not None and found.connect is not None:
-        parser.error(_("use either SOURCE or --connect, not both."))
+        parser.error("use either SOURCE or --connect, not both.")
     name = found.connect if found.connect is not None else found.source
     if name is not None and not name.strip():
-        parser.error(_("SOURCE is empty: enter a URL or the name of a saved cluster."))
+        parser.error("SOURCE is empty: enter a URL or the name of a saved cluster.")
     if found.demo and name is not None:
-        parser.error(_("use either --demo or another source, not both."))
+        parser.error("use either --demo or another source, not both.")
     files = (found.password_file, found.token_file, found.ca_file, found.cert, found.key)
     has_access = bool(found.user or any(files) or found.tls_server_name)
     if found.demo and has_access:
-        parser.error(_("--demo needs no authentication: leave out --user, the files and --tls-server-name."))
+        parser.error("--demo needs no authentication: leave out --user, the files and --tls-server-name.")
     if name is not None and is_link(name):
         if has_access or found.allow_plain_text:
-            parser.error(_("a link opens a dialog that asks for the login: leave out all other options."))
+            parser.error("a link opens a dialog that asks for the login: leave out all other options.")
         return _Source(link=name)
     recording = None if found.source is None else _recording(found.source.strip())
     if recording is not None and (has_access or found.allow_plain_text):
-        sentence = _("{path} is a recording, which needs no authentication. For a cluster of that name, use --connect.")
-        parser.error(sentence.format(path=recording))
+        sentence = (
+            f"{recording} is a recording, which needs no authentication. For a cluster of that name, use --connect."
+        )
+        parser.error(sentence)
     demo = _demo(parser, found)
     if recording is not None:
         return _Source(recording=recording)
@@ -312,17 +305,19 @@ def _source(parser: argparse.ArgumentParser, found: argparse.Namespace) -> _Sour
 def _required_source(parser: argparse.ArgumentParser, found: argparse.Namespace) -> _Source:
     source = _source(parser, found)
     if source.link:
-        parser.error(_("a link works only with the window: enter the address of the gateway, like localhost:8080."))
+        parser.error("a link works only with the window: enter the address of the gateway, like localhost:8080.")
     if not source.is_given:
-        parser.error(_("no cluster given: use --demo, a URL like localhost:8080, or the name of a saved cluster."))
+        parser.error("no cluster given: use --demo, a URL like localhost:8080, or the name of a saved cluster.")
     return source
 
 
 def _required_cluster(parser: argparse.ArgumentParser, found: argparse.Namespace) -> _Source:
     source = _required_source(parser, found)
     if source.recording is not None:
-        sentence = _("{path} is a recording, but a cluster is needed. For a cluster of that name, use --connect.")
-        parser.error(sentence.format(path=source.recording))
+        sentence = (
+            f"{source.recording} is a recording, but a cluster is needed. For a cluster of that name, use --connect."
+        )
+        parser.error(sentence)
     return source
 
 
@@ -347,7 +342,7 @@ def _demo(parser: argparse.ArgumentParser, found: argparse.Namespace) -> DemoOpt
     # Without any source the options are allowed: the window has a button that starts the demo.
     has_other_source = found.source is not None or found.connect is not None
     if has_other_source and (found.no_faults or any(value is not None for value in given)):
-        parser.error(_("--nodes, --seed, --speed and --no-faults work only with --demo."))
+        parser.error("--nodes, --seed, --speed and --no-faults work only with --demo.")
     return DemoOptions(
         nodes=DemoOptions.nodes if found.nodes is None else found.nodes,
         seed=found.seed,
@@ -361,32 +356,32 @@ def _demo(parser: argparse.ArgumentParser, found: argparse.Namespace) -> DemoOpt
 
 def _window(arguments: list[str], *, is_replay: bool) -> Options:
     if is_replay:
-        parser = _parser("replay", _("Show a recording in the window."))
+        parser = _parser("replay", "Show a recording in the window.")
         parser.add_argument("recording", metavar="RECORDING", type=Path)
     else:
-        parser = _parser("", _("Watch a Helios Raft cluster."))
+        parser = _parser("", "Watch a Helios Raft cluster.")
         add_source(parser)
-    screenshot = parser.add_argument_group(_("screenshot"))
+    screenshot = parser.add_argument_group("screenshot")
     screenshot.add_argument(
-        "--screenshot", metavar="FILE", type=Path, help=_("save a picture of the window in FILE (.png) and exit")
+        "--screenshot", metavar="FILE", type=Path, help="save a picture of the window in FILE (.png) and exit"
     )
     screenshot.add_argument(
-        "--after", metavar="S", type=_seconds, help=_("wait S seconds before the screenshot, 5 by default")
+        "--after", metavar="S", type=_seconds, help="wait S seconds before the screenshot, 5 by default"
     )
-    screenshot.add_argument("--size", metavar="WxH", type=_size, help=_("size of the window, 1280x800 by default"))
-    parser.add_argument("--theme", choices=("dark", "light"), default="", help=_("colours of the window"))
+    screenshot.add_argument("--size", metavar="WxH", type=_size, help="size of the window, 1280x800 by default")
+    parser.add_argument("--theme", choices=("dark", "light"), default="", help="colours of the window")
     parser.add_argument("--or-terminal", action="store_true", help=argparse.SUPPRESS)
-    parser.add_argument("--version", action=_Version, help=_("print the version and exit"))
+    parser.add_argument("--version", action=_Version, help="print the version and exit")
     found, rest = parser.parse_known_args(arguments)
     if rest:
         command = "" if is_replay else command_like(found.source or "")
-        hint = _(" (did you mean the command “{command}”?)").format(command=command) if command else ""
-        parser.error(_("unrecognized arguments: {rest}").format(rest=" ".join(rest)) + hint)
+        hint = f" (did you mean the command “{command}”?)" if command else ""
+        parser.error(f"unrecognized arguments: {' '.join(rest)}" + hint)
     source = _Source(recording=found.recording) if is_replay else _source(parser, found)
     if found.screenshot is None and (found.after is not None or found.size is not None):
-        parser.error(_("--after and --size work only with --screenshot FILE."))
+        parser.error("--after and --size work only with --screenshot FILE.")
     if found.screenshot is not None and not source.is_given:
-        parser.error(_("--screenshot needs a source: use --demo, a URL or the name of a saved cluster."))
+        parser.error("--screenshot needs a source: use --demo, a URL or the name of a saved cluster.")
     width, height = found.size or (WindowOptions.width, WindowOptions.height)
     window = WindowOptions(
         screenshot=found.screenshot,
@@ -405,31 +400,31 @@ def _replay(arguments: list[str]) -> Options:
 
 
 def _tail(arguments: list[str]) -> Options:
-    parser = _parser("tail", _("Print the events of a cluster or a recording, one line per event."))
+    parser = _parser("tail", "Print the events of a cluster or a recording, one line per event.")
     add_source(parser)
     output = parser.add_mutually_exclusive_group()
-    output.add_argument("--json", action="store_true", help=_("one JSON object per line"))
-    output.add_argument("--raw", action="store_true", help=_("only the received messages, unchanged"))
+    output.add_argument("--json", action="store_true", help="one JSON object per line")
+    output.add_argument("--raw", action="store_true", help="only the received messages, unchanged")
     _add_types(parser)
     parser.add_argument(
         "--node",
         metavar="NODES",
         type=_names("NODES", "node1"),
-        help=_("only events about these nodes, separated by commas"),
+        help="only events about these nodes, separated by commas",
     )
     parser.add_argument(
         "--severity",
         choices=[severity.name.lower() for severity in Severity],
-        help=_("only events of this severity and above"),
+        help="only events of this severity and above",
     )
-    parser.add_argument("--changes-only", action="store_true", help=_("no periodic messages, like status and latency"))
-    _add_for(parser, _("exit after S seconds, or a time like 30m or 1h30m"))
+    parser.add_argument("--changes-only", action="store_true", help="no periodic messages, like status and latency")
+    _add_for(parser, "exit after S seconds, or a time like 30m or 1h30m")
     _add_notify(parser)
     _add_time_range(parser)
     found = parser.parse_args(arguments)
     source = _required_source(parser, found)
     if found.notify and source.recording is not None:
-        parser.error(_("--notify works only with a live cluster."))
+        parser.error("--notify works only with a live cluster.")
     events = EventFilter(
         types=found.type,
         hidden_types=PERIODIC_TYPES if found.changes_only else frozenset(),
@@ -441,10 +436,10 @@ def _tail(arguments: list[str]) -> Options:
 
 
 def _incidents(arguments: list[str]) -> Options:
-    parser = _parser("incidents", _("Print the incidents of a recording or a cluster, one line per incident."))
+    parser = _parser("incidents", "Print the incidents of a recording or a cluster, one line per incident.")
     add_source(parser)
-    parser.add_argument("--json", action="store_true", help=_("one JSON object per line"))
-    _add_for(parser, _("with a live cluster: exit after S seconds, or a time like 30m or 1h30m"))
+    parser.add_argument("--json", action="store_true", help="one JSON object per line")
+    _add_for(parser, "with a live cluster: exit after S seconds, or a time like 30m or 1h30m")
     _add_time_range(parser)
     found = parser.parse_args(arguments)
     source = _required_source(parser, found)
@@ -457,47 +452,47 @@ def _severities_from(lowest: str | None) -> frozenset[Severity] | None:
 
 
 def _export(arguments: list[str]) -> Options:
-    parser = _parser("export", _("Save the events of a recording or a cluster in a file."))
+    parser = _parser("export", "Save the events of a recording or a cluster in a file.")
     parser.add_argument(
         "--format",
         choices=[kind.value for kind in Format],
         default=Format.EVENTS.value,
-        help=_(
-            "events (JSON Lines, the default), csv, log (plain lines, as the Go client logs them), parquet, or frames "
-            "(the received messages, unchanged)"
+        help=(
+            "events (JSON Lines, the default), csv, log (plain lines, as the Go client logs them), parquet, or "
+            "frames (the received messages, unchanged)"
         ),
     )
     return _export_options(parser, arguments, Command.EXPORT)
 
 
 def _report(arguments: list[str]) -> Options:
-    parser = _parser("report", _("Save an incident report of a recording or a cluster as HTML."))
+    parser = _parser("report", "Save an incident report of a recording or a cluster as HTML.")
     return _export_options(parser, arguments, Command.REPORT)
 
 
 def _export_options(parser: argparse.ArgumentParser, arguments: list[str], command: Command) -> Options:
     add_source(parser)
-    _add_for(parser, _("with a live cluster: record for S seconds, or a time like 30m"))
+    _add_for(parser, "with a live cluster: record for S seconds, or a time like 30m")
     parser.add_argument(
-        "--out", metavar="FILE", type=_new_file, required=True, help=_("the new file; an existing one is replaced")
+        "--out", metavar="FILE", type=_new_file, required=True, help="the new file; an existing one is replaced"
     )
-    _add_utc(parser, _("times in UTC instead of local time"))
+    _add_utc(parser, "times in UTC instead of local time")
     _add_types(parser)
     _add_time_range(parser)
     found = parser.parse_args(arguments)
     source = _required_source(parser, found)
     bounds = _time_range(parser, found, source)
     if source.recording is None and found.for_s is None:
-        parser.error(_("--for is required with a live cluster, for example --for 60."))
+        parser.error("--for is required with a live cluster, for example --for 60.")
     file_format = Format(found.format) if command is Command.EXPORT else None
     export = ExportOptions(found.out, file_format, found.for_s, found.type, found.zone, bounds)
     return Options(command, source.cluster, source.recording, source.demo, export=export)
 
 
 def _record(arguments: list[str]) -> Options:
-    parser = _parser("record", _("Record a cluster in a file, until Ctrl-C or SIGTERM."))
+    parser = _parser("record", "Record a cluster in a file, until Ctrl-C or SIGTERM.")
     add_source(parser, takes_recording=False)
-    _add_for(parser, _("stop after S seconds, or a time like 30m or 1h30m"))
+    _add_for(parser, "stop after S seconds, or a time like 30m or 1h30m")
     _add_notify(parser)
     _add_new_recording(parser)
     _add_anonymise(parser)
@@ -508,38 +503,38 @@ def _record(arguments: list[str]) -> Options:
 
 
 def _fetch(arguments: list[str]) -> Options:
-    parser = _parser("fetch", _("Save what a gateway has recorded of a cluster."))
+    parser = _parser("fetch", "Save what a gateway has recorded of a cluster.")
     add_source(parser, takes_recording=False)
     times = parser.add_argument_group(
-        _("times"), _("T is a time like 2024-01-15T10:30:00+01:00, a time of day like 10:30, or a time ago like 6h.")
+        "times", "T is a time like 2024-01-15T10:30:00+01:00, a time of day like 10:30, or a time ago like 6h."
     )
-    times.add_argument("--since", metavar="T", type=_time_ago, help=_("start time, one day ago by default"))
-    times.add_argument("--until", metavar="T", type=_time_ago, help=_("end time, now by default"))
-    _add_utc(parser, _("times of day are in UTC instead of local time"))
+    times.add_argument("--since", metavar="T", type=_time_ago, help="start time, one day ago by default")
+    times.add_argument("--until", metavar="T", type=_time_ago, help="end time, now by default")
+    _add_utc(parser, "times of day are in UTC instead of local time")
     _add_new_recording(parser)
     found = parser.parse_args(arguments)
     source = _required_cluster(parser, found)
     if source.cluster.is_demo:
-        parser.error(_("the demo cluster has no past: give the address of a gateway."))
+        parser.error("the demo cluster has no past: give the address of a gateway.")
     bounds = TimeRange(found.since, found.until)
     return Options(Command.FETCH, source.cluster, fetch=FetchOptions(found.out, bounds, found.zone, found.force))
 
 
 def _check(arguments: list[str]) -> Options:
-    parser = _parser("check", _("Test the connection to a cluster step by step."))
+    parser = _parser("check", "Test the connection to a cluster step by step.")
     add_source(parser, takes_recording=False)
     parser.add_argument(
         "--watch",
         metavar="S",
         type=_seconds,
         default=CheckOptions.watch_s,
-        help=_("count the received messages for S seconds, 6 by default"),
+        help="count the received messages for S seconds, 6 by default",
     )
-    parser.add_argument("--json", action="store_true", help=_("one JSON object per line"))
+    parser.add_argument("--json", action="store_true", help="one JSON object per line")
     parser.add_argument(
         "--compare-data",
         action="store_true",
-        help=_("also compare the data of all etcd members; each of them reads its whole database for that"),
+        help="also compare the data of all etcd members; each of them reads its whole database for that",
     )
     found = parser.parse_args(arguments)
     source = _required_cluster(parser, found)
@@ -548,38 +543,36 @@ def _check(arguments: list[str]) -> Options:
 
 
 def _info(arguments: list[str]) -> Options:
-    parser = _parser("info", _("Show what a recording contains, and its gaps."))
+    parser = _parser("info", "Show what a recording contains, and its gaps.")
     parser.add_argument("recording", metavar="RECORDING", type=Path)
-    parser.add_argument("--check", action="store_true", help=_("check the whole file for damage"))
-    parser.add_argument("--json", action="store_true", help=_("print one JSON object"))
+    parser.add_argument("--check", action="store_true", help="check the whole file for damage")
+    parser.add_argument("--json", action="store_true", help="print one JSON object")
     found = parser.parse_args(arguments)
     return Options(Command.INFO, recording=found.recording, info=InfoOptions(found.json, found.check))
 
 
 def _trim(arguments: list[str]) -> Options:
-    parser = _parser("trim", _("Save a part of a recording as a new recording."))
+    parser = _parser("trim", "Save a part of a recording as a new recording.")
     parser.add_argument("recording", metavar="RECORDING", type=Path)
     _add_time_range(parser)
     parser.add_argument(
-        "--last", metavar="SPAN", type=_span_ns, help=_("only the end: seconds, or a time like 30m or 1h30m")
+        "--last", metavar="SPAN", type=_span_ns, help="only the end: seconds, or a time like 30m or 1h30m"
     )
-    parser.add_argument(
-        "--recover", action="store_true", help=_("save all that can still be read of a damaged recording")
-    )
+    parser.add_argument("--recover", action="store_true", help="save all that can still be read of a damaged recording")
     _add_old_name(parser, "--rescue", "recover")
-    _add_utc(parser, _("times of day are in UTC instead of local time"))
+    _add_utc(parser, "times of day are in UTC instead of local time")
     _add_new_recording(parser)
     _add_anonymise(parser)
     found = parser.parse_args(arguments)
     bounds = TimeRange(found.since, found.until)
     if found.last is not None:
         if not bounds.is_open:
-            parser.error(_("use either --last, or --since and --until, not both."))
+            parser.error("use either --last, or --since and --until, not both.")
         bounds = TimeRange(since=BeforeEnd(found.last))
     if found.recover and (found.anonymise or not bounds.is_open):
-        parser.error(_("--recover saves the whole recording: trim or anonymise the new one afterwards."))
+        parser.error("--recover saves the whole recording: trim or anonymise the new one afterwards.")
     if bounds.is_open and not found.anonymise and not found.recover:
-        parser.error(_("no part given: use --last, or --since and --until."))
+        parser.error("no part given: use --last, or --since and --until.")
     copy = CopyOptions(
         (found.recording,),
         found.out,
@@ -593,10 +586,10 @@ def _trim(arguments: list[str]) -> Options:
 
 
 def _merge(arguments: list[str]) -> Options:
-    parser = _parser("merge", _("Merge several recordings of one cluster into a new one."))
+    parser = _parser("merge", "Merge several recordings of one cluster into a new one.")
     parser.add_argument("recordings", metavar="RECORDING", type=Path, nargs="+")
     parser.add_argument(
-        "--one-cluster", action="store_true", help=_("merge them although their clusters have different names")
+        "--one-cluster", action="store_true", help="merge them although their clusters have different names"
     )
     _add_new_recording(parser)
     found = parser.parse_args(arguments)
@@ -605,45 +598,43 @@ def _merge(arguments: list[str]) -> Options:
 
 
 def _changes(arguments: list[str]) -> Options:
-    parser = _parser("changes", _("Show what changed in a cluster between two points in time of a recording."))
+    parser = _parser("changes", "Show what changed in a cluster between two points in time of a recording.")
     parser.add_argument("recording", metavar="RECORDING", type=Path)
-    parser.add_argument("--json", action="store_true", help=_("print one JSON object"))
-    _add_utc(parser, _("times in UTC instead of local time"))
+    parser.add_argument("--json", action="store_true", help="print one JSON object")
+    _add_utc(parser, "times in UTC instead of local time")
     _add_time_range(parser)
     found = parser.parse_args(arguments)
     if found.since is None:
-        parser.error(_("--since is required, for example --since -10m for the last ten minutes."))
+        parser.error("--since is required, for example --since -10m for the last ten minutes.")
     changes = ChangesOptions(found.json, found.zone, TimeRange(found.since, found.until))
     return Options(Command.CHANGES, recording=found.recording, changes=changes)
 
 
 def _doctor(arguments: list[str]) -> Options:
-    parser = _parser("doctor", _("Check whether this machine has everything that the program needs."))
-    parser.add_argument("--json", action="store_true", help=_("one JSON object per line"))
+    parser = _parser("doctor", "Check whether this machine has everything that the program needs.")
+    parser.add_argument("--json", action="store_true", help="one JSON object per line")
     parser.add_argument(
         "--send-test-alert",
         action="store_true",
-        help=_("only send a test alert to the webhook and the command in the settings"),
+        help="only send a test alert to the webhook and the command in the settings",
     )
     parser.add_argument(LOOK, dest="probe_display", action="store_true", help=argparse.SUPPRESS)
     report = parser.add_argument_group(
-        _("bug report"), _("It contains no secrets and no data of your clusters. You see it before it is written.")
+        "bug report", "It contains no secrets and no data of your clusters. You see it before it is written."
     )
-    report.add_argument("--bundle", metavar="FILE", type=Path, help=_("save the report in FILE (.zip)"))
-    report.add_argument("--show", action="store_true", help=_("show the whole content, not only the file names"))
-    report.add_argument("--yes", action="store_true", help=_("write it without asking"))
-    report.add_argument("--with-hosts", action="store_true", help=_("include the addresses of the saved clusters"))
-    report.add_argument(
-        "--with-recording", metavar="RECORDING", type=Path, help=_("include this recording of a cluster")
-    )
+    report.add_argument("--bundle", metavar="FILE", type=Path, help="save the report in FILE (.zip)")
+    report.add_argument("--show", action="store_true", help="show the whole content, not only the file names")
+    report.add_argument("--yes", action="store_true", help="write it without asking")
+    report.add_argument("--with-hosts", action="store_true", help="include the addresses of the saved clusters")
+    report.add_argument("--with-recording", metavar="RECORDING", type=Path, help="include this recording of a cluster")
     found = parser.parse_args(arguments)
     report_options = (found.show, found.yes, found.with_hosts, found.with_recording)
     if found.bundle is None and any(report_options):
-        parser.error(_("--show, --yes, --with-hosts and --with-recording work only with --bundle FILE."))
+        parser.error("--show, --yes, --with-hosts and --with-recording work only with --bundle FILE.")
     if found.bundle is not None and found.json:
-        parser.error(_("use either --json or --bundle, not both: the bug report contains the JSON."))
+        parser.error("use either --json or --bundle, not both: the bug report contains the JSON.")
     if found.bundle is not None and found.send_test_alert:
-        parser.error(_("use either --send-test-alert or --bundle, not both."))
+        parser.error("use either --send-test-alert or --bundle, not both.")
     bug_report = None if found.bundle is None else BugReportOptions(found.bundle, *report_options)
     options = DoctorOptions(found.json, bug_report, found.probe_display, found.send_test_alert)
     return Options(Command.DOCTOR, doctor=options)
@@ -653,10 +644,10 @@ def _doctor(arguments: list[str]) -> Options:
 
 
 def _parser(command: str, description: str) -> argparse.ArgumentParser:
-    exit_codes = _(
-        "exit codes:\n"
-        "  0 success   1 file error or other failure   2 usage error   3 cannot connect   4 login failed\n"
-        "  5 admin role required   6 connected, but no valid status received   130 Ctrl-C   143 SIGTERM or SIGHUP\n"
+    exit_codes = (
+        "exit codes:\n  0 success   1 file error or other failure   2 usage error   3 cannot connect   4 login "
+        "failed\n  5 admin role required   6 connected, but no valid status received   130 Ctrl-C   143 SIGTERM or "
+        "SIGHUP\n"
     )
     parser = _Parser(
         f"{PROGRAM} {command}".strip(),
@@ -670,29 +661,23 @@ def _parser(command: str, description: str) -> argparse.ArgumentParser:
 
 
 def _commands_help() -> str:
-    return _(
-        "commands:\n"
-        "  helios-desktop [SOURCE]           open the window\n"
-        "  helios-desktop tail SOURCE        print events in the terminal\n"
-        "  helios-desktop incidents SOURCE   print incidents with their causes\n"
-        "  helios-desktop export SOURCE      save events in a file\n"
-        "  helios-desktop report SOURCE      save an incident report\n"
-        "  helios-desktop record SOURCE      record a cluster\n"
-        "  helios-desktop fetch SOURCE       save what a gateway has recorded\n"
-        "  helios-desktop check SOURCE       test the connection to a cluster\n"
-        "  helios-desktop replay RECORDING   show a recording in the window\n"
-        "  helios-desktop info RECORDING     show what a recording contains\n"
-        "  helios-desktop changes RECORDING  show what changed between two points in time\n"
-        "  helios-desktop trim RECORDING     save a part of a recording\n"
-        "  helios-desktop merge RECORDING…   merge recordings\n"
-        "  helios-desktop doctor             check this machine, or create a bug report\n"
-        "Each command has its own --help. SOURCE is a cluster or a recording.\n"
+    return (
+        "commands:\n  helios-desktop [SOURCE]           open the window\n  helios-desktop tail SOURCE        print "
+        "events in the terminal\n  helios-desktop incidents SOURCE   print incidents with their causes\n  "
+        "helios-desktop export SOURCE      save events in a file\n  helios-desktop report SOURCE      save an "
+        "incident report\n  helios-desktop record SOURCE      record a cluster\n  helios-desktop fetch SOURCE       "
+        "save what a gateway has recorded\n  helios-desktop check SOURCE       test the connection to a cluster\n  "
+        "helios-desktop replay RECORDING   show a recording in the window\n  helios-desktop info RECORDING     show "
+        "what a recording contains\n  helios-desktop changes RECORDING  show what changed between two points in "
+        "time\n  helios-desktop trim RECORDING     save a part of a recording\n  helios-desktop merge RECORDING…   "
+        "merge recordings\n  helios-desktop doctor             check this machine, or create a bug report\nEach "
+        "command has its own --help. SOURCE is a cluster or a recording.\n"
     )
 
 
 def _add_log_level(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
-        "--log-level", choices=LEVELS, default=Options.log_level, help=_("level of the log file, info by default")
+        "--log-level", choices=LEVELS, default=Options.log_level, help="level of the log file, info by default"
     )
 
 
@@ -701,7 +686,7 @@ def _add_types(parser: argparse.ArgumentParser) -> None:
         "--type",
         metavar="TYPES",
         type=_names("TYPES", "state_change"),
-        help=_("only these types of events, separated by commas, like state_change,leader_change"),
+        help="only these types of events, separated by commas, like state_change,leader_change",
     )
 
 
@@ -711,26 +696,26 @@ def _add_for(parser: argparse.ArgumentParser, text: str) -> None:
 
 def _add_notify(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
-        "--notify", action="store_true", help=_("send alerts to the webhook and the command in the settings")
+        "--notify", action="store_true", help="send alerts to the webhook and the command in the settings"
     )
 
 
 def _add_time_range(parser: argparse.ArgumentParser) -> None:
     recording = parser.add_argument_group(
-        _("part of a recording"),
-        _("T is a time like 2024-01-15T10:30:00+01:00, a time of day like 10:30,\nor a time before the end like -30m."),
+        "part of a recording",
+        "T is a time like 2024-01-15T10:30:00+01:00, a time of day like 10:30,\nor a time before the end like -30m.",
     )
-    recording.add_argument("--since", metavar="T", type=_time, help=_("start time"))
-    recording.add_argument("--until", metavar="T", type=_time, help=_("end time"))
+    recording.add_argument("--since", metavar="T", type=_time, help="start time")
+    recording.add_argument("--until", metavar="T", type=_time, help="end time")
 
 
 def _time_range(parser: argparse.ArgumentParser, found: argparse.Namespace, source: _Source) -> TimeRange:
     """Return the part of a recording. `--for` with a recording, or a part of a live cluster, is a usage error."""
     bounds = TimeRange(found.since, found.until)
     if source.recording is None and not bounds.is_open:
-        parser.error(_("--since and --until work only with a recording; for a live cluster use --for."))
+        parser.error("--since and --until work only with a recording; for a live cluster use --for.")
     if source.recording is not None and found.for_s is not None:
-        parser.error(_("--for works only with a live cluster; for a recording use --since and --until."))
+        parser.error("--for works only with a live cluster; for a recording use --since and --until.")
     return bounds
 
 
@@ -739,8 +724,8 @@ def _add_utc(parser: argparse.ArgumentParser, text: str) -> None:
 
 
 def _add_new_recording(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--out", metavar="FILE", type=_new_file, required=True, help=_("the new recording (.helios)"))
-    parser.add_argument("--force", action="store_true", help=_("replace an existing file"))
+    parser.add_argument("--out", metavar="FILE", type=_new_file, required=True, help="the new recording (.helios)")
+    parser.add_argument("--force", action="store_true", help="replace an existing file")
     _add_old_name(parser, "--replace", "force")
 
 
@@ -750,4 +735,4 @@ def _add_old_name(parser: argparse.ArgumentParser, old_name: str, dest: str) -> 
 
 
 def _add_anonymise(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--anonymise", action="store_true", help=_("replace host names and addresses by invented ones"))
+    parser.add_argument("--anonymise", action="store_true", help="replace host names and addresses by invented ones")

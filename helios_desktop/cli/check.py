@@ -28,7 +28,6 @@ from helios_desktop.doctor.diagnostics import DiagnosticResult, DiagnosticStep, 
 from helios_desktop.doctor.diagnostics import step_name as diagnostic_name
 from helios_desktop.export.atomic_file import ExportError
 from helios_desktop.export.events_file import json_line
-from helios_desktop.i18n import _
 from helios_desktop.journal.recording import RecordingError
 from helios_desktop.monitor.check import STATUS_WITHIN_S, CheckResult, CheckStep, Outcome, check, step_name
 from helios_desktop.monitor.cluster_config import ClusterConfig
@@ -95,7 +94,7 @@ async def _check_gateways(
                     code = ExitCode.NO_STATUS if is_connected else exit_code_for(result.cause)
     if options.compares_data and code is ExitCode.WELL:
         if not options.as_json:
-            output.write(_("Comparing the data of all members. This can take minutes."))
+            output.write("Comparing the data of all members. This can take minutes.")
         monitor = Monitor(target, now_ns=now_ns, rng=random.SystemRandom())
         return await _compare_data(monitor, output, as_json=options.as_json, has_unicode=has_unicode)
     return code
@@ -164,14 +163,14 @@ async def create_bug_report(
     write_all(out, ["", *_content_lines(files, shows_content=options.shows_content), ""])
     if not options.is_confirmed:
         if confirm is None:
-            raise CommandError(ExitCode.USAGE, _("Not a terminal: add --yes to write the file."))
-        if not confirm(_("Write this to {path}? [y/N] ").format(path=options.path)):
-            raise CommandError(ExitCode.FAILURE, _("Cancelled; no file was written."))
+            raise CommandError(ExitCode.USAGE, "Not a terminal: add --yes to write the file.")
+        if not confirm(f"Write this to {options.path}? [y/N] "):
+            raise CommandError(ExitCode.FAILURE, "Cancelled; no file was written.")
     try:
         write_bundle(options.path, files)
     except ExportError as error:
         raise CommandError(ExitCode.FAILURE, str(error)) from None
-    write_all(out, [_("Saved {path}. It was not sent: attach it to your report.").format(path=options.path)])
+    write_all(out, [f"Saved {options.path}. It was not sent: attach it to your report."])
     return ExitCode.WELL
 
 
@@ -179,8 +178,8 @@ def alert_settings(file: SettingsFile) -> AlertSettings:
     """Return the settings of alerts. Raises `CommandError` if there is neither a webhook nor a command."""
     settings, mistakes = file.read()
     if not settings.alerts.webhook.strip() and not settings.alerts.command.strip():
-        sentence = _("No webhook and no command for alerts is set. Set one in the section [alerts] of {path}.")
-        lines = [_("Line {line}: {reason}").format(line=one.line, reason=one.reason) for one in mistakes]
+        sentence = "No webhook and no command for alerts is set. Set one in the section [alerts] of {path}."
+        lines = [f"Line {one.line}: {one.reason}" for one in mistakes]
         raise CommandError(ExitCode.FAILURE, " ".join([sentence.format(path=file.path), *lines]))
     return settings.alerts
 
@@ -216,7 +215,7 @@ async def _examine(machine: Machine, out: TextIO, *, as_json: bool) -> Sequence[
 
 def _content_lines(files: Sequence[BundleFile], *, shows_content: bool) -> Iterator[str]:
     """Yield the files of the bug report with their sizes, and with their text if `shows_content`."""
-    yield _("The bug report contains:") if shows_content else _("The bug report contains (--show prints all of it):")
+    yield "The bug report contains:" if shows_content else "The bug report contains (--show prints all of it):"
     for file in files:
         yield f"{file.size:>9}  {file.name}"
         if shows_content and file.source is None:
@@ -225,7 +224,7 @@ def _content_lines(files: Sequence[BundleFile], *, shows_content: bool) -> Itera
 
 def _step_lines(name: str, result: CheckResult | DiagnosticResult | TargetResult, *, has_unicode: bool) -> str:
     """Return a line with the sign, the padded name, the duration and the text, and the advice in a line below."""
-    duration = "" if result.outcome is Outcome.SKIPPED else _("{took:.0f} ms").format(took=result.took_s * 1000)
+    duration = "" if result.outcome is Outcome.SKIPPED else f"{result.took_s * 1000:.0f} ms"
     sign = (_SIGNS if has_unicode else _ASCII_SIGNS)[result.outcome]
     head = f"{sign} {name}  {duration.rjust(_DURATION_WIDTH)}  "
     line = head + printable(result.text)

@@ -15,7 +15,6 @@ from helios_desktop.events.event_filter import EventFilter, PatternError
 from helios_desktop.export.atomic_file import ExportError, IsCancelled, Progress, check_writable
 from helios_desktop.export.events_file import Format, Wanted, check_format, write_export
 from helios_desktop.export.source import EventSource
-from helios_desktop.i18n import _, ngettext
 from helios_desktop.journal.recording import RecordingError
 
 _WRITE_ERRORS: Final = (ExportError, RecordingError, PatternError)
@@ -56,11 +55,11 @@ async def export(
     else:
         count, code = await _export_live(source, options, write, err)
     if file_format is None:
-        sentence = _("saved the report in {path}")
+        sentence = "saved the report in {path}"
     elif file_format.is_of_events:
-        sentence = ngettext("{n} event in {path}", "{n} events in {path}", count)
+        sentence = ("{n} event in {path}") if count == 1 else ("{n} events in {path}")
     else:
-        sentence = ngettext("{n} record in {path}", "{n} records in {path}", count)
+        sentence = ("{n} record in {path}") if count == 1 else ("{n} records in {path}")
     print_message(err, sentence.format(n=count, path=path))
     return code
 
@@ -109,7 +108,7 @@ async def _export_recording(source: Path, options: ExportOptions, write: WriteFi
         events = EventFilter(types=options.types, since_ns=times.since_ns, until_ns=times.until_ns)
         return write(source, events, progress, is_cancelled, is_complete=True)
 
-    return await run_job(work, _("writing"), failures=_WRITE_ERRORS, err=err)
+    return await run_job(work, "writing", failures=_WRITE_ERRORS, err=err)
 
 
 async def _export_live(
@@ -121,14 +120,14 @@ async def _export_live(
             source,
             journal,
             for_s=options.for_s,
-            activity=_("recording"),
-            connected=_("connected; recording for {seconds:g} s, or until Ctrl-C").format(seconds=options.for_s or 0.0),
-            hint=_("Free some space there, or choose another folder with TMPDIR."),
+            activity="recording",
+            connected=f"connected; recording for {options.for_s or 0.0:g} s, or until Ctrl-C",
+            hint="Free some space there, or choose another folder with TMPDIR.",
             err=err,
         )
         is_complete = recorded.result.reason is StopReason.FINISHED and recorded.is_complete
         work = partial(write, journal, EventFilter(types=options.types), is_complete=is_complete)
-        count = await run_job(work, _("writing"), failures=_WRITE_ERRORS, err=err)
+        count = await run_job(work, "writing", failures=_WRITE_ERRORS, err=err)
         err.write(recorded.summary + "\n")
         if not recorded.is_complete:
             print_message(err, recorded.missing_data)

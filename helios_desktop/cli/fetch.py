@@ -19,7 +19,6 @@ from helios_desktop.cli.output import (
 )
 from helios_desktop.cli.record import SAVE_ERRORS, check_new_recording, print_saved
 from helios_desktop.export.atomic_file import write_error
-from helios_desktop.i18n import _
 from helios_desktop.monitor.cluster_config import ClusterConfig
 from helios_desktop.monitor.fetching import fetch_parts
 from helios_desktop.monitor.recordings import Maker, merge
@@ -61,23 +60,23 @@ async def fetch(target: ClusterConfig, options: FetchOptions, *, now_ns: Callabl
     except asyncio.CancelledError:
         if not stopped:
             raise
-        raise CommandError(stopped[0].code, _("Interrupted. The same command continues where it ended.")) from None
+        raise CommandError(stopped[0].code, "Interrupted. The same command continues where it ended.") from None
     except CallError as error:
         raise _command_error(error.failure) from None
     except OSError as error:
-        hint = _("The same command continues where it ended.")
+        hint = "The same command continues where it ended."
         raise CommandError(ExitCode.FAILURE, f"{write_error(path, error)} {hint}") from None
     finally:
         line.clear()
     if not parts:
         folder.rmdir()
         times = (format_timestamp(time_ns // NS * NS) for time_ns in (since_ns, until_ns))
-        raise CommandError(ExitCode.FAILURE, _("Nothing was recorded between {} and {}.").format(*times))
+        raise CommandError(ExitCode.FAILURE, "Nothing was recorded between {} and {}.".format(*times))
     manifest = await run_job(
         lambda progress, is_cancelled: merge(
             parts, path, Maker(program_version(), at_ns), progress=progress, is_cancelled=is_cancelled
         ),
-        _("saving"),
+        "saving",
         failures=SAVE_ERRORS,
         err=err,
     )
@@ -117,12 +116,12 @@ async def _fetch_all(
     )
     parts: list[Path] = []
     try:
-        line.show(_("helios-desktop: connecting"))
+        line.show("helios-desktop: connecting")
         token = await _log_in(gateway, target)
         async for part in fetch_parts(partial(gateway.download_recording, token), since_ns, until_ns, folder):
             parts.append(part)
             begin = format_timestamp(int(part.stem.partition("-")[0]) // NS * NS)
-            line.show(_("helios-desktop: fetched back to {time}").format(time=begin))
+            line.show(f"helios-desktop: fetched back to {begin}")
     finally:
         await gateway.close()
     return parts
@@ -142,8 +141,8 @@ async def _log_in(gateway: GatewayClient, target: ClusterConfig) -> str:
 
 def _command_error(failure: Failure) -> CommandError:
     if failure.cause is Cause.NOT_FOUND:
-        sentence = _("This gateway does not record its cluster. Only helios-gateway with --cluster does.")
+        sentence = "This gateway does not record its cluster. Only helios-gateway with --cluster does."
         return CommandError(ExitCode.FAILURE, sentence)
     message = explain(failure.cause, failure.detail)
-    hint = _("The same command continues where it ended.")
+    hint = "The same command continues where it ended."
     return CommandError(exit_code_for(failure.cause), f"{message.sentence} {message.next_step} {hint}")

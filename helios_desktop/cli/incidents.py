@@ -18,7 +18,6 @@ from helios_desktop.events.incidents import INCIDENT_TYPES, IncidentRow, inciden
 from helios_desktop.export.atomic_file import IsCancelled, Progress
 from helios_desktop.export.events_file import json_line
 from helios_desktop.export.source import EventSource
-from helios_desktop.i18n import _
 from helios_desktop.journal.copying import Within
 from helios_desktop.journal.recording import opened
 from helios_desktop.monitor.monitor import Monitor
@@ -64,9 +63,9 @@ async def incidents_of_recording(
             rebuild(path, copy, Maker(program_version(), now_ns), progress=progress, is_cancelled=is_cancelled)
             return _read(copy, within)
 
-    rows = await run_job(read, _("reading"), failures=SAVE_ERRORS, err=err)
+    rows = await run_job(read, "reading", failures=SAVE_ERRORS, err=err)
     if not rows:
-        print_message(err, _("no incidents"))
+        print_message(err, "no incidents")
     format_row = _formatter(out, as_json=options.as_json, colour=colour)
     write_all(line_stream(out, options, colour=colour), map(format_row, rows))
     return ExitCode.WELL
@@ -112,5 +111,5 @@ def _record(row: IncidentRow) -> dict[str, object]:
 def _line(row: IncidentRow, *, is_coloured: bool) -> str:
     text = summary(row.event)
     if row.incident.until_ns is None and row.duration_ns >= NS:
-        text = _("{text} (for at least {duration})").format(text=text, duration=duration_text(row.duration_ns))
+        text = f"{text} (for at least {duration_text(row.duration_ns)})"
     return f"{line_start(row.at_ns, row.severity, None, is_coloured=is_coloured)} {escaped(text)}"

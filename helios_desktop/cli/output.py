@@ -11,7 +11,6 @@ from types import FrameType
 from typing import Any, Final, TextIO, TypeVar
 
 from helios_desktop.export.atomic_file import IsCancelled, Progress, in_background
-from helios_desktop.i18n import _
 from helios_desktop.observation import Cause
 from helios_desktop.terminal import escaped, unescaped
 
@@ -180,8 +179,8 @@ class Output:
         except BrokenPipeError:
             self._close(None)
         except OSError as error:
-            sentence = _("Cannot write the output: {reason}. Choose another destination.")
-            self._close(CommandError(ExitCode.FAILURE, sentence.format(reason=error.strerror)))
+            sentence = f"Cannot write the output: {error.strerror}. Choose another destination."
+            self._close(CommandError(ExitCode.FAILURE, sentence))
 
     def _close(self, error: CommandError | None) -> None:
         self._is_closed = True
@@ -206,7 +205,7 @@ def write_all(stream: TextIO, lines: Iterable[str]) -> None:
 
 def print_message(stream: TextIO, sentence: object) -> None:
     """Write a message of the program, which is no part of the command's output, to standard error."""
-    stream.write(_("helios-desktop: {sentence}").format(sentence=sentence) + "\n")
+    stream.write(f"helios-desktop: {sentence}" + "\n")
 
 
 def is_utf_8(stream: TextIO) -> bool:
@@ -256,7 +255,7 @@ async def run_job(
     line = ProgressLine(err)
 
     def show(done: float) -> None:
-        line.show(_("helios-desktop: {activity} {percent} %").format(activity=activity, percent=int(done * 100)))
+        line.show(f"helios-desktop: {activity} {int(done * 100)} %")
 
     try:
         with caught_signals(stopped.append):
@@ -264,7 +263,7 @@ async def run_job(
     except Exception as error:
         # An interrupted job can fail in many ways. They all mean the same.
         if stopped and isinstance(error, (CommandError, *failures)):
-            raise CommandError(stopped[0].code, _("Cancelled; no file was written.")) from None
+            raise CommandError(stopped[0].code, "Cancelled; no file was written.") from None
         if isinstance(error, failures):
             raise CommandError(ExitCode.FAILURE, str(error)) from None
         raise

@@ -10,7 +10,6 @@ from helios_desktop.cluster.health import LOST, ClusterHealth, Health, MemberHea
 from helios_desktop.cluster.problems import IN_FLIGHT_LAG
 from helios_desktop.cluster.state import ClusterState, Role
 from helios_desktop.events.event import Event, Incident, summary
-from helios_desktop.i18n import _
 from helios_desktop.monitor.monitor import Monitor
 from helios_desktop.observation import Kind, Observation
 from helios_desktop.protocol.timestamps import NS
@@ -80,10 +79,10 @@ def _members(health: ClusterHealth, state: ClusterState) -> list[str]:
 
 def _words(member: MemberHealth, state: ClusterState) -> str:
     if member.reachability in LOST:
-        return f"✖ {member.reachability}" if member.is_started else f"✖ {_('never started')}"
+        return f"✖ {member.reachability}" if member.is_started else f"✖ {'never started'}"
     sign = "★" if member.role is Role.LEADER else " "
     node = state.nodes.get(member.id)
-    term = "" if node is None or node.term is None else ", " + _("term {term}").format(term=node.term)
+    term = "" if node is None or node.term is None else f", term {node.term}"
     # Fewer entries are only being sent, which is not worth a new line each second.
-    lag = "" if node is None or (node.lag or 0) <= IN_FLIGHT_LAG else ", " + _("lag {n}").format(n=node.lag)
+    lag = "" if node is None or (node.lag or 0) <= IN_FLIGHT_LAG else f", lag {node.lag}"
     return f"{sign} {str(member.role).lower()}{term}{lag}"

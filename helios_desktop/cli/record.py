@@ -13,7 +13,7 @@ from helios_desktop.cli.watch import EventCounters, Watch
 from helios_desktop.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.events.event import Event
 from helios_desktop.export.atomic_file import ExportError, check_writable
-from helios_desktop.i18n import _, ngettext
+from helios_desktop.i18n import plural
 from helios_desktop.journal.database import (
     FAILURES,
     beside,
@@ -92,15 +92,15 @@ class RecordingResult:
         """What is missing in the file, in a sentence or two; "" if it is complete."""
         sentences = []
         if self.lost or self.problem:
-            sentence = ngettext(
-                "{n} record is missing because it could not be saved: {reason}.",
-                "{n} records are missing because they could not be saved: {reason}.",
-                self.lost,
+            sentence = (
+                ("{n} record is missing because it could not be saved: {reason}.")
+                if self.lost == 1
+                else ("{n} records are missing because they could not be saved: {reason}.")
             )
-            reason = self.problem or _("the disk failed for a while")
+            reason = self.problem or "the disk failed for a while"
             sentences.append(sentence.format(n=self.lost, reason=reason))
         if self.damaged_file is not None:
-            sentences.append(_("The file was damaged during the recording; everything before that is missing."))
+            sentences.append("The file was damaged during the recording; everything before that is missing.")
         return " ".join(sentences)
 
 
@@ -113,9 +113,9 @@ async def record(cluster: RecordedCluster, options: RecordOptions, err: TextIO) 
     path, for_s, is_anonymised = options.path, options.for_s, options.is_anonymised
     check_new_recording(path, overwrites=options.overwrites)
     connected = (
-        _("connected; recording until Ctrl-C")
+        "connected; recording until Ctrl-C"
         if for_s is None
-        else _("connected; recording for {seconds:g} s, or until Ctrl-C").format(seconds=for_s)
+        else f"connected; recording for {for_s:g} s, or until Ctrl-C"
     )
     old = move_existing(path)
     journal = beside(path, ".part") if is_anonymised else path
@@ -124,9 +124,9 @@ async def record(cluster: RecordedCluster, options: RecordOptions, err: TextIO) 
             cluster,
             journal,
             for_s=for_s,
-            activity=_("recording"),
+            activity="recording",
             connected=connected,
-            hint=_("Choose another file name or folder."),
+            hint="Choose another file name or folder.",
             err=err,
         )
         err.write(f"{recorded.summary}\n")
@@ -137,7 +137,7 @@ async def record(cluster: RecordedCluster, options: RecordOptions, err: TextIO) 
     except CommandError as error:
         if old is None or has_put_back(old, path):
             raise
-        backup = _("The previous file is now {path}.").format(path=old)
+        backup = f"The previous file is now {old}."
         raise CommandError(error.code, f"{error} {backup}") from None
     if old is not None:
         remove(old)
@@ -170,15 +170,13 @@ async def record_live(
     recorder = Recorder(path, run_of(cluster.target, cluster.now_ns()), limits=lambda: _NO_LIMITS)
     match await recorder.open():
         case Opening.BUSY:
-            sentence = _("{path} is being written by another process. {hint}")
-            raise CommandError(ExitCode.FAILURE, sentence.format(path=path, hint=hint))
+            raise CommandError(ExitCode.FAILURE, f"{path} is being written by another process. {hint}")
         case Opening.FAILED:
             problem = recorder.status.problem
             await recorder.close()
             remove(path)
             remove_lock(path)
-            sentence = _("Cannot write {path}: {reason}. {hint}")
-            raise CommandError(ExitCode.FAILURE, sentence.format(path=path, reason=problem, hint=hint))
+            raise CommandError(ExitCode.FAILURE, f"Cannot write {path}: {problem}. {hint}")
         case Opening.RECORDING:
             pass
     monitor = cluster.make_monitor(recorder)
@@ -250,17 +248,17 @@ class _RecordingProgress:
         if status.problem != self._problem:
             self._problem = status.problem
             if status.problem:
-                self.print_message(_("not recording: {reason}; trying again").format(reason=status.problem))
+                self.print_message(f"not recording: {status.problem}; trying again")
             else:
-                self.print_message(_("recording again"))
+                self.print_message("recording again")
         observations, events = self._observations, self._events
         parts = [
-            _("{seconds:.0f} s").format(seconds=(self._now_ns() - self._since_ns) / NS),
-            ngettext("{n} record", "{n} records", observations).format(n=observations),
-            ngettext("{n} event", "{n} events", events).format(n=events),
-            _("{size:.1f} MB").format(size=status.size_bytes / _MB),
+            f"{(self._now_ns() - self._since_ns) / NS:.0f} s",
+            plural(observations, "record"),
+            plural(events, "event"),
+            f"{status.size_bytes / _MB:.1f} MB",
         ]
-        self.line.show(_("helios-desktop: {sentence}").format(sentence=f"{self._activity}: {', '.join(parts)}"))
+        self.line.show(f"helios-desktop: {self._activity}: {', '.join(parts)}")
 
 
 def check_new_recording(path: Path, *, overwrites: bool) -> None:
@@ -270,14 +268,13 @@ def check_new_recording(path: Path, *, overwrites: bool) -> None:
     except ExportError as error:
         raise CommandError(ExitCode.FAILURE, str(error)) from None
     if path.is_file() and not overwrites:
-        sentence = _("{path} already exists. Choose another name, or add --force.")
-        raise CommandError(ExitCode.FAILURE, sentence.format(path=path))
+        raise CommandError(ExitCode.FAILURE, f"{path} already exists. Choose another name, or add --force.")
 
 
 def print_saved(path: Path, manifest: Manifest, err: TextIO) -> None:
     """Write how many events a new recording has."""
     count = manifest.events
-    print_message(err, ngettext("{n} event in {path}", "{n} events in {path}", count).format(n=count, path=path))
+    print_message(err, f"{plural(count, 'event')} in {path}")
 
 
 async def _save_anonymised(journal: Path, path: Path, maker: Maker, err: TextIO) -> Manifest:
@@ -286,12 +283,12 @@ async def _save_anonymised(journal: Path, path: Path, maker: Maker, err: TextIO)
             lambda progress, is_cancelled: save(
                 journal, path, maker, is_anonymised=True, progress=progress, is_cancelled=is_cancelled
             ),
-            _("anonymising"),
+            "anonymising",
             failures=SAVE_ERRORS,
             err=err,
         )
     except CommandError as error:
-        original = _("The recording is in {path}, with the real names.").format(path=journal)
+        original = f"The recording is in {journal}, with the real names."
         raise CommandError(error.code, f"{error} {original}") from None
     remove(journal)
     return manifest
@@ -313,8 +310,8 @@ def _finish_file(path: Path, recorded: RecordingResult, err: TextIO) -> Manifest
             Writer(connection).describe({MANIFEST: encoded(manifest)})
             connection.execute("PRAGMA journal_mode = DELETE")
     except FAILURES as error:
-        sentence = _("{path} still needs the files next to it ({reason}): keep them, and open it again later.")
-        print_message(err, sentence.format(path=path, reason=reason_of(error)))
+        sentence = f"{path} still needs the files next to it ({reason_of(error)}): keep them, and open it again later."
+        print_message(err, sentence)
     return manifest
 
 
@@ -322,14 +319,17 @@ def _missing_data(path: Path, recorded: RecordingResult, gaps: Sequence[MissingS
     """Return sentences about what is missing in the recording, and how to find it; none if it is complete."""
     sentences = [] if recorded.is_complete else [recorded.missing_data]
     if recorded.damaged_file is not None:
-        sentence = _("The damaged file is now {path}; “helios-desktop trim --recover” saves what can be read of it.")
-        sentences.append(sentence.format(path=recorded.damaged_file))
+        sentence = (
+            f"The damaged file is now {recorded.damaged_file}; "
+            "“helios-desktop trim --recover” saves what can be read of it."
+        )
+        sentences.append(sentence)
     missing = sum(gap.reason not in (BETWEEN_RUNS, LET_GO) for gap in gaps)
     if missing and not sentences:
-        sentence = ngettext(
-            "{path} has a gap: “helios-desktop info” shows when and why.",
-            "{path} has {n} gaps: “helios-desktop info” shows when and why.",
-            missing,
+        sentence = (
+            f"{path} has a gap: “helios-desktop info” shows when and why."
+            if missing == 1
+            else f"{path} has {missing} gaps: “helios-desktop info” shows when and why."
         )
-        sentences.append(sentence.format(path=path, n=missing))
+        sentences.append(sentence)
     return sentences

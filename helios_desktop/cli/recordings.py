@@ -37,7 +37,6 @@ from helios_desktop.export.events_file import json_line
 from helios_desktop.export.formatting import Clock
 from helios_desktop.export.meta import notes_record, span_record, states_of
 from helios_desktop.export.source import EVERYTHING, EventSource, SourceReader
-from helios_desktop.i18n import _, ngettext
 from helios_desktop.journal.bulk_reader import Passage, snapshot
 from helios_desktop.journal.copying import Within
 from helios_desktop.journal.database import DamagedError, size_of
@@ -78,7 +77,7 @@ def resolve_range(path: Path, bounds: TimeRange, zone: tzinfo | None) -> Within:
         return Within()
     first_ns, last_ns = extent.first_ns, extent.last_ns
     if first_ns is None or last_ns is None:
-        raise CommandError(ExitCode.FAILURE, _("{path} is empty.").format(path=path))
+        raise CommandError(ExitCode.FAILURE, f"{path} is empty.")
     try:
         since_ns, until_ns = (
             None if time is None else resolve(time, first_ns, last_ns, zone) for time in (bounds.since, bounds.until)
@@ -88,11 +87,11 @@ def resolve_range(path: Path, bounds: TimeRange, zone: tzinfo | None) -> Within:
     if until_ns is None and isinstance(bounds.since, BeforeEnd):
         until_ns = last_ns + 1  # if the clock was set back, earlier events can have later times
     if since_ns is not None and until_ns is not None and since_ns >= until_ns:
-        raise CommandError(ExitCode.USAGE, _("--until must be later than --since."))
+        raise CommandError(ExitCode.USAGE, "--until must be later than --since.")
     begin_ns = first_ns if since_ns is None else since_ns
     end_ns = last_ns + 1 if until_ns is None else until_ns
     if begin_ns >= end_ns or begin_ns > last_ns or end_ns <= first_ns:
-        sentence = _("{path} has no data in this time range. “{command}” shows what it contains.")
+        sentence = "{path} has no data in this time range. “{command}” shows what it contains."
         command = f"helios-desktop info {shlex.quote(str(path))}"
         raise CommandError(ExitCode.FAILURE, sentence.format(path=path, command=command))
     return Within(since_ns, until_ns)
@@ -168,7 +167,7 @@ async def changes(path: Path, options: ChangesOptions, *, out: TextIO, err: Text
         return times, *_states_at(path, times)
 
     times, before, after = await run_job(
-        lambda _progress, _is_cancelled: read(), _("reading"), failures=(RecordingError,), err=err
+        lambda _progress, _is_cancelled: read(), "reading", failures=(RecordingError,), err=err
     )
     if options.as_json:
         record = change_record(difference(before, after), before, after)
@@ -186,7 +185,7 @@ def _states_at(path: Path, times: Within) -> tuple[ClusterState, ClusterState]:
             before = state_then(reader, known_ns(reader, times.since_ns or 0, first_ns))
             return before, state_then(reader, LAST if times.until_ns is None else times.until_ns)
         except EmptyError:
-            raise RecordingError(_("{path} is empty.").format(path=path)) from None
+            raise RecordingError(f"{path} is empty.") from None
 
 
 def _change_lines(before: ClusterState, after: ClusterState, times: Within, zone: tzinfo | None) -> Iterator[str]:
@@ -220,7 +219,7 @@ async def trim(options: CopyOptions, *, now_ns: int, err: TextIO) -> int:
             is_cancelled=is_cancelled,
         )
 
-    print_saved(options.path, await _create(options, work, _("writing"), now_ns, err), err)
+    print_saved(options.path, await _create(options, work, "writing", now_ns, err), err)
     return ExitCode.WELL
 
 
@@ -234,14 +233,14 @@ async def recover(options: CopyOptions, *, now_ns: int, err: TextIO) -> int:
     def work(maker: Maker, progress: Progress, is_cancelled: IsCancelled) -> Rebuilt:
         return rebuild(path, options.path, maker, progress=progress, is_cancelled=is_cancelled)
 
-    rebuilt = await _create(options, work, _("reading"), now_ns, err)
+    rebuilt = await _create(options, work, "reading", now_ns, err)
     if rebuilt.lost:
-        sentence = ngettext(
-            "At least {n} record could not be read; the new recording has a gap there.",
-            "At least {n} records could not be read; the new recording has gaps there.",
-            rebuilt.lost,
+        sentence = (
+            f"At least {rebuilt.lost} record could not be read; the new recording has a gap there."
+            if rebuilt.lost == 1
+            else f"At least {rebuilt.lost} records could not be read; the new recording has gaps there."
         )
-        print_message(err, sentence.format(n=rebuilt.lost))
+        print_message(err, sentence)
     print_saved(options.path, rebuilt.manifest, err)
     return ExitCode.WELL
 
@@ -259,15 +258,15 @@ async def merge_recordings(options: CopyOptions, *, now_ns: int, err: TextIO) ->
             is_cancelled=is_cancelled,
         )
 
-    merged = await _create(options, work, _("merging"), now_ns, err)
+    merged = await _create(options, work, "merging", now_ns, err)
     left_out = sum(_event_count(source) for source in options.sources) - merged.events
     if left_out > 0:
-        sentence = ngettext(
-            "{n} event was left out, because another recording has the same time.",
-            "{n} events were left out, because another recording has the same time.",
-            left_out,
+        sentence = (
+            f"{left_out} event was left out, because another recording has the same time."
+            if left_out == 1
+            else f"{left_out} events were left out, because another recording has the same time."
         )
-        print_message(err, sentence.format(n=left_out))
+        print_message(err, sentence)
     print_saved(options.path, merged, err)
     return ExitCode.WELL
 
@@ -314,7 +313,7 @@ async def info(path: Path, options: InfoOptions, *, out: TextIO, err: TextIO) ->
     """Write what the recording contains to `out`. Raises `CommandError`, also if it is damaged."""
     found = await run_job(
         lambda progress, _is_cancelled: _read(path, progress, checks_integrity=options.checks_integrity),
-        _("checking") if options.checks_integrity else _("reading"),
+        "checking" if options.checks_integrity else "reading",
         failures=(RecordingError,),
         err=err,
     )
@@ -393,31 +392,31 @@ def _info_lines(found: RecordingInfo, zone: tzinfo | None) -> Iterator[str]:
     """Yield the lines for a terminal, with times in `zone`, or in local time if it is None."""
     manifest = found.manifest
     rows = [
-        (_("file"), _("{path}, {size:.1f} MB").format(path=found.path, size=found.size_bytes / _MB)),
-        (_("cluster"), " ".join(part for part in (manifest.cluster, manifest.environment) if part) or "—"),
-        (_("gateways"), ", ".join(manifest.sources) or "—"),
-        (_("sources"), ", ".join(manifest.observers) or "—"),
-        (_("range"), _range_text(manifest, zone)),
-        (_("records"), str(manifest.observations)),
-        (_("events"), str(manifest.events)),
-        (_("program"), _("{program}, format {format}").format(program=manifest.program or "—", format=manifest.format)),
+        ("file", f"{found.path}, {found.size_bytes / _MB:.1f} MB"),
+        ("cluster", " ".join(part for part in (manifest.cluster, manifest.environment) if part) or "—"),
+        ("gateways", ", ".join(manifest.sources) or "—"),
+        ("sources", ", ".join(manifest.observers) or "—"),
+        ("range", _range_text(manifest, zone)),
+        ("records", str(manifest.observations)),
+        ("events", str(manifest.events)),
+        ("program", "{program}, format {format}".format(program=manifest.program or "—", format=manifest.format)),
     ]
     if manifest.is_anonymised:
-        rows.append((_("names"), _("host names and addresses are invented")))
+        rows.append(("names", "host names and addresses are invented"))
     if not found.is_finished:
-        rows.append((_("end"), _("incomplete: trimmed, still recording, or the recorder was killed")))
+        rows.append(("end", "incomplete: trimmed, still recording, or the recorder was killed"))
     if found.integrity_errors is not None:
-        rows.append((_("integrity"), "; ".join(found.integrity_errors) or _("OK")))
+        rows.append(("integrity", "; ".join(found.integrity_errors) or "OK"))
     width = max(len(name) for name, _text in rows)
     for name, text in rows:
         yield f"{name.ljust(width)}  {printable(text)}"
     by_count = sorted(found.by_type.items(), key=lambda counted: (-counted[1], counted[0]))
     types = [f"  {count:>9}  {printable(name)}" for name, count in by_count]
-    yield from _section(_("event types"), types, max_lines=len(types))
-    yield from _section(_("sessions"), [_session_text(session, zone) for session in found.sessions])
-    yield from _section(_("not recorded"), [_span_text(span, zone) for span in manifest.gaps])
-    yield from _section(_("gaps"), [_gap_text(gap, zone) for gap in found.gaps])
-    yield from _section(_("notes"), [_note_text(note, zone) for note in found.notes])
+    yield from _section("event types", types, max_lines=len(types))
+    yield from _section("sessions", [_session_text(session, zone) for session in found.sessions])
+    yield from _section("not recorded", [_span_text(span, zone) for span in manifest.gaps])
+    yield from _section("gaps", [_gap_text(gap, zone) for gap in found.gaps])
+    yield from _section("notes", [_note_text(note, zone) for note in found.notes])
 
 
 def _section(title: str, lines: Sequence[str], max_lines: int = _MAX_LINES) -> Iterator[str]:
@@ -427,48 +426,41 @@ def _section(title: str, lines: Sequence[str], max_lines: int = _MAX_LINES) -> I
     yield from lines[:max_lines]
     rest = len(lines) - max_lines
     if rest > 0:
-        yield ngettext("  and {n} more: --json has all", "  and {n} more: --json has all", rest).format(n=rest)
+        yield (f"  and {rest} more: --json has all")
 
 
 def _range_text(manifest: Manifest, zone: tzinfo | None) -> str:
     if manifest.first_ns is None or manifest.last_ns is None:
-        return _("no data")
-    return _("{first} to {last}, {seconds:.0f} s").format(
-        first=_time_text(manifest.first_ns, zone),
-        last=_time_text(manifest.last_ns, zone),
-        seconds=(manifest.last_ns - manifest.first_ns) / NS,
+        return "no data"
+    return (
+        f"{_time_text(manifest.first_ns, zone)} to {_time_text(manifest.last_ns, zone)}, "
+        f"{(manifest.last_ns - manifest.first_ns) / NS:.0f} s"
     )
 
 
 def _session_text(session: RunRow, zone: tzinfo | None) -> str:
-    until = _("still open") if session.ended_ns is None else _time_text(session.ended_ns, zone)
-    return _("  {since} to {until}, {program}").format(
-        since=_time_text(session.started_ns, zone), until=until, program=printable(session.program)
-    )
+    until = "still open" if session.ended_ns is None else _time_text(session.ended_ns, zone)
+    return f"  {_time_text(session.started_ns, zone)} to {until}, {printable(session.program)}"
 
 
 def _span_text(span: MissingSpan, zone: tzinfo | None) -> str:
     text = printable(span.reason)
     if span.lost:  # zero means that the number is unknown
-        text = _("{text}, at least {n} lost").format(text=text, n=span.lost)
-    return _("  {since} to {until}, {text}").format(
-        since=_time_text(span.since_ns, zone), until=_time_text(span.until_ns, zone), text=text
-    )
+        text = f"{text}, at least {span.lost} lost"
+    return f"  {_time_text(span.since_ns, zone)} to {_time_text(span.until_ns, zone)}, {text}"
 
 
 def _gap_text(gap: Gap, zone: tzinfo | None) -> str:
-    until = _("now") if gap.until_ns is None else _time_text(gap.until_ns, zone)
+    until = "now" if gap.until_ns is None else _time_text(gap.until_ns, zone)
     text = gap.cause if gap.topic is None else f"{gap.cause} ({gap.topic.value})"
     if gap.lost is not None:
-        text = _("{text}, {n} lost").format(text=text, n=gap.lost)
-    return _("  {since} to {until}, {gateway}, {text}").format(
-        since=_time_text(gap.since_ns, zone), until=until, gateway=printable(gap.observer), text=text
-    )
+        text = f"{text}, {gap.lost} lost"
+    return f"  {_time_text(gap.since_ns, zone)} to {until}, {printable(gap.observer)}, {text}"
 
 
 def _note_text(note: Note, zone: tzinfo | None) -> str:
-    until = "" if note.until_ns is None else _(" to {until}").format(until=_time_text(note.until_ns, zone))
-    return f"  {_time_text(note.at_ns, zone)}{until}  {printable(note.text) or _('bookmark')}"
+    until = "" if note.until_ns is None else f" to {_time_text(note.until_ns, zone)}"
+    return f"  {_time_text(note.at_ns, zone)}{until}  {printable(note.text) or 'bookmark'}"
 
 
 def _time_text(at_ns: int, zone: tzinfo | None) -> str:

@@ -18,7 +18,6 @@ from helios_desktop.cli.options import SourceOptions
 from helios_desktop.cli.output import CommandError, ExitCode
 from helios_desktop.config.saved_clusters import Profile, ProfileError, Profiles
 from helios_desktop.config.secrets import Secrets
-from helios_desktop.i18n import _
 from helios_desktop.monitor.cluster_config import (
     CertificateFiles,
     ClusterConfig,
@@ -130,10 +129,10 @@ def _looks_like_address(name: str) -> bool:
 
 def _addresses(name: str, profile: Profile | None, profiles: Profiles) -> tuple[Address, ...]:
     if profile is None and not _looks_like_address(name):
-        sentence = _("No saved cluster named “{name}”.").format(name=name)
+        sentence = f"No saved cluster named “{name}”."
         names = ", ".join(profile.name for profile in profiles.list())
-        existing = _("Saved clusters: {names}.").format(names=names) if names else _("There are no saved clusters.")
-        hint = _("For a host, add a scheme or port: http://{name}:8080.").format(name=name)
+        existing = f"Saved clusters: {names}." if names else "There are no saved clusters."
+        hint = f"For a host, add a scheme or port: http://{name}:8080."
         raise CommandError(ExitCode.USAGE, f"{sentence} {existing} {hint}")
     try:
         return parse_addresses(name if profile is None else "\n".join(profile.addresses))
@@ -145,8 +144,8 @@ def _server_name(text: str) -> str:
     try:
         return parse_server_name(text)
     except AddressError:
-        sentence = _("“{name}” is not a TLS server name: specify the host name in the gateway's certificate.")
-        raise CommandError(ExitCode.USAGE, sentence.format(name=text)) from None
+        sentence = f"“{text}” is not a TLS server name: specify the host name in the gateway's certificate."
+        raise CommandError(ExitCode.USAGE, sentence) from None
 
 
 async def _is_local(address: Address) -> bool:
@@ -164,7 +163,7 @@ async def _refuse_plain_text(addresses: Sequence[Address]) -> None:
     for address in addresses:
         if not (address.is_encrypted or await _is_local(address)):
             sentence = explain(Cause.PLAIN_TEXT, address.name).sentence
-            raise CommandError(ExitCode.USAGE, f"{sentence} " + _("Use https://, or allow it with --allow-plain-text."))
+            raise CommandError(ExitCode.USAGE, f"{sentence} Use https://, or allow it with --allow-plain-text.")
 
 
 def _with_local_access(
@@ -195,7 +194,7 @@ def _path(text: str) -> Path | None:
 
 def _certificates(source: SourceOptions, profile: Profile | None) -> CertificateFiles:
     if source.key_file and not source.cert_file:
-        raise CommandError(ExitCode.USAGE, _("A private key needs its certificate: add --cert FILE."))
+        raise CommandError(ExitCode.USAGE, "A private key needs its certificate: add --cert FILE.")
     saved = CertificateFiles()
     if profile is not None:
         saved = CertificateFiles(profile.ca_file, profile.cert_file, profile.key_file)
@@ -209,9 +208,9 @@ def _certificates(source: SourceOptions, profile: Profile | None) -> Certificate
 def _tls(source: SourceOptions, addresses: Sequence[Address], certificates: CertificateFiles) -> ssl.SSLContext | None:
     if (source.ca_file or source.tls_server_name) and not any(address.is_encrypted for address in addresses):
         sentence = (
-            _("A CA file has no effect with {address}: use https://, or leave it out.")
+            "A CA file has no effect with {address}: use https://, or leave it out."
             if source.ca_file
-            else _("A TLS server name has no effect with {address}: use https://, or leave it out.")
+            else "A TLS server name has no effect with {address}: use https://, or leave it out."
         )
         raise CommandError(ExitCode.USAGE, sentence.format(address=", ".join(str(address) for address in addresses)))
     try:
@@ -230,7 +229,7 @@ def _given_credentials(source: SourceOptions, username: str, environment: Mappin
     if password is not None and not username:
         if not token:
             raise MissingLoginError(
-                ExitCode.USAGE, _("A password needs a username: add --user NAME, or use a token instead.")
+                ExitCode.USAGE, "A password needs a username: add --user NAME, or use a token instead."
             )
         password = None
     if password is None and not token:
@@ -241,16 +240,19 @@ def _given_credentials(source: SourceOptions, username: str, environment: Mappin
 
 def _ask_password(username: str, address: str, prompt: Prompt | None) -> Credentials:
     if not username:
-        sentence = _("No credentials for {address}: add --user NAME, or a token with {variable} or --token-file.")
-        raise MissingLoginError(ExitCode.USAGE, sentence.format(address=address, variable=_TOKEN_VARIABLE))
+        sentence = f"No credentials for {address}: add --user NAME, or a token with {_TOKEN_VARIABLE} or --token-file."
+        raise MissingLoginError(ExitCode.USAGE, sentence)
     if prompt is None:
-        sentence = _("No password for {user}, and no terminal to ask for it: set {variable}, or use --password-file.")
-        raise MissingLoginError(ExitCode.USAGE, sentence.format(user=username, variable=_PASSWORD_VARIABLE))
-    question = _("Password for {user} at {address}: ").format(user=username, address=address)
+        sentence = (
+            f"No password for {username}, and no terminal to ask for it: "
+            f"set {_PASSWORD_VARIABLE}, or use --password-file."
+        )
+        raise MissingLoginError(ExitCode.USAGE, sentence)
+    question = f"Password for {username} at {address}: "
     try:
         return Credentials(username, prompt(question))
     except EOFError:
-        raise CommandError(ExitCode.USAGE, _("No password entered, so nothing was sent.")) from None
+        raise CommandError(ExitCode.USAGE, "No password entered, so nothing was sent.") from None
 
 
 def _first_line(text: str) -> str:
@@ -266,14 +268,12 @@ def _secret_in(path: Path | None, read: Callable[[str], str] = _first_line) -> s
         with path.open("rb") as file:
             secret = read(file.read(_MAX_SECRET_BYTES).decode("utf-8-sig"))
     except UnicodeDecodeError:
-        sentence = _("{path} is not a text file: its first line must be the secret.")
-        raise CommandError(ExitCode.FAILURE, sentence.format(path=path)) from None
+        raise CommandError(ExitCode.FAILURE, f"{path} is not a text file: its first line must be the secret.") from None
     except OSError as error:
         reason = error.strerror or os.strerror(error.errno or 0)
-        sentence = _("Cannot read {path}: {reason}. Check name and permissions.")
-        raise CommandError(ExitCode.FAILURE, sentence.format(path=path, reason=reason)) from None
+        raise CommandError(ExitCode.FAILURE, f"Cannot read {path}: {reason}. Check name and permissions.") from None
     if not secret:
-        raise CommandError(ExitCode.FAILURE, _("{path} is empty: its first line must be the secret.").format(path=path))
+        raise CommandError(ExitCode.FAILURE, f"{path} is empty: its first line must be the secret.")
     return secret
 
 
@@ -302,7 +302,7 @@ def confirm(question: str) -> bool:
     with _plain_interrupt():
         sys.stderr.write(question)
         sys.stderr.flush()
-        return sys.stdin.readline().strip().lower() in {"y", "yes", _("yes")}
+        return sys.stdin.readline().strip().lower() in {"y", "yes"}
 
 
 @contextlib.contextmanager

@@ -14,7 +14,6 @@ from helios_desktop.events.event_filter import EventFilter
 from helios_desktop.events.event_types import EVENT_TYPES, Severity
 from helios_desktop.export.event_json import event_record
 from helios_desktop.export.events_file import json_line
-from helios_desktop.i18n import _
 from helios_desktop.monitor.monitor import Monitor
 from helios_desktop.observation import Observation
 from helios_desktop.protocol.timestamps import NS
@@ -90,13 +89,12 @@ def unknown_types_warning(types: frozenset[str] | None, *, is_live: bool = True)
     hints = []
     for name in unknown:
         nearest = difflib.get_close_matches(name, EVENT_TYPES, 1)
-        hints.append(_("“{name}” (did you mean {nearest}?)").format(name=name, nearest=nearest[0]) if nearest else name)
-    sentence = (
-        _("helios-desktop: unknown event type: {names}. Waiting for it anyway.")
+        hints.append(f"“{name}” (did you mean {nearest[0]}?)" if nearest else name)
+    return (
+        f"helios-desktop: unknown event type: {', '.join(hints)}. Waiting for it anyway."
         if is_live
-        else _("helios-desktop: unknown event type: {names}. Searching for it anyway.")
+        else f"helios-desktop: unknown event type: {', '.join(hints)}. Searching for it anyway."
     )
-    return sentence.format(names=", ".join(hints))
 
 
 def _event_listener(output: Output, format_line: Callable[[Event], str], events: EventFilter) -> Listener:

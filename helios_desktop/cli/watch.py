@@ -18,7 +18,7 @@ from helios_desktop.cluster.role_history import leaderless_ns, leads, unknown_ns
 from helios_desktop.cluster.state import ClusterState, ObserverState
 from helios_desktop.events.event import Event
 from helios_desktop.export.meta import quality_lines
-from helios_desktop.i18n import _, ngettext
+from helios_desktop.i18n import plural
 from helios_desktop.monitor.monitor import Monitor
 from helios_desktop.observation import RECEIVING, Cause, ClockChange, Kind, Observation, Phase
 from helios_desktop.protocol.messages import Malformed, ServerError
@@ -198,7 +198,7 @@ class FirstConnection:
             explanation = explain(observer.cause, _detail(observer), observer.server)
             code = exit_code_for(observer.cause)
             if name in self._connected_ns and code is ExitCode.CANNOT_CONNECT:
-                sentence = _("Connected, but no valid status received.")
+                sentence = "Connected, but no valid status received."
                 self._failures[name] = CommandError(ExitCode.NO_STATUS, f"{sentence} {explanation}")
             else:
                 self._failures[name] = CommandError(code, str(explanation))
@@ -216,11 +216,11 @@ class FirstConnection:
         if cause is not Cause.NONE:
             return CommandError(exit_code_for(cause), str(explain(cause, last_error, observer.server)))
         sentence = (
-            _("Connected, but no valid status received (the gateway sent: {text}).").format(text=last_error)
+            f"Connected, but no valid status received (the gateway sent: {last_error})."
             if last_error
-            else _("Connected, but no valid status received.")
+            else "Connected, but no valid status received."
         )
-        hint = _("Check that the gateway's node is running and that Raft is enabled there.")
+        hint = "Check that the gateway's node is running and that Raft is enabled there."
         return CommandError(ExitCode.NO_STATUS, f"{sentence} {hint}")
 
 
@@ -231,7 +231,7 @@ def _detail(observer: ObserverState) -> str:
 
 def _no_connection() -> CommandError:
     return CommandError(
-        ExitCode.CANNOT_CONNECT, _("No connection within this time. Use a longer --for, or check the address.")
+        ExitCode.CANNOT_CONNECT, "No connection within this time. Use a longer --for, or check the address."
     )
 
 
@@ -241,7 +241,7 @@ def _combined(failures: Mapping[str, CommandError]) -> CommandError:
     lines = [f"{name}: {failure}" for name, failure in failures.items()]
     if len(lines) == 1:
         return CommandError(code, lines[0])
-    head = _("No status from any of {n} gateways:").format(n=len(lines))
+    head = f"No status from any of {len(lines)} gateways:"
     return CommandError(code, "\n  ".join((head, *lines)))
 
 
@@ -278,26 +278,29 @@ class EventCounters:
         state = self._monitor.state
         messages, inferred, lost_connections = self._messages, self._inferred, self._lost_connections
         parts = [
-            _("{seconds:.1f} s").format(seconds=(now_ns - self._since_ns) / NS),
-            ngettext("{n} message", "{n} messages", messages).format(n=messages),
-            ngettext("{n} inferred event", "{n} inferred events", inferred).format(n=inferred),
+            f"{(now_ns - self._since_ns) / NS:.1f} s",
+            plural(messages, "message"),
+            plural(inferred, "inferred event"),
         ]
         if self._malformed:
-            parts.append(_("{n} malformed").format(n=self._malformed))
+            parts.append(f"{self._malformed} malformed")
         if lost_connections:
-            words = ngettext("{n} connection lost", "{n} connections lost", lost_connections)
-            parts.append(words.format(n=lost_connections))
+            parts.append(f"{plural(lost_connections, 'connection')} lost")
         dropped = sum(observer.lost for observer in state.observers.values())
         if dropped:
-            parts.append(ngettext("{n} gap in the messages", "{n} gaps in the messages", dropped).format(n=dropped))
+            parts.append(f"{plural(dropped, 'gap')} in the messages")
         if state.leader is not None:
             is_current = all(lead.is_known for lead in leads(state)[-1:])
-            words = _("{node} is leader in term {term}") if is_current else _("{node} was leader in term {term}")
-            parts.append(words.format(node=state.leader, term=state.cluster_term))
+            words = (
+                f"{state.leader} is leader in term {state.cluster_term}"
+                if is_current
+                else f"{state.leader} was leader in term {state.cluster_term}"
+            )
+            parts.append(words)
         if without_leader_ns := leaderless_ns(state, self._since_ns, state.now_ns):
-            parts.append(_("{seconds:.1f} s without a leader").format(seconds=without_leader_ns / NS))
+            parts.append(f"{without_leader_ns / NS:.1f} s without a leader")
         if without_data_ns := unknown_ns(state, self._since_ns, state.now_ns):
-            parts.append(_("{seconds:.1f} s without data").format(seconds=without_data_ns / NS))
+            parts.append(f"{without_data_ns / NS:.1f} s without data")
         lines = ["helios-desktop: " + ", ".join(parts), *("  " + line for line in quality_lines(state))]
         # A name with a line end must not create a line of its own.
         return "\n".join(map(escaped_line, lines))

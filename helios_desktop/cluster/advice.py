@@ -5,7 +5,6 @@ from typing import Final
 
 from helios_desktop.events.event import Incident, IncidentCause
 from helios_desktop.events.event_types import Severity
-from helios_desktop.i18n import _
 
 URGENT_DAYS: Final = 7
 """A certificate that expires earlier is urgent."""
@@ -15,64 +14,62 @@ _PLANNED: Final = frozenset({IncidentCause.DEFRAGMENTATION, IncidentCause.CAUGHT
 _CRITICAL: Final = frozenset({IncidentCause.NO_SPACE, IncidentCause.DATA_DIFFERS})
 
 _FREE_SPACE: Final = (
-    (_("Back up the data, then compact the history."), _("That deletes the old versions of all keys for good.")),
+    ("Back up the data, then compact the history.", "That deletes the old versions of all keys for good."),
     (
-        _("Then defragment one member after the other, the leader last."),
-        _("Only that makes the file smaller. A member does not respond meanwhile."),
+        "Then defragment one member after the other, the leader last.",
+        "Only that makes the file smaller. A member does not respond meanwhile.",
     ),
 )
 ADVICE: Final[Mapping[IncidentCause, Sequence[tuple[str, str]]]] = {
     IncidentCause.SLOW_DISK: (
         (
-            _("Find out what else writes to the disk of {node}."),
-            _("It needs a fast disk that it does not share, if possible an SSD."),
+            "Find out what else writes to the disk of {node}.",
+            "It needs a fast disk that it does not share, if possible an SSD.",
         ),
-        (_("If it has to share the disk, give its process a higher disk priority."), ""),
+        ("If it has to share the disk, give its process a higher disk priority.", ""),
         (
-            _("If {node} is leader, transfer leadership until its disk is fast again."),
-            _("Each write waits for the disk of the leader, and so do its heartbeats."),
+            "If {node} is leader, transfer leadership until its disk is fast again.",
+            "Each write waits for the disk of the leader, and so do its heartbeats.",
         ),
     ),
     IncidentCause.LOW_SPACE: (
         *_FREE_SPACE,
-        (_("If the data needs that much space, raise the quota."), _("It is the same for all members.")),
+        ("If the data needs that much space, raise the quota.", "It is the same for all members."),
     ),
     IncidentCause.NO_SPACE: (
         *_FREE_SPACE,
-        (_("Finally, disarm the alarm."), _("Writes are refused until then, even if there is space again.")),
+        ("Finally, disarm the alarm.", "Writes are refused until then, even if there is space again."),
     ),
     IncidentCause.DATA_DIFFERS: (
-        (_("Back up the data of all members"), _("before you restart or change anything.")),
-        (_("Compare the data of all members,"), _("because an alarm does not always name the one that is damaged.")),
+        ("Back up the data of all members", "before you restart or change anything."),
+        ("Compare the data of all members,", "because an alarm does not always name the one that is damaged."),
         (
-            _("Replace no member unless the comparison advises that."),
-            _("It does if a second comparison confirms that the member differs from the majority."),
+            "Replace no member unless the comparison advises that.",
+            "It does if a second comparison confirms that the member differs from the majority.",
         ),
-        (_("Finally, disarm the alarm, if there is one."), ""),
+        ("Finally, disarm the alarm, if there is one.", ""),
     ),
-    IncidentCause.DEFRAGMENTATION: (
-        (_("Wait until it is finished."), _("Do not defragment another member meanwhile.")),
-    ),
+    IncidentCause.DEFRAGMENTATION: (("Wait until it is finished.", "Do not defragment another member meanwhile."),),
     IncidentCause.NOT_STARTED: (
         (
-            _("Start the new member, or remove it again."),
-            _("Unless it is a learner, the quorum counts its vote already."),
+            "Start the new member, or remove it again.",
+            "Unless it is a learner, the quorum counts its vote already.",
         ),
     ),
     IncidentCause.CAUGHT_UP: (
-        (_("Promote {node}."), _("Until then it has no vote, and the cluster tolerates no more failures with it.")),
+        ("Promote {node}.", "Until then it has no vote, and the cluster tolerates no more failures with it."),
     ),
     IncidentCause.CERTIFICATE: (
         (
-            _("Renew the certificate of {node}."),
-            _("When it expires, clients and other members can no longer connect. The others may be as old."),
+            "Renew the certificate of {node}.",
+            "When it expires, clients and other members can no longer connect. The others may be as old.",
         ),
     ),
     IncidentCause.OTHER_CLUSTER: (
-        (_("Remove the address from this connection."), _("Each cluster needs a connection of its own.")),
+        ("Remove the address from this connection.", "Each cluster needs a connection of its own."),
         (
-            _("If it should be the same cluster, check how its members were started."),
-            _("One that was started as a new cluster never joins another one."),
+            "If it should be the same cluster, check how its members were started.",
+            "One that was started as a new cluster never joins another one.",
         ),
     ),
 }

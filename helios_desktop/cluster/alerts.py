@@ -25,7 +25,6 @@ from helios_desktop.events.event import (
     IncidentCause,
 )
 from helios_desktop.events.event_types import Severity
-from helios_desktop.i18n import _
 from helios_desktop.observation import RECEIVING, Phase
 from helios_desktop.protocol.subscription import Topic
 from helios_desktop.protocol.timestamps import NS
@@ -101,14 +100,14 @@ def _open_incidents(state: ClusterState) -> Iterator[Condition]:
         # An incident is open until its final cause is known, and as long as the state of its node is not.
         is_back = member is not None and member.reachability is Reachability.REACHABLE
         if member is not None and member.reachability not in LOST:
-            present = _("It is reachable again.") if is_back else _("Its present state is unknown.")
+            present = "It is reachable again." if is_back else "Its present state is unknown."
             text = f"{replace(incident, until_ns=state.now_ns).sentence} {present}"
         if incident.cause is IncidentCause.SPLIT_BRAIN:
             severity = Severity.CRITICAL
         elif incident is last:
             # Of several lost members, the last one has stopped the writes.
             if _are_writes_stopped(health):
-                text, severity = f"{text} {_('Writes are stopped.')}", Severity.CRITICAL
+                text, severity = f"{text} {'Writes are stopped.'}", Severity.CRITICAL
             elif health.level is Health.DEGRADED:
                 text = f"{text} {health.detail}"
         yield Condition("incident", incident.subject, text, severity, incident.since_ns, is_back)
@@ -143,14 +142,14 @@ def _lost_gateways(missing: list[ObserverState], nodes: Container[str], *, is_bl
     """Find the gateways that are lost. `nodes` are those that have an incident."""
     if is_blind and missing:
         last_ns = max((observer.last_ns for observer in missing if observer.last_ns is not None), default=None)
-        text = _("No data from any gateway: the state of the cluster is unknown.")
+        text = "No data from any gateway: the state of the cluster is unknown."
         yield Condition("observer_lost", "", text, Severity.WARNING, last_ns)
         return
     for observer in missing:
         if observer.node in nodes:
             continue  # the incident explains it
         name = observer.name if observer.node in (None, observer.name) else f"{observer.name} ({observer.node})"
-        text = _("No status from gateway {name}.").format(name=name)
+        text = f"No status from gateway {name}."
         since_ns = observer.last_ns if observer.phase not in RECEIVING else observer.last_status_ns
         yield Condition("observer_lost", observer.name, text, Severity.WARNING, since_ns)
 

@@ -4,7 +4,7 @@ from itertools import chain
 from typing import NamedTuple
 
 from helios_desktop.cluster.state import ClusterState, Sourced, find_reporters
-from helios_desktop.i18n import _, names_text
+from helios_desktop.i18n import names_text
 from helios_desktop.protocol.messages import DataHash
 
 
@@ -29,17 +29,17 @@ class ComparedData(NamedTuple):
 
     @property
     def text(self) -> str:
-        """The result as a translated sentence, if there are `groups`."""
+        """The result as a sentence, if there are `groups`."""
         largest, *others = self.groups
         names = names_text(sorted(chain.from_iterable(self.groups)))
         if not others:
-            text = _("The data of {names} is the same at revision {n}.")
+            text = "The data of {names} is the same at revision {n}."
         elif not self.is_confirmed:
-            text = _("The hashes of {names} differed at revision {n}, but no second comparison confirmed that.")
+            text = "The hashes of {names} differed at revision {n}, but no second comparison confirmed that."
         elif len(others[0]) == len(largest):
-            text = _("The data of {names} differs at revision {n}.")
+            text = "The data of {names} differs at revision {n}."
         else:
-            text = _("The data of {names} differs from that of {others} at revision {n}.")
+            text = "The data of {names} differs from that of {others} at revision {n}."
             names = names_text(list(chain.from_iterable(others)))
         return text.format(names=names, others=names_text(largest), n=self.revision)
 

@@ -23,7 +23,7 @@ from helios_desktop.cluster.state import (
     Role,
 )
 from helios_desktop.events.event import PROBLEMS, ConflictKind, DataLost, Disagreement
-from helios_desktop.i18n import _, names_text, ngettext
+from helios_desktop.i18n import names_text, plural
 from helios_desktop.observation import RECEIVING, Cause, Observation, Phase
 from helios_desktop.protocol.timestamps import NS
 
@@ -71,7 +71,7 @@ LOST: Final = frozenset({Reachability.PARTITIONED, Reachability.UNREACHABLE})
 class Reason(Struct, frozen=True, gc=False):
     """One reason for the health of the cluster.
 
-    text:     a translated sentence that stays the same while the reason exists
+    text:     a sentence that stays the same while the reason exists
     level:    HEALTHY if it shows that the cluster is healthy
     about:    the node that it is about, "" for the cluster
     at_ns:    when it was last reported; None if it follows only from missing messages
@@ -91,7 +91,7 @@ class Reason(Struct, frozen=True, gc=False):
         """The sentence with its age."""
         if not self.age:
             return self.text
-        return _("{sentence}, {age}.").format(sentence=self.text.removesuffix("."), age=self.age)
+        return f"{self.text.removesuffix('.')}, {self.age}."
 
 
 class MemberHealth(Struct, frozen=True, gc=False):
@@ -113,8 +113,8 @@ class MemberHealth(Struct, frozen=True, gc=False):
 class ClusterHealth(Struct, frozen=True, gc=False):
     """What is known about the cluster at present.
 
-    headline:   one translated line: what, and who
-    detail:     translated sentences: what it means for writes
+    headline:   one line: what, and who
+    detail:     sentences: what it means for writes
     has_leader: None if that is unknown; `leader` can be None although there is one
     tolerance:  how many more members can fail before writes stop; None if that is unknown
     reasons:    most severe first, then what is unknown, then the reasons for a healthy cluster
@@ -156,12 +156,12 @@ def assess(state: ClusterState, now_ns: int | None = None) -> ClusterHealth:
     """Return the health of the cluster at `now_ns`, by default at the time of the state."""
     now_ns = state.now_ns if now_ns is None else now_ns
     if not state.voters:
-        text = _("Waiting for the first status.")
+        text = "Waiting for the first status."
         if any(observer.report.has_role(Role.LEARNER) for observer in state.observers.values()):
-            text = _("Only a learner reports, and it does not know the other members. Connect to a voting member.")
-        return ClusterHealth(Health.UNKNOWN, _("Unknown"), text)
+            text = "Only a learner reports, and it does not know the other members. Connect to a voting member."
+        return ClusterHealth(Health.UNKNOWN, "Unknown", text)
     if is_state_old(state, now_ns):
-        return ClusterHealth(Health.UNKNOWN, _("Unknown"), _last_status_text(state, now_ns))
+        return ClusterHealth(Health.UNKNOWN, "Unknown", _last_status_text(state, now_ns))
     evidence = Evidence(state, now_ns)
     leadership = _find_leadership(evidence)
     members = {node: _assess_member(node, evidence, leadership) for node in sorted(state.members)}
@@ -328,11 +328,11 @@ def _assess_member(node: str, evidence: Evidence, leadership: _Leadership) -> Me
     own, valid = evidence.own.get(node), evidence.valid.get(node)
     role = Role.UNKNOWN if valid is None or valid.report.role is None else valid.report.role.value
     if node == leadership.leader and leadership.is_deaf:
-        text = _("{node} is partitioned: it is leader, but gets no responses.").format(node=node)
+        text = f"{node} is partitioned: it is leader, but gets no responses."
         reason = _reason(evidence, text, Health.CRITICAL, node, _last_report(own))
         return MemberHealth(node, Role.LEADER, Reachability.PARTITIONED, reason)
     if node == leadership.leader:
-        text = _("{node} is leader.") if leadership.term is None else _("{node} is leader in term {term}.")
+        text = "{node} is leader." if leadership.term is None else "{node} is leader in term {term}."
         text = text.format(node=node, term=leadership.term)
         reason = _reason(evidence, text, Health.HEALTHY, node, _last_report(own))
         return MemberHealth(node, Role.LEADER, Reachability.REACHABLE, reason)
@@ -347,7 +347,7 @@ def _assess_member(node: str, evidence: Evidence, leadership: _Leadership) -> Me
         and (contact is None or contact.is_lost is not False)
         and _is_isolated(valid, evidence, leadership)
     ):
-        text = _("{node} is partitioned: it keeps starting elections that it does not win.").format(node=node)
+        text = f"{node} is partitioned: it keeps starting elections that it does not win."
         reason = _reason(evidence, text, Health.DEGRADED, node, _last_report(own))
         return MemberHealth(node, role, Reachability.PARTITIONED, reason, None if contact is None else contact.last_ns)
     if contact is not None and witness is not None:
@@ -355,12 +355,12 @@ def _assess_member(node: str, evidence: Evidence, leadership: _Leadership) -> Me
             return _lost_member(node, evidence, witness, contact)
         valid_since_ns = evidence.now_ns - evidence.valid[witness].valid_ns
         if contact.last_ns is not None and contact.last_ns >= max(valid_since_ns, stopped_ns or 0):
-            text = _("{node} responds to {leader}.").format(node=node, leader=witness)
+            text = f"{node} responds to {witness}."
             follower = Role.FOLLOWER if role is Role.UNKNOWN and witness == leadership.leader else role
             reason = _reason(evidence, text, Health.HEALTHY, node, contact.observation)
             return MemberHealth(node, follower, Reachability.REACHABLE, reason)
     if own is not None and own.report.has_role(Role.UNREACHABLE) and own.phase in RECEIVING:
-        text = _("{node} is stopped: its own gateway reports that.").format(node=node)
+        text = f"{node} is stopped: its own gateway reports that."
         reason = _reason(evidence, text, Health.DEGRADED, node, _last_report(own))
         return MemberHealth(node, Role.UNKNOWN, Reachability.UNREACHABLE, reason)
     if valid is not None:
@@ -372,19 +372,19 @@ def _silent_member(node: str, evidence: Evidence, *, is_stopped: bool) -> Member
     """Assess a member without a valid report."""
     own = evidence.own.get(node)
     if own is not None and own.report.role is not None and is_defragmenting(own, evidence.now_ns):
-        text = _("{node} runs. It responds again when it has been defragmented.").format(node=node)
+        text = f"{node} runs. It responds again when it has been defragmented."
         reason = _reason(evidence, text, Health.HEALTHY, node, own.report.storage[-1].observation)
         return MemberHealth(node, own.report.role.value, Reachability.REACHABLE, reason)
     if node in evidence.not_started:
-        text = _("{node} was added, but has not been started.").format(node=node)
+        text = f"{node} was added, but has not been started."
         reason = _reason(evidence, text, Health.DEGRADED, node, evidence.not_started[node])
         return MemberHealth(node, Role.UNKNOWN, Reachability.UNREACHABLE, reason, is_started=False)
     if is_stopped:
-        text = _("{node} is stopped: it refuses connections.").format(node=node)
+        text = f"{node} is stopped: it refuses connections."
         return MemberHealth(node, Role.UNKNOWN, Reachability.UNREACHABLE, Reason(text, Health.DEGRADED, node))
-    text = _("{node} is unknown: no valid report.")
+    text = "{node} is unknown: no valid report."
     if evidence.has_joined(node, CUT_OFF_NS):
-        text = _("{node} was added. There is no report about it yet.")
+        text = "{node} was added. There is no report about it yet."
     return MemberHealth(node, Role.UNKNOWN, Reachability.UNKNOWN, Reason(text.format(node=node), Health.UNKNOWN, node))
 
 
@@ -409,19 +409,19 @@ def _lost_member(node: str, evidence: Evidence, witness: str, contact: Contact) 
         reported_ns < (own.steady_ns or 0) + NS or evidence.now_ns - (own.last_status_ns or 0) > own.valid_ns
     )
     if own is not None and (contact.silent_ns < CUT_OFF_NS or is_back):
-        text = _("{node} runs, but has not responded to {leader} lately.").format(node=node, leader=witness)
+        text = f"{node} runs, but has not responded to {witness} lately."
         reason = _reason(evidence, text, Health.UNKNOWN, node, contact.observation)
         own_role = Role.UNKNOWN if own.report.role is None else own.report.role.value
         return MemberHealth(node, own_role, Reachability.UNKNOWN, reason, lost_ns)
     is_running = own is not None and own.phase in RECEIVING and own.last_report_ns > lost_ns + CONTACT_NS
     if own is not None and is_running and _is_cut_off(own):
-        text = _("{node} is partitioned: its process runs, but it does not respond to {leader}.")
-        reason = _reason(evidence, text.format(node=node, leader=witness), Health.DEGRADED, node, contact.observation)
+        text = f"{node} is partitioned: its process runs, but it does not respond to {witness}."
+        reason = _reason(evidence, text, Health.DEGRADED, node, contact.observation)
         own_role = Role.UNKNOWN if own.report.role is None else own.report.role.value
         return MemberHealth(node, own_role, Reachability.PARTITIONED, reason, lost_ns)
-    text = _("{node} is unreachable: it does not respond to {leader}.")
+    text = "{node} is unreachable: it does not respond to {leader}."
     if is_running:
-        text = _("{node} is unreachable: its process runs, but it does not respond to {leader}. Its disk may hang.")
+        text = "{node} is unreachable: its process runs, but it does not respond to {leader}. Its disk may hang."
     reason = _reason(evidence, text.format(node=node, leader=witness), Health.DEGRADED, node, contact.observation)
     return MemberHealth(node, Role.UNKNOWN, Reachability.UNREACHABLE, reason, lost_ns)
 
@@ -454,12 +454,12 @@ def _reporting_member(
 ) -> MemberHealth:
     """Assess a member of which only its own gateway reports anything."""
     if role is Role.CANDIDATE:
-        text = _("{node} is a candidate. Whether the others get its messages is unknown.").format(node=node)
+        text = f"{node} is a candidate. Whether the others get its messages is unknown."
         reason = _reason(evidence, text, Health.UNKNOWN, node, _last_report(own))
         return MemberHealth(node, role, Reachability.UNKNOWN, reason)
     if role is Role.LEADER and leadership.exists is False and evidence.has_majority(node, CUT_OFF_NS) is False:
-        text = _("{node} is partitioned: it claims leadership, but gets no responses from a majority.")
-        reason = _reason(evidence, text.format(node=node), Health.CRITICAL, node, _last_report(own))
+        text = f"{node} is partitioned: it claims leadership, but gets no responses from a majority."
+        reason = _reason(evidence, text, Health.CRITICAL, node, _last_report(own))
         return MemberHealth(node, role, Reachability.PARTITIONED, reason, evidence.state.commit_moved_ns)
     leader = evidence.valid.get(leadership.leader or "")
     led_ns = None if leader is None or leader.report.role is None else leader.report.role.at_ns
@@ -467,10 +467,10 @@ def _reporting_member(
     is_deposed = led_ns is not None and role is Role.LEADER and own.last_report_ns > led_ns + NS
     is_deposed = is_deposed and (own.report.term or 0) < (leadership.term or 0)
     if is_deposed and not _is_cut_off(own):
-        text = _("{node} runs, but still reports an earlier term. Its disk may be slow.").format(node=node)
+        text = f"{node} runs, but still reports an earlier term. Its disk may be slow."
         return MemberHealth(node, reason=_reason(evidence, text, Health.UNKNOWN, node, _last_report(own)))
     if is_deposed:
-        text = _("{node} is partitioned: it takes no part in the term of the leader.").format(node=node)
+        text = f"{node} is partitioned: it takes no part in the term of the leader."
         reason = _reason(evidence, text, Health.DEGRADED, node, _last_report(own))
         return MemberHealth(node, role, Reachability.PARTITIONED, reason)
     # Some gateways never report how the leader's RPCs go. Then a node's own status has to do.
@@ -483,10 +483,10 @@ def _reporting_member(
     )
     if leadership.exists is not False and not leadership.is_deaf and not is_leader_silent:
         # A follower that still gets heartbeats may be unable to send: only the leader knows.
-        text = _("{node} runs. Whether the leader gets its responses is unknown.").format(node=node)
+        text = f"{node} runs. Whether the leader gets its responses is unknown."
         reason = _reason(evidence, text, Health.UNKNOWN, node, _last_report(own))
         return MemberHealth(node, role, Reachability.UNKNOWN, reason)
-    text = _("{node} reports that it runs.").format(node=node)
+    text = f"{node} reports that it runs."
     reason = _reason(evidence, text, Health.HEALTHY, node, _last_report(own))
     return MemberHealth(node, role, Reachability.REACHABLE, reason)
 
@@ -553,17 +553,17 @@ def _headline(
     """
     state, now_ns = evidence.state, evidence.now_ns
     if evidence.duplicates:
-        text = _("This is a configuration error. Until it is fixed, the health of the cluster is uncertain.")
-        return Health.DEGRADED, _("Two nodes claim the id {node}").format(node=min(evidence.duplicates)), text
+        text = "This is a configuration error. Until it is fixed, the health of the cluster is uncertain."
+        return Health.DEGRADED, f"Two nodes claim the id {min(evidence.duplicates)}", text
     if critical := _critical_headline(evidence, leadership, left):
         return critical
     if any(not suspected.value.node_id for suspected in state.open_incidents.suspected):
-        text = _("The cluster reports less data than before. The next reports show whether it is lost.")
-        return Health.UNKNOWN, _("Data may be lost"), text
+        text = "The cluster reports less data than before. The next reports show whether it is lost."
+        return Health.UNKNOWN, "Data may be lost", text
     if headline := _lost_text(members):
         return Health.DEGRADED, headline, _consequence(leadership, tolerance, _writing_side(evidence, members))
     if is_flapping(state, now_ns):
-        return Health.DEGRADED, _("Leadership is unstable"), _consequence(leadership, tolerance)
+        return Health.DEGRADED, "Leadership is unstable", _consequence(leadership, tolerance)
     problem = next((one for one in evidence.problems if not one.is_minor), None)
     if problem is not None and leadership.exists:
         return Health.DEGRADED, problem.headline, problem.consequence or _consequence(leadership, tolerance)
@@ -572,31 +572,31 @@ def _headline(
         return Health.UNKNOWN, *_unknown_text(evidence, leadership, unknown)
     text = _consequence(leadership, tolerance)
     if tolerance == 0:  # the cluster has only one or two members
-        text = _("Writes work, but any failure stops them.")
-    return Health.HEALTHY, _("Healthy"), f"{_leader_text(leadership)} {text}"
+        text = "Writes work, but any failure stops them."
+    return Health.HEALTHY, "Healthy", f"{_leader_text(leadership)} {text}"
 
 
 def _critical_headline(evidence: Evidence, leadership: _Leadership, left: int) -> _Headline | None:
     """Return the headline if writes are stopped or data may be lost."""
     state = evidence.state
     if state.data_loss is not None and evidence.now_ns - state.data_loss.at_ns <= DATA_LOSS_NS:
-        return Health.CRITICAL, _("Data was lost"), _data_loss_text(state.data_loss.value)
+        return Health.CRITICAL, "Data was lost", _data_loss_text(state.data_loss.value)
     if any(conflict.kind is ConflictKind.SPLIT_BRAIN for conflict in state.disagreements):
-        return Health.CRITICAL, _("Split brain"), _("Two nodes are leader in one term. Writes may be lost.")
+        return Health.CRITICAL, "Split brain", "Two nodes are leader in one term. Writes may be lost."
     if left < evidence.quorum:
-        text = _("{n} of {total} members can be reached; a leader needs {quorum}.")
+        text = f"{left} of {len(state.voters)} members can be reached; a leader needs {evidence.quorum}."
         return (
             Health.CRITICAL,
-            _("No quorum, writes are stopped"),
-            text.format(n=left, total=len(state.voters), quorum=evidence.quorum),
+            "No quorum, writes are stopped",
+            text,
         )
     if leadership.is_deaf:
-        text = _("{node} is leader, but gets no responses from a majority.")
-        return Health.CRITICAL, _("Writes are stopped"), text.format(node=leadership.leader)
+        text = f"{leadership.leader} is leader, but gets no responses from a majority."
+        return Health.CRITICAL, "Writes are stopped", text
     if leadership.exists is False:
-        return Health.CRITICAL, _("No leader, writes are stopped"), _election_text(evidence)
+        return Health.CRITICAL, "No leader, writes are stopped", _election_text(evidence)
     if leadership.exists and _are_writes_stalled(evidence, leadership):
-        return Health.CRITICAL, _("Writes are stalled"), _("The commit index does not move, although entries wait.")
+        return Health.CRITICAL, "Writes are stalled", "The commit index does not move, although entries wait."
     critical = next((one for one in evidence.problems if one.is_critical), None)
     return None if critical is None else (Health.CRITICAL, critical.headline, critical.consequence)
 
@@ -607,33 +607,31 @@ def _election_text(evidence: Evidence) -> str:
     # A leader that has lost its majority can still claim leadership, but commits nothing.
     since_ns = leaderless_since_ns(state) or state.commit_moved_ns
     if since_ns is None or now_ns - since_ns <= CUT_OFF_NS:
-        return _("An election is in progress.")
-    text = _("{n} of {total} members run, but no candidate gets the votes of a majority.")
-    return text.format(n=len(evidence.voters), total=len(state.voters))
+        return "An election is in progress."
+    return f"{len(evidence.voters)} of {len(state.voters)} members run, but no candidate gets the votes of a majority."
 
 
 def _unknown_text(evidence: Evidence, leadership: _Leadership, unknown: Sequence[MemberHealth]) -> tuple[str, str]:
     """Return the headline and its consequence if the valid reports do not show whether the cluster is healthy."""
     if not evidence.valid:
-        return _("Unknown"), _("No gateway is reporting. Writes may still work.")
+        return "Unknown", "No gateway is reporting. Writes may still work."
     if leadership.exists is None:
-        return _("Unknown"), _("No gateway reports a leader. Writes may still work.")
+        return "Unknown", "No gateway reports a leader. Writes may still work."
     if leadership.leader is not None and leadership.leader not in evidence.valid:
-        text = _("There is no status from it, so it is unknown whether all members respond.")
+        text = "There is no status from it, so it is unknown whether all members respond."
     elif len(unknown) == 1 and unknown[0].reason is not None:
         text = unknown[0].reason.text
     else:
         nodes = names_text([member.id for member in unknown])
         if len(unknown) > MAX_NAMES:
-            nodes = _("{n} of {total} members").format(n=len(unknown), total=len(evidence.state.members))
-        text = _("Whether {nodes} respond is unknown.").format(nodes=nodes)
-    headline = _("Writes work") if _is_followed(evidence, leadership) else _("Unknown")
+            nodes = f"{len(unknown)} of {len(evidence.state.members)} members"
+        text = f"Whether {nodes} respond is unknown."
+    headline = "Writes work" if _is_followed(evidence, leadership) else "Unknown"
     return headline, f"{_leader_text(leadership)} {text}"
 
 
 def _leader_text(leadership: _Leadership) -> str:
-    text = _("There is a leader.") if leadership.leader is None else _("{node} is leader.")
-    return text.format(node=leadership.leader)
+    return "There is a leader." if leadership.leader is None else f"{leadership.leader} is leader."
 
 
 def _is_followed(evidence: Evidence, leadership: _Leadership) -> bool:
@@ -656,9 +654,9 @@ def _lost_text(members: Mapping[str, MemberHealth]) -> str:
     partitioned, unreachable = found[Reachability.PARTITIONED], found[Reachability.UNREACHABLE]
     absent = [one.id for one in members.values() if one.reachability in LOST and not one.is_started]
     texts = (
-        (partitioned, ngettext("{nodes} is partitioned", "{nodes} are partitioned", len(partitioned))),
-        (unreachable, ngettext("{nodes} is unreachable", "{nodes} are unreachable", len(unreachable))),
-        (absent, ngettext("{nodes} was never started", "{nodes} were never started", len(absent))),
+        (partitioned, (("{nodes} is partitioned") if len(partitioned) == 1 else ("{nodes} are partitioned"))),
+        (unreachable, (("{nodes} is unreachable") if len(unreachable) == 1 else ("{nodes} are unreachable"))),
+        (absent, (("{nodes} was never started") if len(absent) == 1 else ("{nodes} were never started"))),
     )
     return ", ".join(text.format(nodes=names_text(nodes)) for nodes, text in texts if nodes)
 
@@ -673,25 +671,21 @@ def _writing_side(evidence: Evidence, members: Mapping[str, MemberHealth]) -> li
 
 def side_text(nodes: Sequence[str]) -> str:
     """Return the names of the members on the larger side of a partition, or how many there are."""
-    return names_text(nodes) if len(nodes) <= MAX_NAMES else _("the other {n} members").format(n=len(nodes))
+    return names_text(nodes) if len(nodes) <= MAX_NAMES else f"the other {len(nodes)} members"
 
 
 def _consequence(leadership: _Leadership, tolerance: int | None, side: Sequence[str] = ()) -> str:
     """Return what the state means for writes. `side` are the members that can write in spite of a partition."""
     if not leadership.exists:
-        return _("Whether writes work is unknown.")
-    works = _("Writes work")
+        return "Whether writes work is unknown."
+    works = "Writes work"
     if side:
-        works = _("Writes work on {nodes}").format(nodes=side_text(side))
+        works = f"Writes work on {side_text(side)}"
     if tolerance is None:
         return f"{works}."
     if not tolerance:
-        return _("{writes_work}. One more failure stops them.").format(writes_work=works)
-    return ngettext(
-        "{writes_work}, and the cluster tolerates {n} failure.",
-        "{writes_work}, and the cluster tolerates {n} failures.",
-        tolerance,
-    ).format(writes_work=works, n=tolerance)
+        return f"{works}. One more failure stops them."
+    return f"{works}, and the cluster tolerates {plural(tolerance, 'failure')}."
 
 
 def _are_writes_stalled(evidence: Evidence, leadership: _Leadership) -> bool:
@@ -715,14 +709,12 @@ def _are_writes_stalled(evidence: Evidence, leadership: _Leadership) -> bool:
 def loss_text(loss: DataLost) -> str:
     """Return what shows that data was lost, such as `the term fell from 7 to 1`."""
     if loss.new_term < loss.old_term:
-        text = _("the term fell from {before} to {after}")
-        return text.format(before=loss.old_term, after=loss.new_term)
-    text = _("the commit index fell from {before} to {after}")
-    return text.format(before=loss.old_commit_index, after=loss.new_commit_index or 0)
+        return f"the term fell from {loss.old_term} to {loss.new_term}"
+    return f"the commit index fell from {loss.old_commit_index} to {loss.new_commit_index or 0}"
 
 
 def _data_loss_text(loss: DataLost) -> str:
-    return _("The cluster came back with older data or none: {loss}.").format(loss=loss_text(loss))
+    return f"The cluster came back with older data or none: {loss_text(loss)}."
 
 
 def is_flapping(state: ClusterState, now_ns: int) -> bool:
@@ -752,42 +744,44 @@ def _cluster_reasons(evidence: Evidence, leadership: _Leadership) -> Iterator[Re
             evidence, _data_loss_text(state.data_loss.value), Health.CRITICAL, "", state.data_loss.observation
         )
     if leadership.exists is None:
-        yield Reason(_("The leader is unknown: no gateway reports it."), Health.UNKNOWN)
+        yield Reason("The leader is unknown: no gateway reports it.", Health.UNKNOWN)
     elif not leadership.exists:
-        yield Reason(_("There is no leader."), Health.CRITICAL)
+        yield Reason("There is no leader.", Health.CRITICAL)
     elif _are_writes_stalled(evidence, leadership):
-        yield Reason(_("Entries are waiting and none is committed."), Health.CRITICAL)
+        yield Reason("Entries are waiting and none is committed.", Health.CRITICAL)
     for problem in evidence.problems:
         level = Health.CRITICAL if problem.is_critical else Health.HEALTHY if problem.is_minor else Health.DEGRADED
         yield _reason(evidence, problem.text, level, problem.node, problem.evidence)
     for node in state.nodes.values():
         if node.lag is not None and node.lag >= LAG_WORTH_A_WORD and not node.is_stale:
-            text = ngettext("{node} is {n} entry behind.", "{node} is {n} entries behind.", node.lag)
-            yield Reason(text.format(node=node.id, n=node.lag), Health.DEGRADED, node.id)
+            text = (
+                f"{node.id} is {node.lag} entry behind."
+                if node.lag == 1
+                else f"{node.id} is {node.lag} entries behind."
+            )
+            yield Reason(text, Health.DEGRADED, node.id)
 
 
 def disagreement_text(one: Disagreement) -> str:
-    """Describe conflicting reports in one translated sentence: the kind of conflict, and what each gateway reports."""
+    """Describe conflicting reports in one sentence: the kind of conflict, and what each gateway reports."""
     match one.kind:
         case ConflictKind.SPLIT_BRAIN:
-            what = _("Two leaders in one term")
+            what = "Two leaders in one term"
         case ConflictKind.TERM_MISMATCH:
-            what = _("Nodes are in different terms")
+            what = "Nodes are in different terms"
         case ConflictKind.MEMBERSHIP_MISMATCH:
-            what = _("Nodes list different members")
+            what = "Nodes list different members"
         case ConflictKind.COMMIT_INDEX_REGRESSED:
-            what = _("A commit index went down")
-    claims = "; ".join(
-        _("{node} reports {text}").format(node=claim.node or claim.observer, text=claim.text) for claim in one.claims
-    )
-    return _("{what}: {claims}.").format(what=what, claims=claims)
+            what = "A commit index went down"
+    claims = "; ".join(f"{claim.node or claim.observer} reports {claim.text}" for claim in one.claims)
+    return f"{what}: {claims}."
 
 
 def _reason(evidence: Evidence, text: str, level: Health, about: str = "", *shown_by: Observation | None) -> Reason:
     """Return a reason with its age. `shown_by` are the observations that show it, most important first."""
     observations = tuple(one for one in shown_by if one is not None)
     at_ns = max((one.received_ns for one in observations), default=None)
-    age = "" if at_ns is None else _("updated {age} ago").format(age=age_text(evidence.now_ns - at_ns))
+    age = "" if at_ns is None else f"updated {age_text(evidence.now_ns - at_ns)} ago"
     return Reason(text, level, about, at_ns, age, observations)
 
 
@@ -795,14 +789,14 @@ def age_text(duration_ns: int) -> str:
     """Return a duration as text: `14 s`, `3 min 5 s`, `2 h 7 min`."""
     seconds = max(0, duration_ns) // NS
     if seconds < 60:
-        return _("{n} s").format(n=seconds)
+        return f"{seconds} s"
     if seconds < 3_600:
-        return _("{m} min {s} s").format(m=seconds // 60, s=seconds % 60)
-    return _("{h} h {m} min").format(h=seconds // 3_600, m=seconds % 3_600 // 60)
+        return f"{seconds // 60} min {seconds % 60} s"
+    return f"{seconds // 3600} h {seconds % 3600 // 60} min"
 
 
 def _last_status_text(state: ClusterState, now_ns: int) -> str:
-    return _("No data: the last status is {age} old.").format(age=age_text(now_ns - state.now_ns))
+    return f"No data: the last status is {age_text(now_ns - state.now_ns)} old."
 
 
 def _last_report(observer: ObserverState | None) -> Observation | None:

@@ -11,7 +11,6 @@ from msgspec import Struct
 from helios_desktop.cluster.data_comparison import confirmed_difference
 from helios_desktop.cluster.state import ClusterState, NodeReport, ObserverState, Role, find_reporters
 from helios_desktop.events.event import Incident, IncidentCause
-from helios_desktop.i18n import _, ngettext
 from helios_desktop.observation import Observation
 from helios_desktop.protocol.messages import DiskWrites
 from helios_desktop.protocol.timestamps import NS, format_timestamp
@@ -44,10 +43,10 @@ class Problem(Struct, frozen=True, gc=False, kw_only=True):
     """Something that needs attention.
 
     node:        the member, "" for the cluster
-    headline:    translated, and the same as long as the problem lasts
+    headline:    the same as long as the problem lasts
     word:        the same without the member, for a place that names it
-    text:        a translated sentence with what was measured
-    consequence: a translated sentence about writes, if they are affected
+    text:        a sentence with what was measured
+    consequence: a sentence about writes, if they are affected
     detail:      what was measured in English, for the incident: `p99 WAL fsync 480 ms`
     value:       the number in it, if it has one
     since_ns:    when it began, or the time of the last report before that
@@ -132,18 +131,18 @@ def _slow_disk(node: str, own: ObserverState, name: str, state: ClusterState) ->
         return None
     first = next((report for report, writes in slow if _are_slow(writes)), slow[0][0])
     p99_ms = max(_p99_ms(writes) for _report, writes in slow)
-    text = _("The disk of {node} is slow: p99 {kind} {latency}, recommended is less than {recommended}.")
+    text = "The disk of {node} is slow: p99 {kind} {latency}, recommended is less than {recommended}."
     late = sum(report.value.late_heartbeats for report in reports)
     if late:
-        text += " " + ngettext("It sent {n} heartbeat late.", "It sent {n} heartbeats late.", late)
+        text += " " + (("It sent {n} heartbeat late.") if late == 1 else ("It sent {n} heartbeats late."))
     recommended = milliseconds_text(slow[0][1].recommended_ms)
     return Problem(
         cause=IncidentCause.SLOW_DISK,
         node=node,
-        headline=_("{node} has a slow disk").format(node=node),
-        word=_("Slow disk"),
+        headline=f"{node} has a slow disk",
+        word="Slow disk",
         text=text.format(node=node, kind=name, latency=milliseconds_text(p99_ms), recommended=recommended, n=late),
-        consequence=_("Writes work, but the disk of the leader slows them down.") if node == state.leader else "",
+        consequence="Writes work, but the disk of the leader slows them down." if node == state.leader else "",
         evidence=slow[-1][0].observation,
         since_ns=reports[max(0, reports.index(first) - 1)].at_ns,
         detail=f"p99 {name} {milliseconds_text(p99_ms)}",
@@ -180,14 +179,14 @@ def full_in_ns(report: NodeReport) -> int | None:
 
 
 def forecast_text(report: NodeReport) -> str:
-    """Return the forecast as a translated phrase, such as `full in 3 h`; "" without one."""
+    """Return the forecast as a phrase, such as `full in 3 h`; "" without one."""
     left_ns = full_in_ns(report)
     if left_ns is None:
         return ""
     hours = left_ns // (3_600 * NS)
     if hours < 2:
-        return _("full in {n} min").format(n=left_ns // (60 * NS))
-    return _("full in {n} h").format(n=hours) if hours < 48 else _("full in {n} days").format(n=hours // 24)
+        return f"full in {left_ns // (60 * NS)} min"
+    return f"full in {hours} h" if hours < 48 else f"full in {hours // 24} days"
 
 
 def size_text(size_bytes: int, of_bytes: int | None = None) -> str:
@@ -212,10 +211,10 @@ def _find_alarms(members: Reporters, state: ClusterState, now_ns: int) -> Iterat
         node = alarms["corrupt"].node_id
         yield Problem(
             cause=IncidentCause.DATA_DIFFERS,
-            headline=_("Data differs between members"),
-            word=_("Different data"),
-            text=_("The cluster has raised an alarm: the data of {node} differs.").format(node=node or _("a member")),
-            consequence=_("The cluster has raised an alarm, and refuses requests until it is disarmed."),
+            headline="Data differs between members",
+            word="Different data",
+            text=f"The cluster has raised an alarm: the data of {node or 'a member'} differs.",
+            consequence="The cluster has raised an alarm, and refuses requests until it is disarmed.",
             evidence=latest.observation,
             since_ns=latest.at_ns,
             detail=f"alarm for {node}" if node else "alarm",
@@ -225,10 +224,10 @@ def _find_alarms(members: Reporters, state: ClusterState, now_ns: int) -> Iterat
         node = alarms["no_space"].node_id
         yield Problem(
             cause=IncidentCause.NO_SPACE,
-            headline=_("The database is full, writes are refused"),
-            word=_("Full database"),
-            text=_("The database of {node} is full: it has reached its quota.").format(node=node or _("a member")),
-            consequence=_("Reading and deleting still work. Writes are refused until the alarm is disarmed."),
+            headline="The database is full, writes are refused",
+            word="Full database",
+            text=f"The database of {node or 'a member'} is full: it has reached its quota.",
+            consequence="Reading and deleting still work. Writes are refused until the alarm is disarmed.",
             evidence=latest.observation,
             since_ns=latest.at_ns,
             detail=f"alarm for {node}" if node else "alarm",
@@ -255,15 +254,15 @@ def _find_low_space(members: Reporters, state: ClusterState, now_ns: int) -> Ite
         return
     sizes = size_text(latest.value.size_bytes or 0, latest.value.quota_bytes)
     forecast = forecast_text(members[node].report)
-    text = _("The database of {node} uses {percent} % of its quota ({sizes}).")
+    text = "The database of {node} uses {percent} % of its quota ({sizes})."
     if forecast:
-        text = _("The database of {node} uses {percent} % of its quota ({sizes}). At its present growth, it is {when}.")
+        text = "The database of {node} uses {percent} % of its quota ({sizes}). At its present growth, it is {when}."
     yield Problem(
         cause=IncidentCause.LOW_SPACE,
-        headline=_("The database is nearly full"),
-        word=_("Nearly full"),
+        headline="The database is nearly full",
+        word="Nearly full",
         text=text.format(node=node, percent=round(100 * share), sizes=sizes, when=forecast),
-        consequence=_("Writes work until it has reached its quota."),
+        consequence="Writes work until it has reached its quota.",
         evidence=latest.observation,
         since_ns=latest.at_ns,
         detail=f"{sizes} on {node}",
@@ -281,15 +280,15 @@ def _find_defragmentations(members: Reporters, state: ClusterState, now_ns: int)
     for node, own in members.items():
         if is_defragmenting(own, now_ns):
             latest = own.report.storage[-1]
-            consequence = _("It does not respond to clients until that is finished.")
+            consequence = "It does not respond to clients until that is finished."
             if node == state.leader:
-                consequence = _("It is the leader, so writes wait until that is finished.")
+                consequence = "It is the leader, so writes wait until that is finished."
             yield Problem(
                 cause=IncidentCause.DEFRAGMENTATION,
                 node=node,
-                headline=_("{node} is being defragmented").format(node=node),
-                word=_("Defragmentation"),
-                text=_("{node} is being defragmented, and responds to nothing else.").format(node=node),
+                headline=f"{node} is being defragmented",
+                word="Defragmentation",
+                text=f"{node} is being defragmented, and responds to nothing else.",
                 consequence=consequence,
                 evidence=latest.observation,
                 since_ns=own.last_report_ns,
@@ -311,9 +310,9 @@ def _find_learners_to_promote(members: Reporters, state: ClusterState, now_ns: i
         yield Problem(
             cause=IncidentCause.CAUGHT_UP,
             node=node,
-            headline=_("{node} can be promoted").format(node=node),
-            word=_("Can be promoted"),
-            text=_("{node} is a learner that has caught up, and can be promoted.").format(node=node),
+            headline=f"{node} can be promoted",
+            word="Can be promoted",
+            text=f"{node} is a learner that has caught up, and can be promoted.",
             evidence=role.observation,
             since_ns=role.at_ns,
             is_minor=True,
@@ -334,17 +333,19 @@ def _find_certificates(members: Reporters, state: ClusterState, now_ns: int) -> 
     if days >= EXPIRES_DAYS:
         return
     date = format_timestamp(certificate.value.expires_s * NS)[:10]
-    headline = ngettext(
-        "The certificate of {node} expires in {n} day", "The certificate of {node} expires in {n} days", days
+    headline = (
+        ("The certificate of {node} expires in {n} day")
+        if days == 1
+        else ("The certificate of {node} expires in {n} days")
     )
     if days < 0:
-        headline = _("The certificate of {node} has expired")
+        headline = "The certificate of {node} has expired"
     yield Problem(
         cause=IncidentCause.CERTIFICATE,
         node=node,
         headline=headline.format(node=node, n=days),
-        word=_("Certificate expires"),
-        text=_("The certificate of {node} is valid until {date}.").format(node=node, date=date),
+        word="Certificate expires",
+        text=f"The certificate of {node} is valid until {date}.",
         evidence=certificate.observation,
         since_ns=certificate.at_ns,
         detail=date,
@@ -359,11 +360,9 @@ def _find_other_clusters(_members: Reporters, state: ClusterState, _now_ns: int)
     names = ", ".join(own.name for own in others[:3])
     yield Problem(
         cause=IncidentCause.OTHER_CLUSTER,
-        headline=_("{address} belongs to another cluster").format(address=others[0].name),
-        word=_("Another cluster"),
-        text=_("These addresses belong to another cluster than the others, and are ignored: {names}.").format(
-            names=names
-        ),
+        headline=f"{others[0].name} belongs to another cluster",
+        word="Another cluster",
+        text=f"These addresses belong to another cluster than the others, and are ignored: {names}.",
         evidence=others[0].other_cluster.observation,
         since_ns=others[0].other_cluster.at_ns,
         detail=names,
@@ -376,10 +375,10 @@ def _find_different_data(_members: Reporters, state: ClusterState, _now_ns: int)
         groups = " / ".join(", ".join(group) for group in compared.groups)
         yield Problem(
             cause=IncidentCause.DATA_DIFFERS,
-            headline=_("Data differs between members"),
-            word=_("Different data"),
+            headline="Data differs between members",
+            word="Different data",
             text=compared.text,
-            consequence=_("Clients get different answers from them."),
+            consequence="Clients get different answers from them.",
             evidence=compared.evidence.observation,
             since_ns=compared.evidence.at_ns,
             detail=f"{groups} at revision {compared.revision}",

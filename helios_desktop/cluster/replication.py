@@ -16,7 +16,7 @@ from helios_desktop.cluster.state import (
     Role,
     find_reporters,
 )
-from helios_desktop.i18n import _, ngettext
+from helios_desktop.i18n import plural
 from helios_desktop.protocol.messages import PeerLatency, Stats
 
 SLOW_MS: Final = 100.0
@@ -36,7 +36,7 @@ class Link(Struct, frozen=True, gc=False):
     """The RPCs from `source` to `target`, as `source` reports them.
 
     is_vote:  `source` is a candidate and requests votes: nothing is replicated
-    reason:   why the link is not healthy, as a translated phrase; "" if it is
+    reason:   why the link is not healthy, as a phrase; "" if it is
     since_ns: since when it is broken; None otherwise
     lag:      committed entries that the target is missing; lag_ns: when that was reported
     latency:  round trips from the source; latency_ns: when they were reported
@@ -148,19 +148,19 @@ def _with_health(
         return replace(link, health=LinkHealth.BROKEN, reason=lost.value, since_ns=lost.at_ns)
     reason = ""
     if gateway is None:
-        reason = _("no gateway connected for {node}")
+        reason = "no gateway connected for {node}"
     elif gateway.is_stale:
-        reason = _("no status from the gateway of {node}")
+        reason = "no status from the gateway of {node}"
     elif report is None and node.lag is None:
-        reason = _("not reported by {node}")
+        reason = "not reported by {node}"
     if reason:
         return replace(link, health=LinkHealth.UNKNOWN, reason=reason.format(node=link.source))
     if report is not None and report.consecutive_errors:
         reason = _errors_text(report)
     elif link.lag is not None and link.lag >= LAG_WORTH_A_WORD:
-        reason = _("lagging")
+        reason = "lagging"
     elif link.latency_ms is not None and link.latency_ms >= SLOW_MS:
-        reason = _("slow")
+        reason = "slow"
     return replace(link, health=LinkHealth.LATE, reason=reason) if reason else link
 
 
@@ -179,5 +179,5 @@ def _vote_links(candidate: str, state: ClusterState, gateway: ObserverState) -> 
 def _errors_text(report: PeerLatency) -> str:
     errors = report.consecutive_errors
     if not errors:
-        return _("no response")
-    return ngettext("{n} RPC failed", "{n} RPCs failed", errors).format(n=errors)
+        return "no response"
+    return f"{plural(errors, 'RPC')} failed"

@@ -14,7 +14,6 @@ from typing import Final, Generic, TypeVar
 from msgspec import Struct
 
 from helios_desktop.events.event import DataLost, Disagreement, Event, Gap, Incident, IncidentCause
-from helios_desktop.i18n import _
 from helios_desktop.observation import STATUS_PERIOD_NS, STATUS_PERIOD_S, Cause, Observation, Phase
 from helios_desktop.protocol.messages import (
     Certificate,
@@ -242,8 +241,8 @@ class ObserverState(Struct, frozen=True, gc=False):
 
     @property
     def server(self) -> str:
-        """What answers there, as a translated noun."""
-        return _("member") if self.is_member else _("gateway")
+        """What answers there, as a noun."""
+        return "member" if self.is_member else "gateway"
 
     @property
     def valid_ns(self) -> int:

@@ -25,7 +25,6 @@ from helios_desktop.config.text_file import (
 )
 from helios_desktop.events.event_filter import EventFilter, Finder, PatternError
 from helios_desktop.events.event_types import Severity, current_name
-from helios_desktop.i18n import _
 
 FILE: Final = "filters.toml"
 _SECTION: Final = "filters"
@@ -95,8 +94,8 @@ class SavedFilters:
         unknown = set(entry.severities or ()) - _STORED_SEVERITIES.keys()
         if unknown:
             known = ", ".join(_SEVERITY_NAMES)
-            reason = _("unknown severity “{name}”; known severities: {known}").format(name=min(unknown), known=known)
-            raise self._error(_("[filters.{name}]: {reason}").format(name=name, reason=reason))
+            reason = f"unknown severity “{min(unknown)}”; known severities: {known}"
+            raise self._error(f"[filters.{name}]: {reason}")
         severities = (
             None
             if entry.severities is None
@@ -118,7 +117,7 @@ class SavedFilters:
         try:
             Finder(selected)
         except PatternError as error:
-            raise self._error(_("[filters.{name}]: {reason}").format(name=name, reason=error)) from None
+            raise self._error(f"[filters.{name}]: {error}") from None
         return selected
 
     def _text(self) -> str:
@@ -131,7 +130,7 @@ class SavedFilters:
         try:
             return msgspec.convert(parse(text), _File).filters
         except TomlSyntaxError as error:
-            raise self._error(_("line {line}: {reason}").format(line=error.line, reason=error)) from None
+            raise self._error(f"line {error.line}: {error}") from None
         except msgspec.ValidationError as error:
             raise self._error(str(error)) from None
 
@@ -140,12 +139,10 @@ class SavedFilters:
         write_whole(self.path, text)
 
     def _not_written(self, reason: str) -> FiltersError:
-        sentence = _("Cannot write {path}: {reason}. The filters were not changed; check the permissions.")
-        return FiltersError(sentence.format(path=self.path, reason=reason))
+        return FiltersError(f"Cannot write {self.path}: {reason}. The filters were not changed; check the permissions.")
 
     def _error(self, reason: str) -> FiltersError:
-        sentence = _("{path}: {reason}. Fix it in an editor; the file was not changed.")
-        return FiltersError(sentence.format(path=self.path, reason=reason.removesuffix(".")))
+        return FiltersError(f"{self.path}: {reason.removesuffix('.')}. Fix it in an editor; the file was not changed.")
 
 
 def _entry(selected: EventFilter) -> _FilterEntry:

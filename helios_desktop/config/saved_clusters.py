@@ -35,7 +35,6 @@ from helios_desktop.config.text_file import (
     with_tables,
     write_whole,
 )
-from helios_desktop.i18n import _
 from helios_desktop.protocol.rest import OPAQUE_TOKEN_LIFE_S
 from helios_desktop.protocol.subscription import ALL_TOPICS, Topic
 
@@ -185,9 +184,7 @@ class Profiles:
                 changed = with_tables(changed, _SECTION, [profile.id for profile in wanted])
         except EditError as error:
             raise ProfileError(
-                _("Cannot change {path}: {reason}. The file was not changed; edit it in an editor.").format(
-                    path=self.path, reason=error
-                )
+                f"Cannot change {self.path}: {error}. The file was not changed; edit it in an editor."
             ) from None
         write_whole(self.path, changed)
         return FileEdit(text, changed)
@@ -199,8 +196,8 @@ class Profiles:
             raise ProfileError(str(error)) from None
 
     def _not_written(self, reason: str) -> ProfileError:
-        sentence = _("Cannot write {path}: {reason}. The saved clusters were not changed; check the permissions.")
-        return ProfileError(sentence.format(path=self.path, reason=reason))
+        sentence = f"Cannot write {self.path}: {reason}. The saved clusters were not changed; check the permissions."
+        return ProfileError(sentence)
 
 
 def place_of(file: str, folder: Path | None) -> Path:
@@ -226,9 +223,7 @@ def _check_names(new: Iterable[Profile], wanted: Iterable[Profile]) -> None:
     """
     for profile in new:
         if any(profile.name.casefold() == other.name.casefold() for other in wanted if other.id != profile.id):
-            raise ProfileError(
-                _("A saved cluster named “{name}” already exists. Choose another name.").format(name=profile.name)
-            )
+            raise ProfileError(f"A saved cluster named “{profile.name}” already exists. Choose another name.")
 
 
 def read_profiles(text: str, path: Path) -> tuple[Profile, ...]:
@@ -242,7 +237,7 @@ def read_profiles(text: str, path: Path) -> tuple[Profile, ...]:
             raise _mistake(path, line_of(text, (key,)), unknown_key(key, (_SECTION,)))
     tables = root.get(_SECTION, {})
     if not isinstance(tables, dict):
-        raise _mistake(path, line_of(text, (_SECTION,)), _("“profiles” must be a table, like [profiles.prod]"))
+        raise _mistake(path, line_of(text, (_SECTION,)), "“profiles” must be a table, like [profiles.prod]")
     return tuple(_read_profile(profile_id, table, text, path) for profile_id, table in tables.items())
 
 
@@ -254,7 +249,7 @@ def _read_profile(profile_id: str, table: object, text: str, path: Path) -> Prof
         raise _mistake(path, line_of(text, (_SECTION, profile_id, key)), said) from None
     if not entry.addresses:
         line = line_of(text, (_SECTION, profile_id, "addresses"))
-        raise _mistake(path, line, _("“addresses” needs at least one address"))
+        raise _mistake(path, line, "“addresses” needs at least one address")
     return Profile(id=profile_id, **msgspec.structs.asdict(entry))
 
 
@@ -268,12 +263,12 @@ def _explain(message: str, profile_id: str) -> tuple[str, str]:
     reason = _ERROR_PATH.sub("", message)
     if not key:
         return "", f"[profiles.{profile_id}]: {reason}"
-    return key, _("“{key}” in [profiles.{id}]: {reason}").format(key=key, id=profile_id, reason=reason)
+    return key, f"“{key}” in [profiles.{profile_id}]: {reason}"
 
 
 def _mistake(path: Path, line: int, reason: str) -> ProfileError:
     return ProfileError(
-        _("{path}, line {line}: {said} Fix this line; the file was not changed.").format(
+        "{path}, line {line}: {said} Fix this line; the file was not changed.".format(
             path=path, line=line, said=reason if reason.endswith(("?", ".")) else reason + "."
         )
     )
@@ -286,9 +281,7 @@ def table_of(profile: Profile) -> dict[str, object]:
     try:
         entry = msgspec.convert(msgspec.to_builtins(values), _ClusterEntry)
     except msgspec.ValidationError as error:
-        raise ProfileError(
-            _("Cannot save the cluster “{name}”: {reason}.").format(name=profile.name, reason=error)
-        ) from None
+        raise ProfileError(f"Cannot save the cluster “{profile.name}”: {error}.") from None
     defaults = {field.name: field.default for field in msgspec.structs.fields(_ClusterEntry)}
     table = {key: value for key, value in msgspec.structs.asdict(entry).items() if value != defaults[key]}
     if "topics" in table:

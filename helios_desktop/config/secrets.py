@@ -11,8 +11,6 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, Final, Literal, Protocol, TypeVar
 
-from helios_desktop.i18n import _
-
 SecretKind = Literal["password", "token"]
 T = TypeVar("T")
 
@@ -110,8 +108,8 @@ class Secrets:
     def where(self) -> str:
         """Where secrets are saved, as a sentence for the Connect dialog."""
         if self.is_persistent:
-            return _("Passwords and tokens are saved in the system's keyring.")
-        return _("No keyring found: passwords and tokens are kept for this session only.")
+            return "Passwords and tokens are saved in the system's keyring."
+        return "No keyring found: passwords and tokens are kept for this session only."
 
     async def prepare(self) -> None:
         """Find the keyring."""

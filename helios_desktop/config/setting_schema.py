@@ -1,7 +1,7 @@
 """The declaration of a setting at its field. The file, the settings dialog, search and docs/settings.md all use it.
 
     class Window(Struct, frozen=True, forbid_unknown_fields=True):
-        theme: Annotated[Theme, setting_info(_("Theme"), _("Help text."), choices={...})] = "system"
+        theme: Annotated[Theme, setting_info("Theme", "Help text.", choices={...})] = "system"
 
 These types have a control in the dialog: bool, int and float (with limits), str (with a pattern), a Literal, a
 frozenset of a Literal, and a mapping from names to any of them.
@@ -12,8 +12,6 @@ from typing import Any
 
 import msgspec
 from msgspec import NODEFAULT, Meta, Struct, inspect
-
-from helios_desktop.i18n import _
 
 
 def setting_info(
@@ -85,7 +83,7 @@ class Setting(Struct, frozen=True):
     def wanted(self) -> str:
         """The valid values as a clause, for example “a whole number from 1 to 3650”."""
         if self.example and isinstance(self.type, inspect.StrType):
-            return _("a text like {example}").format(example=self.example)
+            return f"a text like {self.example}"
         return wanted(self.type)
 
 
@@ -112,19 +110,19 @@ def wanted(of: inspect.Type) -> str:
     """Return the valid values of a type as a clause."""
     match of:
         case inspect.LiteralType(values=values):
-            return _("one of {values}").format(values=_quoted(values))
+            return f"one of {_quoted(values)}"
         case inspect.BoolType():
-            return _("true or false")
+            return "true or false"
         case inspect.IntType(ge=least, le=most):
-            return _range(_("a whole number"), least, most)
+            return _range("a whole number", least, most)
         case inspect.FloatType(ge=least, le=most):
-            return _range(_("a number"), least, most)
+            return _range("a number", least, most)
         case inspect.FrozenSetType(item_type=inspect.LiteralType(values=values)):
-            return _("a list of any of {values}").format(values=_quoted(values))
+            return f"a list of any of {_quoted(values)}"
         case inspect.DictType(value_type=value):
-            return _("names, and for each {value}").format(value=wanted(bare(value)[0]))
+            return f"names, and for each {wanted(bare(value)[0])}"
         case _:
-            return _("a text in quotes")
+            return "a text in quotes"
 
 
 def _quoted(values: Sequence[object]) -> str:
@@ -134,7 +132,7 @@ def _quoted(values: Sequence[object]) -> str:
 def _range(kind: str, least: float | None, most: float | None) -> str:
     if least is None or most is None:
         return kind
-    return _("{what} from {least:g} to {most:g}").format(what=kind, least=least, most=most)
+    return f"{kind} from {least:g} to {most:g}"
 
 
 def _section(field: inspect.Field) -> Section:

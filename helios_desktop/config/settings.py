@@ -8,7 +8,6 @@ from msgspec import Meta, Struct
 
 from helios_desktop.config.setting_schema import setting_info
 from helios_desktop.events.event import AlertKind
-from helios_desktop.i18n import _
 
 ThemeChoice = Literal["system", "light", "dark"]
 TimesChoice = Literal["utc", "local", "relative"]
@@ -19,21 +18,21 @@ ALL_DAYS: Final[tuple[Day, ...]] = get_args(Day)
 _TIME: Final = r"([01][0-9]|2[0-3]):[0-5][0-9]"
 _WEB_URL: Final = r"https?://[^\s/]\S*"
 _KIND_NAMES: Final = {
-    "incident": _("Incidents"),
-    "observer_lost": _("Gateway unreachable"),
-    "not_recording": _("Recording failed"),
-    "threshold": _("Graph threshold crossed"),
+    "incident": "Incidents",
+    "observer_lost": "Gateway unreachable",
+    "not_recording": "Recording failed",
+    "threshold": "Graph threshold crossed",
 }
 _INCIDENTS_IN_0_1: Final = frozenset({"leader_lost", "no_quorum", "disagreement"})
 """What version 0.1 called them."""
 _DAY_NAMES: Final = {
-    "mon": _("Monday"),
-    "tue": _("Tuesday"),
-    "wed": _("Wednesday"),
-    "thu": _("Thursday"),
-    "fri": _("Friday"),
-    "sat": _("Saturday"),
-    "sun": _("Sunday"),
+    "mon": "Monday",
+    "tue": "Tuesday",
+    "wed": "Wednesday",
+    "thu": "Thursday",
+    "fri": "Friday",
+    "sat": "Saturday",
+    "sun": "Sunday",
 }
 
 
@@ -43,27 +42,27 @@ class WindowSettings(Struct, frozen=True, forbid_unknown_fields=True):
     theme: Annotated[
         ThemeChoice,
         setting_info(
-            _("Theme"),
-            _("The colours of the window. “Use system setting” also follows changes while the window is open."),
-            synonyms=_("dark mode, light, colours, appearance"),
-            choices={"system": _("Use system setting"), "light": _("Light"), "dark": _("Dark")},
+            "Theme",
+            "The colours of the window. “Use system setting” also follows changes while the window is open.",
+            synonyms="dark mode, light, colours, appearance",
+            choices={"system": "Use system setting", "light": "Light", "dark": "Dark"},
         ),
     ] = "system"
     times: Annotated[
         TimesChoice,
         setting_info(
-            _("Times"),
-            _("How times are shown everywhere. The tooltip always has the exact time."),
-            synonyms=_("time zone, clock, UTC, ago"),
-            choices={"utc": _("UTC"), "local": _("Local time"), "relative": _("Relative")},
+            "Times",
+            "How times are shown everywhere. The tooltip always has the exact time.",
+            synonyms="time zone, clock, UTC, ago",
+            choices={"utc": "UTC", "local": "Local time", "relative": "Relative"},
         ),
     ] = "utc"
     reopen: Annotated[
         bool,
         setting_info(
-            _("Restore last session"),
-            _("When started without arguments. Otherwise the start page opens."),
-            synonyms=_("reopen, clusters, startup"),
+            "Restore last session",
+            "When started without arguments. Otherwise the start page opens.",
+            synonyms="reopen, clusters, startup",
         ),
     ] = True
 
@@ -75,30 +74,30 @@ class RecordingSettings(Struct, frozen=True, forbid_unknown_fields=True):
         int,
         Meta(ge=1, le=3650),
         setting_info(
-            _("Retention"),
-            _("Older data is deleted, except around bookmarks."),
-            unit=_("days"),
-            synonyms=_("keep, history, age, delete"),
+            "Retention",
+            "Older data is deleted, except around bookmarks.",
+            unit="days",
+            synonyms="keep, history, age, delete",
         ),
     ] = 7
     largest_gb: Annotated[
         float,
         Meta(ge=0.1, le=10_000),
         setting_info(
-            _("Maximum size"),
-            _("Per cluster. Above this, the oldest data is deleted."),
-            unit=_("GB"),
-            synonyms=_("space, limit, disk"),
+            "Maximum size",
+            "Per cluster. Above this, the oldest data is deleted.",
+            unit="GB",
+            synonyms="space, limit, disk",
         ),
     ] = 2.0
     free_gb: Annotated[
         float,
         Meta(ge=0.1, le=10_000),
         setting_info(
-            _("Minimum free disk space"),
-            _("Below this, the oldest data is deleted; if that is not enough, recording stops."),
-            unit=_("GB"),
-            synonyms=_("full"),
+            "Minimum free disk space",
+            "Below this, the oldest data is deleted; if that is not enough, recording stops.",
+            unit="GB",
+            synonyms="full",
         ),
     ] = 1.0
 
@@ -109,9 +108,9 @@ class AlertSettings(Struct, frozen=True, forbid_unknown_fields=True):
     kinds: Annotated[
         frozenset[AlertKind],
         setting_info(
-            _("Notify me about"),
-            _("Also when resolved, with the duration. Other alerts are not listed."),
-            synonyms=_("notification, alarm"),
+            "Notify me about",
+            "Also when resolved, with the duration. Other alerts are not listed.",
+            synonyms="notification, alarm",
             choices=_KIND_NAMES,
         ),
     ] = ALL_KINDS
@@ -119,42 +118,40 @@ class AlertSettings(Struct, frozen=True, forbid_unknown_fields=True):
         str,
         Meta(pattern=rf"\A({_TIME}-{_TIME})?\Z"),
         setting_info(
-            _("Quiet hours"),
-            _(
-                "Local time; 00:00-00:00 means all day. Alerts are listed but do not notify; those still active notify "
-                "when quiet hours end."
-            ),
-            synonyms=_("night, do not disturb, mute, silence"),
+            "Quiet hours",
+            "Local time; 00:00-00:00 means all day. Alerts are listed but do not notify; "
+            "those still active notify when quiet hours end.",
+            synonyms="night, do not disturb, mute, silence",
             example='"22:00-07:00"',
         ),
     ] = ""
     quiet_days: Annotated[
         frozenset[Day],
         setting_info(
-            _("Days with quiet hours"),
-            _("Quiet hours that begin on one of these days can end on the next day."),
-            synonyms=_("weekend, week"),
+            "Days with quiet hours",
+            "Quiet hours that begin on one of these days can end on the next day.",
+            synonyms="weekend, week",
             choices=_DAY_NAMES,
         ),
     ] = frozenset(ALL_DAYS)
     sound: Annotated[
-        bool, setting_info(_("Play a sound"), _("If the system's notifications support it."), synonyms=_("noise, loud"))
+        bool, setting_info("Play a sound", "If the system's notifications support it.", synonyms="noise, loud")
     ] = False
     tray: Annotated[
         bool,
         setting_info(
-            _("Tray icon"),
-            _("Shows the worst health of all open clusters, if the desktop has a tray."),
-            synonyms=_("status icon, panel, badge"),
+            "Tray icon",
+            "Shows the worst health of all open clusters, if the desktop has a tray.",
+            synonyms="status icon, panel, badge",
         ),
     ] = True
     webhook: Annotated[
         str,
         Meta(pattern=rf"\A({_WEB_URL})?\Z"),
         setting_info(
-            _("Webhook"),
-            _("Alerts are also posted to this URL, for example of a channel in Slack or Mattermost. Keep it secret."),
-            synonyms=_("chat, Slack, Mattermost, URL, notification"),
+            "Webhook",
+            "Alerts are also posted to this URL, for example of a channel in Slack or Mattermost. Keep it secret.",
+            synonyms="chat, Slack, Mattermost, URL, notification",
             example='"https://chat.example.com/hooks/KEY"',
             is_secret=True,
         ),
@@ -162,21 +159,19 @@ class AlertSettings(Struct, frozen=True, forbid_unknown_fields=True):
     command: Annotated[
         str,
         setting_info(
-            _("Command"),
-            _(
-                "Also run for each alert, without a shell. It gets the alert as JSON on standard input, and in "
-                "environment variables such as HELIOS_TEXT."
-            ),
-            synonyms=_("script, program, run, mail, pager, notification"),
+            "Command",
+            "Also run for each alert, without a shell. "
+            "It gets the alert as JSON on standard input, and in environment variables such as HELIOS_TEXT.",
+            synonyms="script, program, run, mail, pager, notification",
             example='"/usr/local/bin/page --team raft"',
         ),
     ] = ""
     clusters: Annotated[
         Mapping[str, frozenset[AlertKind]],
         setting_info(
-            _("For one cluster"),
-            _("Replaces the selection above. In the file, use the cluster's id from profiles.toml."),
-            synonyms=_("profile, per cluster"),
+            "For one cluster",
+            "Replaces the selection above. In the file, use the cluster's id from profiles.toml.",
+            synonyms="profile, per cluster",
             example='prod = ["incident"]',
             choices=_KIND_NAMES,
         ),
@@ -211,9 +206,9 @@ class GraphSettings(Struct, frozen=True, forbid_unknown_fields=True):
     thresholds: Annotated[
         Mapping[str, float],
         setting_info(
-            _("Thresholds"),
-            _("Drawn as a line in the graph, in its unit. Crossing it raises an alert."),
-            synonyms=_("limit, alarm, latency, lag"),
+            "Thresholds",
+            "Drawn as a line in the graph, in its unit. Crossing it raises an alert.",
+            synonyms="limit, alarm, latency, lag",
             example="latency = 50.0",
         ),
     ] = {}
@@ -222,19 +217,19 @@ class GraphSettings(Struct, frozen=True, forbid_unknown_fields=True):
 class Settings(Struct, frozen=True, forbid_unknown_fields=True):
     """The whole file. A new section is one more field here."""
 
-    window: Annotated[WindowSettings, setting_info(_("Window"))] = WindowSettings()
+    window: Annotated[WindowSettings, setting_info("Window")] = WindowSettings()
     recording: Annotated[
         RecordingSettings,
-        setting_info(_("Recording"), _("While settings.toml has a mistake, no recorded data is deleted.")),
+        setting_info("Recording", "While settings.toml has a mistake, no recorded data is deleted."),
     ] = RecordingSettings()
-    alerts: Annotated[AlertSettings, setting_info(_("Alerts"))] = AlertSettings()
-    graphs: Annotated[GraphSettings, setting_info(_("Graphs"))] = GraphSettings()
+    alerts: Annotated[AlertSettings, setting_info("Alerts")] = AlertSettings()
+    graphs: Annotated[GraphSettings, setting_info("Graphs")] = GraphSettings()
     shortcuts: Annotated[
         Mapping[str, str],
         setting_info(
-            _("Shortcuts"),
-            _("Changed keys, by the id of the action. Press “?” in the window for a list of all actions."),
-            synonyms=_("keyboard, keys, hotkeys, bindings"),
+            "Shortcuts",
+            "Changed keys, by the id of the action. Press “?” in the window for a list of all actions.",
+            synonyms="keyboard, keys, hotkeys, bindings",
             example='"view.hold" = "Ctrl+H"',
         ),
     ] = {}

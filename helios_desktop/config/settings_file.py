@@ -24,7 +24,6 @@ from helios_desktop.config.text_file import (
     with_entry,
     write_whole,
 )
-from helios_desktop.i18n import _
 
 S = TypeVar("S", bound=Struct)
 Names = Mapping[tuple[str, ...], Collection[str]]
@@ -78,14 +77,14 @@ class SettingsFile:
         """
         setting = find(Settings, path)
         if not is_valid(path, setting.as_toml(value), Settings):
-            raise SettingsError(_("The value must be {wanted}.").format(wanted=setting.wanted))
+            raise SettingsError(f"The value must be {setting.wanted}.")
         with file_lock(self.path, self._permission_error):
             try:
                 changed = with_setting(read_whole(self.path) or fresh_text(Settings), setting, value)
             except FileError as error:
                 raise SettingsError(str(error)) from None
             except EditError as error:
-                raise self._error(_("{reason}; fix it in an editor").format(reason=error)) from None
+                raise self._error(f"{error}; fix it in an editor") from None
             write_whole(self.path, changed)
 
     def begin(self) -> None:
@@ -95,12 +94,10 @@ class SettingsFile:
                 write_whole(self.path, fresh_text(Settings))
 
     def _permission_error(self, reason: str) -> SettingsError:
-        return self._error(_("{reason}; check the folder's permissions").format(reason=reason))
+        return self._error(f"{reason}; check the folder's permissions")
 
     def _error(self, reason: str) -> SettingsError:
-        return SettingsError(
-            _("Cannot change {path}: {reason}. The file was not changed.").format(path=self.path, reason=reason)
-        )
+        return SettingsError(f"Cannot change {self.path}: {reason}. The file was not changed.")
 
 
 def read_settings(text: str, root: type[S]) -> tuple[S, tuple[Mistake, ...]]:
@@ -144,10 +141,8 @@ def with_setting(text: str, setting: Setting, value: object) -> str:
 def fresh_text(root: type[Struct]) -> str:
     """Return the text of a new file, in which every setting is a comment with its help and its default value."""
     lines = _comment(
-        _(
-            "Changes take effect immediately, also in an open window; the dialog “Settings” changes this file, too. "
-            "Remove the # before a line to set it. The value behind the # is the default."
-        )
+        "Changes take effect immediately, also in an open window; the dialog “Settings” changes this file, too. "
+        "Remove the # before a line to set it. The value behind the # is the default."
     )
     for section in declared(root):
         lines += ["", *_comment(section.about), f"[{section.name}]"]
@@ -203,16 +198,16 @@ def _mistake(path: tuple[str, ...], text: str, root: type[Struct]) -> Mistake:
         return Mistake(line_of(text, path[:1]), unknown_key(path[0], tuple(sections)))
     setting = next((setting for setting in section.settings if setting.path == path[: len(setting.path)]), None)
     if setting is not None:
-        said = _("“{key}” must be {wanted}.").format(key=".".join(path[1:]) or path[0], wanted=setting.wanted)
+        said = f"“{'.'.join(path[1:]) or path[0]}” must be {setting.wanted}."
         return Mistake(line_of(text, path), said)
     if len(path) == 1:
-        return Mistake(line_of(text, path), _("“{key}” must be a table, like [{key}].").format(key=path[0]))
+        return Mistake(line_of(text, path), f"“{path[0]}” must be a table, like [{path[0]}].")
     key = path[1]
     owner = next(
         (name for name, other in sections.items() if any(one.path[1:] == (key,) for one in other.settings)), ""
     )
     if owner:
-        said = _("Unknown key “{key}”; it belongs in the section [{section}].").format(key=key, section=owner)
+        said = f"Unknown key “{key}”; it belongs in the section [{owner}]."
     else:
         said = unknown_key(key, tuple(setting.path[-1] for setting in section.settings))
     return Mistake(line_of(text, path[:2]), said)

@@ -11,7 +11,6 @@ from itertools import takewhile
 from pathlib import Path
 from typing import Any, Final
 
-from helios_desktop.i18n import _
 from helios_desktop.root import check_trusted, keep_permissions, resolve_output
 
 LOCK_TIMEOUT_S: Final = 5.0
@@ -28,7 +27,7 @@ class FileError(Exception):
     """
 
     def __init__(self, path: Path, reason: str, line: int | None = None) -> None:
-        where = str(path) if line is None else _("{path}, line {line}").format(path=path, line=line)
+        where = str(path) if line is None else f"{path}, line {line}"
         super().__init__(f"{where}: {reason}")
         self.line = line or 1
         self.reason = reason
@@ -56,9 +55,9 @@ def read_whole(path: Path) -> str:
         return ""
     except UnicodeDecodeError as error:
         line = error.object[: error.start].count(b"\n") + 1
-        raise FileError(path, _("this is not UTF-8. Save the file as UTF-8."), line) from None
+        raise FileError(path, "this is not UTF-8. Save the file as UTF-8.", line) from None
     except OSError as error:
-        said = _("cannot read the file: {reason}. Check its permissions.").format(reason=error.strerror)
+        said = f"cannot read the file: {error.strerror}. Check its permissions."
         raise FileError(path, said) from None
 
 
@@ -111,14 +110,14 @@ def parse(text: str) -> dict[str, Any]:
         found = _SYNTAX_ERROR.fullmatch(str(error))
         reason = str(error) if found is None else found["reason"]
         if reason == "Invalid value":
-            reason = _("Invalid value: a text needs quotes")
+            reason = "Invalid value: a text needs quotes"
         last = text.removesuffix("\n").count("\n") + 1
         raise TomlSyntaxError(int(found["line"]) if found and found["line"] else last, reason) from None
     except (ValueError, RecursionError):
         # These are limits of Python, and its errors have no line number. Only a very long line can exceed them.
         lines = text.split("\n")
         longest = max(range(len(lines)), key=lambda number: len(lines[number]))
-        raise TomlSyntaxError(longest + 1, _("a number is too long, or nested too deeply")) from None
+        raise TomlSyntaxError(longest + 1, "a number is too long, or nested too deeply") from None
 
 
 def line_of(text: str, path: Sequence[str]) -> int:
@@ -153,10 +152,10 @@ def unknown_key(key: str, known: Sequence[str]) -> str:
     """Return an error message for an unknown key, which suggests the most similar known one."""
     nearest = difflib.get_close_matches(key, known, 1)
     if nearest:
-        return _("Unknown key “{key}”; did you mean “{nearest}”?").format(key=key, nearest=nearest[0])
+        return f"Unknown key “{key}”; did you mean “{nearest[0]}”?"
     if len(known) > _MAX_LISTED_KEYS:
-        return _("Unknown key “{key}”.").format(key=key)
-    return _("Unknown key “{key}”; known keys: {known}.").format(key=key, known=", ".join(known))
+        return f"Unknown key “{key}”."
+    return f"Unknown key “{key}”; known keys: {', '.join(known)}."
 
 
 def with_entry(text: str, path: Sequence[str], entry: Mapping[str, object]) -> str:
@@ -187,7 +186,7 @@ def with_tables(text: str, section: str, names: Sequence[str]) -> str:
     parent = document[section]
     entries = {key.key if key else "": (key, table) for key, table in parent.value.body}
     if not all(isinstance(table, Table) for _key, table in entries.values()) or not set(names) <= entries.keys():
-        raise EditError(_("not every entry has a table like [{section}.name]").format(section=section))
+        raise EditError(f"not every entry has a table like [{section}.name]")
     parent_entry = before.pop()
     for _key, table in entries.values():
         # In tomlkit, the comment above a table is the end of the table before it.
@@ -235,7 +234,7 @@ def _edited(text: str, path: Sequence[str], changes: Mapping[str, object]) -> st
     except TOMLKitError as error:
         raise EditError(str(error)) from None
     if parse(changed) != wanted:
-        raise EditError(_("its formatting is not supported"))
+        raise EditError("its formatting is not supported")
     return changed
 
 
@@ -265,7 +264,7 @@ def _parsed(text: str) -> dict[str, Any]:
     try:
         return parse(text)
     except TomlSyntaxError as error:
-        raise EditError(_("line {line}: {reason}").format(line=error.line, reason=error)) from None
+        raise EditError(f"line {error.line}: {error}") from None
 
 
 def _table(data: dict[str, Any], path: Sequence[str]) -> dict[str, Any]:
@@ -273,7 +272,7 @@ def _table(data: dict[str, Any], path: Sequence[str]) -> dict[str, Any]:
     for name in path:
         data = data.setdefault(name, {})
         if not isinstance(data, dict):
-            raise EditError(_("“{key}” is not a table").format(key=name))
+            raise EditError(f"“{name}” is not a table")
     return data
 
 

@@ -24,7 +24,6 @@ from typing import Any, Final
 import platformdirs
 
 from helios_desktop.config.saved_clusters import APPLICATION
-from helios_desktop.i18n import _
 from helios_desktop.version import DISTRIBUTION, program_version
 
 MAX_REPORTS: Final = 5
@@ -197,7 +196,7 @@ def files_in(folder: Path, pattern: str) -> list[Path]:
 
 def error_message(error: BaseException) -> str:
     """Return the message that the user sees when an unhandled error occurs."""
-    return _("Internal error ({kind}). A crash report without your data was saved.").format(kind=error_kind(error))
+    return f"Internal error ({error_kind(error)}). A crash report without your data was saved."
 
 
 def error_identity(error: BaseException) -> str:

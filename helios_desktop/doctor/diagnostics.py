@@ -27,7 +27,7 @@ from helios_desktop.config.secrets import Secrets
 from helios_desktop.config.settings_file import SettingsFile
 from helios_desktop.doctor.crash_log import CrashLog, files_in
 from helios_desktop.doctor.system_libraries import install_command, missing_libraries
-from helios_desktop.i18n import _, ngettext
+from helios_desktop.i18n import plural
 from helios_desktop.journal.database import SUFFIX, size_of
 from helios_desktop.journal.retention import GIB, free_bytes
 from helios_desktop.monitor.check import Finding, Outcome, note, ok, skipped
@@ -64,17 +64,17 @@ class DiagnosticStep(StrEnum):
 
 
 _STEP_NAMES: Final = {
-    DiagnosticStep.VERSIONS: _("Versions"),
-    DiagnosticStep.WINDOWS: _("Qt"),
-    DiagnosticStep.DISPLAY: _("Display"),
-    DiagnosticStep.FONTS: _("Fonts"),
-    DiagnosticStep.DRAWING: _("Drawing"),
-    DiagnosticStep.KEYRING: _("Keyring"),
-    DiagnosticStep.SETTINGS: _("Settings"),
-    DiagnosticStep.FOLDERS: _("Folders"),
-    DiagnosticStep.DISK: _("Disk"),
-    DiagnosticStep.CLOCK: _("Clock"),
-    DiagnosticStep.CRASHES: _("Crash reports"),
+    DiagnosticStep.VERSIONS: "Versions",
+    DiagnosticStep.WINDOWS: "Qt",
+    DiagnosticStep.DISPLAY: "Display",
+    DiagnosticStep.FONTS: "Fonts",
+    DiagnosticStep.DRAWING: "Drawing",
+    DiagnosticStep.KEYRING: "Keyring",
+    DiagnosticStep.SETTINGS: "Settings",
+    DiagnosticStep.FOLDERS: "Folders",
+    DiagnosticStep.DISK: "Disk",
+    DiagnosticStep.CLOCK: "Clock",
+    DiagnosticStep.CRASHES: "Crash reports",
 }
 
 
@@ -155,7 +155,7 @@ class Machine(Struct, frozen=True):
 
 
 def step_name(step: DiagnosticStep) -> str:
-    """Return the translated name of a check."""
+    """Return the name of a check."""
     return _STEP_NAMES[step]
 
 
@@ -220,13 +220,10 @@ def versions() -> Versions:
 
 
 def _check_versions(found: Versions) -> Finding:
-    text = _("Helios Desktop {program}, {python}, {system}.").format(
-        program=found.program, python=found.python, system=found.system
-    )
+    text = f"Helios Desktop {found.program}, {found.python}, {found.system}."
     if found.missing:
-        missing = _("{text} Missing: {names}.").format(text=text, names=", ".join(found.missing))
-        advice = _("To reinstall the program, run in the project's folder: {command}")
-        return _failed(missing, advice.format(command="pip install '.'"))
+        missing = f"{text} Missing: {', '.join(found.missing)}."
+        return _failed(missing, "To reinstall the program, run in the project's folder: pip install '.'")
     return ok(text)
 
 
@@ -259,28 +256,26 @@ def _check_qt(windows: WindowFacts) -> Finding:
     missing, advice = [*windows.libraries], list[str]()
     if windows.missing:
         missing.insert(0, windows.missing)
-        sentence = _("For the desktop app, run in the project's folder: {command}")
-        advice.append(sentence.format(command="pip install '.[gui]'"))
+        advice.append("For the desktop app, run in the project's folder: pip install '.[gui]'")
     if windows.libraries:
         command = install_command(windows.libraries.values())
-        advice.append(_("On Debian or Ubuntu: {command}").format(command=command))
+        advice.append(f"On Debian or Ubuntu: {command}")
     if missing:
         return note(
-            _(
-                "Qt cannot be loaded (missing: {names}). The desktop app is not available; all other commands work."
-            ).format(names=", ".join(missing)),
+            f"Qt cannot be loaded (missing: {', '.join(missing)}). The desktop app is not available; "
+            "all other commands work.",
             ". ".join(advice),
         )
     if windows.failure:
         return _failed(
-            _("Qt crashed: {reason}").format(reason=windows.failure),
-            _("Set QT_QPA_PLATFORM to xcb or wayland, or reinstall Qt."),
+            f"Qt crashed: {windows.failure}",
+            "Set QT_QPA_PLATFORM to xcb or wayland, or reinstall Qt.",
         )
-    return ok(_("Qt {version}, platform “{platform}”.").format(version=windows.qt, platform=windows.platform))
+    return ok(f"Qt {windows.qt}, platform “{windows.platform}”.")
 
 
 def _skipped_without_qt() -> Finding:
-    return skipped(_("Skipped: Qt is not available."))
+    return skipped("Skipped: Qt is not available.")
 
 
 def _check_display(windows: WindowFacts) -> Finding:
@@ -288,15 +283,11 @@ def _check_display(windows: WindowFacts) -> Finding:
         return _skipped_without_qt()
     if not windows.has_display:
         return note(
-            _("No display found."),
-            _("Use “helios-desktop tail” in this terminal, or --screenshot FILE for a picture."),
+            "No display found.",
+            "Use “helios-desktop tail” in this terminal, or --screenshot FILE for a picture.",
         )
     screens = ", ".join(f"{screen.width}×{screen.height} @ {screen.scale:g}" for screen in windows.screens)
-    return ok(
-        ngettext("One screen: {screens}.", "{n} screens: {screens}.", len(windows.screens)).format(
-            n=len(windows.screens), screens=screens
-        )
-    )
+    return ok(f"One screen: {screens}." if len(windows.screens) == 1 else f"{len(windows.screens)} screens: {screens}.")
 
 
 def _check_fonts(windows: WindowFacts) -> Finding:
@@ -304,18 +295,18 @@ def _check_fonts(windows: WindowFacts) -> Finding:
         return _skipped_without_qt()
     if windows.font_problem:
         return _failed(
-            _("Cannot load the program's fonts: {reason}.").format(reason=windows.font_problem),
-            _("Reinstall Helios Desktop."),
+            f"Cannot load the program's fonts: {windows.font_problem}.",
+            "Reinstall Helios Desktop.",
         )
-    return ok(_("Fonts OK."))
+    return ok("Fonts OK.")
 
 
 def _check_drawing(windows: WindowFacts) -> Finding:
     if not windows.qt:
         return _skipped_without_qt()
     if not windows.draws:
-        return _failed(_("Qt draws empty windows."), _("Reinstall Qt, or install another version of it."))
-    return ok(_("Software rendering; no GPU needed."))
+        return _failed("Qt draws empty windows.", "Reinstall Qt, or install another version of it.")
+    return ok("Software rendering; no GPU needed.")
 
 
 async def _check_keyring(secrets: Secrets) -> Finding:
@@ -323,12 +314,12 @@ async def _check_keyring(secrets: Secrets) -> Finding:
         async with asyncio.timeout(KEYRING_TIMEOUT_S):
             await secrets.prepare()
     except TimeoutError:
-        return note(_("The keyring does not respond."), _("Unlock it; it may be waiting for its password."))
+        return note("The keyring does not respond.", "Unlock it; it may be waiting for its password.")
     if secrets.is_persistent:
         return ok(secrets.where)
     return note(
         secrets.where,
-        _("Install and unlock one (GNOME Keyring, KWallet), or use --password-file or --token-file."),
+        "Install and unlock one (GNOME Keyring, KWallet), or use --password-file or --token-file.",
     )
 
 
@@ -337,19 +328,17 @@ def _check_settings(file: SettingsFile, profiles: Profiles) -> Finding:
     if mistakes:
         lines = ", ".join(str(line) for line in sorted({mistake.line for mistake in mistakes}))
         return note(
-            _("{file} has errors (lines: {lines}); these settings are ignored.").format(
-                file=file.path.name, lines=lines
-            ),
-            _("See Settings… in the desktop app for details."),
+            f"{file.path.name} has errors (lines: {lines}); these settings are ignored.",
+            "See Settings… in the desktop app for details.",
         )
     try:
         count = len(profiles.list())
     except ProfileError:
         return _failed(
-            _("Cannot read {file}, so there are no saved clusters.").format(file=profiles.path.name),
-            _("The desktop app shows the error and its line."),
+            f"Cannot read {profiles.path.name}, so there are no saved clusters.",
+            "The desktop app shows the error and its line.",
         )
-    return ok(ngettext("Settings OK, {n} saved cluster.", "Settings OK, {n} saved clusters.", count).format(n=count))
+    return ok(f"Settings OK, {plural(count, 'saved cluster')}.")
 
 
 def _check_folders(machine: Machine) -> Finding:
@@ -357,13 +346,12 @@ def _check_folders(machine: Machine) -> Finding:
     for folder in folders:
         if not os.access(_existing(folder), os.W_OK | os.X_OK):
             return _failed(
-                _("Cannot write to {folder}: permission denied.").format(folder=short_path(folder)),
-                _("Check its permissions and its owner."),
+                f"Cannot write to {short_path(folder)}: permission denied.",
+                "Check its permissions and its owner.",
             )
     return ok(
-        _("Settings in {settings}, recordings in {journals}, crash reports in {crashes}.").format(
-            settings=short_path(folders[0]), journals=short_path(folders[1]), crashes=short_path(folders[2])
-        )
+        f"Settings in {short_path(folders[0])}, recordings in {short_path(folders[1])}, crash reports in "
+        f"{short_path(folders[2])}."
     )
 
 
@@ -383,11 +371,11 @@ def _check_disk(machine: Machine) -> Finding:
     min_free_gb = machine.settings.read()[0].recording.free_gb
     free_gb = free_bytes(_existing(machine.journals)) / GIB
     used_gb = sum(size_of(path) for path in files_in(machine.journals, f"*{SUFFIX}")) / GIB
-    text = _("{free:.1f} GB free; recordings use {used:.1f} GB.").format(free=free_gb, used=used_gb)
+    text = f"{free_gb:.1f} GB free; recordings use {used_gb:.1f} GB."
     if free_gb < min_free_gb:
         return _failed(
-            _("{text} Recording stops below {minimum:g} GB.").format(text=text, minimum=min_free_gb),
-            _("Free some space."),
+            f"{text} Recording stops below {min_free_gb:g} GB.",
+            "Free some space.",
         )
     return ok(text)
 
@@ -396,14 +384,14 @@ def _check_clock() -> Finding:
     zone = f"{datetime.now().astimezone():%Z, %z}"
     match is_clock_synchronised():
         case None:
-            return skipped(_("Skipped: this system does not report time synchronisation ({zone}).").format(zone=zone))
+            return skipped(f"Skipped: this system does not report time synchronisation ({zone}).")
         case False:
             return note(
-                _("No time synchronisation (NTP) detected ({zone}).").format(zone=zone),
-                _("“helios-desktop check” shows the clock skew to a cluster."),
+                f"No time synchronisation (NTP) detected ({zone}).",
+                "“helios-desktop check” shows the clock skew to a cluster.",
             )
         case True:
-            return ok(_("The clock is synchronised ({zone}).").format(zone=zone))
+            return ok(f"The clock is synchronised ({zone}).")
 
 
 def is_clock_synchronised() -> bool | None:
@@ -420,10 +408,8 @@ def is_clock_synchronised() -> bool | None:
 def _check_crashes(faults: CrashLog) -> Finding:
     reports = faults.reports()
     if not reports:
-        return ok(_("No crash reports."))
+        return ok("No crash reports.")
     return note(
-        ngettext("{n} crash report in {folder}.", "{n} crash reports in {folder}.", len(reports)).format(
-            n=len(reports), folder=short_path(faults.folder)
-        ),
-        _("Create a bug report: {command}").format(command="helios-desktop doctor --bundle report.zip"),
+        f"{plural(len(reports), 'crash report')} in {short_path(faults.folder)}.",
+        "Create a bug report: helios-desktop doctor --bundle report.zip",
     )

@@ -648,7 +648,7 @@ class Condition(Struct, frozen=True, gc=False):
     """Something that is wrong at one point in time.
 
     subject:  distinguishes it from others of its kind: a node, a gateway or a graph; "" if there can be only one
-    text:     one or two translated sentences
+    text:     one or two sentences
     since_ns: since when it has been so, if that is known
     is_ending: it seems to be over, so that an alert continues, but none begins
     """

@@ -7,7 +7,6 @@ from msgspec import Struct
 
 from helios_desktop.events.event import Event, summary
 from helios_desktop.events.event_types import Severity, severity_of, types_by_synonym
-from helios_desktop.i18n import _
 
 if TYPE_CHECKING:
     import regex
@@ -169,8 +168,8 @@ class Finder:
         try:
             return self._pattern.search(row, timeout=LONGEST_MATCH_S, concurrent=True) is not None
         except TimeoutError:
-            sentence = _("“{pattern}” takes too long. Simplify it: avoid nested repeats such as (a+)+.")
-            raise PatternError(sentence.format(pattern=self._pattern.pattern)) from None
+            sentence = f"“{self._pattern.pattern}” takes too long. Simplify it: avoid nested repeats such as (a+)+."
+            raise PatternError(sentence) from None
 
 
 def _compile(pattern: str) -> "regex.Pattern[str]":
@@ -180,8 +179,7 @@ def _compile(pattern: str) -> "regex.Pattern[str]":
     try:
         return regex.compile(pattern, regex.IGNORECASE | regex.MULTILINE)
     except regex.error as error:
-        sentence = _("“{pattern}” is not a valid regular expression: {reason}.")
-        raise PatternError(sentence.format(pattern=pattern, reason=error)) from None
+        raise PatternError(f"“{pattern}” is not a valid regular expression: {error}.") from None
 
 
 def seen_text(summary: str, event_type: str, node: str, observer: str) -> str:

@@ -9,8 +9,6 @@ from typing import Final
 
 from msgspec import Struct
 
-from helios_desktop.i18n import _
-
 
 class Severity(IntEnum):
     """How much attention a type of event needs, in ascending order."""
@@ -42,323 +40,250 @@ class EventType(Struct, frozen=True):
 EVENT_TYPES: Final[dict[str, EventType]] = {
     "status": EventType(
         Severity.INFO,
-        _(
-            "The node's own view of the cluster, sent every 5 seconds: role, term, log position. No action needed. If "
-            "the applied index stays behind the commit index, {node} applies entries too slowly: check its CPU and "
-            "disk."
-        ),
+        "The node's own view of the cluster, sent every 5 seconds: role, term, log position. No action needed. "
+        "If the applied index stays behind the commit index, {node} applies entries too slowly: "
+        "check its CPU and disk.",
     ),
     "status_update": EventType(
         Severity.INFO,
-        _(
-            "The node's own view of the cluster, sent every 5 seconds: role, term, log position. No action needed. If "
-            "the applied index stays behind the commit index, {node} applies entries too slowly: check its CPU and "
-            "disk."
-        ),
+        "The node's own view of the cluster, sent every 5 seconds: role, term, log position. No action needed. "
+        "If the applied index stays behind the commit index, {node} applies entries too slowly: "
+        "check its CPU and disk.",
     ),
     "state_change": EventType(
         Severity.NOTICE,
-        _(
-            "A node changed role (Raft paper §5.1). A follower without a heartbeat for its election timeout becomes a "
-            "candidate; a leader that sees a higher term steps down. If this was not planned, check the log of {node} "
-            "around {at} for timeouts and pauses."
-        ),
+        "A node changed role (Raft paper §5.1). A follower without a heartbeat for its election timeout becomes "
+        "a candidate; a leader that sees a higher term steps down. "
+        "If this was not planned, check the log of {node} around {at} for timeouts and pauses.",
     ),
     "peer_change": EventType(
         Severity.NOTICE,
-        _(
-            "A member was added or removed, which can change the quorum (Raft paper §6). Make sure this was intended. "
-            "An even number of members tolerates no more failures than one member fewer, and a new member counts only "
-            "once it has caught up."
-        ),
+        "A member was added or removed, which can change the quorum (Raft paper §6). Make sure this was "
+        "intended. An even number of members tolerates no more failures than one member fewer, and a new member "
+        "counts only once it has caught up.",
         synonyms="quorum member membership added removed",
     ),
     "latency": EventType(
         Severity.INFO,
-        _(
-            "Round-trip time of the leader's RPCs to each peer. Heartbeats must be much faster than the election "
-            "timeout, or followers start needless elections (Raft paper §5.6). One slow peer: check its disk and "
-            "network. All slow: check the leader's."
-        ),
+        "Round-trip time of the leader's RPCs to each peer. Heartbeats must be much faster than the election "
+        "timeout, or followers start needless elections (Raft paper §5.6). One slow peer: "
+        "check its disk and network. All slow: check the leader's.",
     ),
     "uptime": EventType(
         Severity.INFO,
-        _(
-            "How long the node's process has been running. No action needed. If it is shorter than expected, the "
-            "process restarted: check the log of {node}."
-        ),
+        "How long the node's process has been running. No action needed. "
+        "If it is shorter than expected, the process restarted: check the log of {node}.",
     ),
     "snapshot": EventType(
         Severity.INFO,
-        _(
-            "The node saved its state to disk and can now truncate its log up to that index (Raft paper §7). A "
-            "follower that needs truncated entries gets the snapshot instead. Watch size and duration: the disk of "
-            "{node} is busy meanwhile."
-        ),
+        "The node saved its state to disk and can now truncate its log up to that index (Raft paper §7). A "
+        "follower that needs truncated entries gets the snapshot instead. Watch size and duration: "
+        "the disk of {node} is busy meanwhile.",
     ),
     "custom_metrics": EventType(
         Severity.INFO,
-        _(
-            "Metrics of the application on top of Raft. Counters only rise and reset to zero on restart; gauges go up "
-            "and down. Before you blame a jump, check for leader changes and latency around {at}."
-        ),
+        "Metrics of the application on top of Raft. Counters only rise and reset to zero on restart; "
+        "gauges go up and down. Before you blame a jump, check for leader changes and latency around {at}.",
     ),
     "error": EventType(
         Severity.WARNING,
-        _(
-            "The gateway returned an error instead of data, usually because its node is stopped. Check that {node} is "
-            "running, then the gateway's log around {at}."
-        ),
+        "The gateway returned an error instead of data, usually because its node is stopped. "
+        "Check that {node} is running, then the gateway's log around {at}.",
     ),
     "pong": EventType(
         Severity.INFO,
-        _(
-            "The gateway answered a ping: the connection works. That says nothing about the node behind it. No action "
-            "needed."
-        ),
+        "The gateway answered a ping: the connection works. That says nothing about the node behind it. "
+        "No action needed.",
     ),
     "malformed": EventType(
         Severity.WARNING,
-        _(
-            "A message that could not be parsed; it was ignored. Check the raw text: a proxy may have answered instead "
-            "of the gateway, or the gateway runs another version."
-        ),
+        "A message that could not be parsed; it was ignored. Check the raw text: "
+        "a proxy may have answered instead of the gateway, or the gateway runs another version.",
     ),
     "connection": EventType(
         Severity.INFO,
-        _(
-            "Helios Desktop's own connection to a gateway changed state. The cluster is not affected. If it never "
-            "becomes live, run Test connection to see which step fails."
-        ),
+        "Helios Desktop's own connection to a gateway changed state. The cluster is not affected. "
+        "If it never becomes live, run Test connection to see which step fails.",
     ),
     "connection_lost": EventType(
         Severity.CRITICAL,
-        _(
-            "Helios Desktop lost its connection to a gateway and is retrying. The cluster may be fine: see whether the "
-            "leader still reaches {node}. If the connection does not come back, check that the gateway is running, and "
-            "its log around {at}."
-        ),
+        "Helios Desktop lost its connection to a gateway and is retrying. The cluster may be fine: see whether "
+        "the leader still reaches {node}. "
+        "If the connection does not come back, check that the gateway is running, and its log around {at}.",
         synonyms="disconnected offline",
     ),
     "connection_rejected": EventType(
         Severity.CRITICAL,
-        _(
-            "The gateway rejected the login, so retrying will not help. Sign in with other credentials, or ask for the "
-            "admin role."
-        ),
+        "The gateway rejected the login, so retrying will not help. "
+        "Sign in with other credentials, or ask for the admin role.",
         stored_as="connection_refused",
         synonyms="login denied unauthorized",
     ),
     "gap": EventType(
         Severity.WARNING,
-        _(
-            "Data is missing for this period: no connection, a subscription turned off, or dropped messages. Graphs "
-            "show a gap. For what happened, see the nodes' own logs up to {at}."
-        ),
+        "Data is missing for this period: no connection, a subscription turned off, or dropped messages. "
+        "Graphs show a gap. For what happened, see the nodes' own logs up to {at}.",
         synonyms="missing dropped",
     ),
     "leader_change": EventType(
         Severity.NOTICE,
-        _(
-            "A majority elected a leader for a new term (Raft paper §5.2). Writes continue; those in flight may have "
-            "failed, and clients must retry them (§8). One election is harmless. If elections keep happening, check "
-            "latency, and the previous leader's log before {at}."
-        ),
+        "A majority elected a leader for a new term (Raft paper §5.2). Writes continue; those in flight may have "
+        "failed, and clients must retry them (§8). One election is harmless. "
+        "If elections keep happening, check latency, and the previous leader's log before {at}.",
         synonyms="election elected failover",
     ),
     "leader_lost": EventType(
         Severity.CRITICAL,
-        _(
-            "No leader: nothing can be committed until a majority elects one (Raft paper §5.2). That should take "
-            "little more than an election timeout. If it lasts, too few members reach each other: count the reachable "
-            "ones, and check the log of {node} around {at} for why it lost leadership."
-        ),
+        "No leader: nothing can be committed until a majority elects one (Raft paper §5.2). That should take "
+        "little more than an election timeout. If it lasts, too few members reach each other: "
+        "count the reachable ones, and check the log of {node} around {at} for why it lost leadership.",
         synonyms="election quorum failover outage down",
     ),
     "term_change": EventType(
         Severity.NOTICE,
-        _(
-            "Each election attempt raises the term by one (Raft paper §5.2). One step and then a leader is a normal "
-            "election. Many steps without a leader are split votes, or a partitioned node that keeps starting "
-            "elections: see who was a candidate around {at}."
-        ),
+        "Each election attempt raises the term by one (Raft paper §5.2). One step and then a leader is a normal "
+        "election. Many steps without a leader are split votes, or a partitioned node that keeps starting "
+        "elections: see who was a candidate around {at}.",
         synonyms="election candidate vote",
     ),
     "node_unreachable": EventType(
         Severity.CRITICAL,
-        _(
-            "The node is stopped, or the leader gets no response from it. The cluster keeps working while a majority "
-            "is left (Raft paper §5.5), but tolerates one failure less. Check that {node} and its machine are running; "
-            "if they are, test the network to the leader in both directions."
-        ),
+        "The node is stopped, or the leader gets no response from it. The cluster keeps working while a majority "
+        "is left (Raft paper §5.5), but tolerates one failure less. Check that {node} and its machine are "
+        "running; if they are, test the network to the leader in both directions.",
         stored_as="peer_unreachable",
         synonyms="down dead offline partition heartbeat",
     ),
     "node_reachable": EventType(
         Severity.NOTICE,
-        _(
-            "The node responds again. The leader sends it the entries it missed, or a snapshot (Raft paper §5.3, §7). "
-            "Watch the lag of {node} fall to zero: until then it does not count towards committing new entries."
-        ),
+        "The node responds again. The leader sends it the entries it missed, or a snapshot (Raft paper §5.3, "
+        "§7). Watch the lag of {node} fall to zero: until then it does not count towards committing new entries.",
         stored_as="peer_reachable",
         synonyms="up online recovered",
     ),
     "status_timeout": EventType(
         Severity.WARNING,
-        _(
-            "Connected, but two status updates in a row are missing. If the leader still reaches {node}, only its "
-            "gateway is stuck; if not, the process hangs or is partitioned. Check its log before {at} for a long "
-            "pause, and for a full disk."
-        ),
+        "Connected, but two status updates in a row are missing. If the leader still reaches {node}, only its "
+        "gateway is stuck; if not, the process hangs or is partitioned. "
+        "Check its log before {at} for a long pause, and for a full disk.",
         stored_as="node_silent",
         synonyms="down silent heartbeat partition freeze frozen pause paused",
     ),
     "status_resumed": EventType(
         Severity.NOTICE,
-        _(
-            "Status updates resumed; what happened in between is missing here. Check the log of {node} around {at} for "
-            "a pause or a network error."
-        ),
+        "Status updates resumed; what happened in between is missing here. "
+        "Check the log of {node} around {at} for a pause or a network error.",
         stored_as="node_heard",
         synonyms="heartbeat recovered",
     ),
     "node_restarted": EventType(
         Severity.WARNING,
-        _(
-            "The process restarted. Raft allows that at any time: term, vote and log are on disk (Raft paper §5.5). If "
-            "it was not planned, check the last lines that {node} logged before {at}, and the system log for an "
-            "out-of-memory kill."
-        ),
+        "The process restarted. Raft allows that at any time: term, vote and log are on disk (Raft paper §5.5). "
+        "If it was not planned, check the last lines that {node} logged before {at}, and the system log for an "
+        "out-of-memory kill.",
         synonyms="reboot",
     ),
     "incident": EventType(
         Severity.WARNING,
-        _(
-            "Something needs attention, but writes continue. The events around this time belong to it. If a member is "
-            "lost, bring it back soon: the cluster tolerates one failure less until then."
-        ),
+        "Something needs attention, but writes continue. The events around this time belong to it. "
+        "If a member is lost, bring it back soon: the cluster tolerates one failure less until then.",
         synonyms="problem trouble failure partition stopped frozen flapping",
     ),
     "outage": EventType(
         Severity.CRITICAL,
-        _(
-            "Writes have stopped, or data may be lost. Start with the members that are lost: a majority must run and "
-            "reach each other before a leader can be elected (Raft paper §5.2)."
-        ),
+        "Writes have stopped, or data may be lost. Start with the members that are lost: "
+        "a majority must run and reach each other before a leader can be elected (Raft paper §5.2).",
         synonyms="down incident quorum no leader",
     ),
     "incident_resolved": EventType(
         Severity.NOTICE,
-        _("It is over, and this is what happened. “Probably” means that another cause would look the same."),
+        "It is over, and this is what happened. “Probably” means that another cause would look the same.",
         synonyms="recovered fixed over transfer",
     ),
     "data_lost": EventType(
         Severity.CRITICAL,
-        _(
-            "A term on disk never falls (Raft paper, figure 2), so this data is gone: the disk was replaced, its "
-            "folder was deleted, or an older copy was restored. Back up the data of all nodes first. If it is one "
-            "node, then remove it from the cluster and add it again, because it may have forgotten a vote. If it is "
-            "the whole cluster, stop writes and look for the old disks."
-        ),
+        "A term on disk never falls (Raft paper, figure 2), so this data is gone: the disk was replaced, its "
+        "folder was deleted, or an older copy was restored. Back up the data of all nodes first. If it is one "
+        "node, then remove it from the cluster and add it again, because it may have forgotten a vote. "
+        "If it is the whole cluster, stop writes and look for the old disks.",
         synonyms="data loss empty disk wiped restored backup",
     ),
     "node_crashed": EventType(
         Severity.CRITICAL,
-        _(
-            "At startup the gateway found that the last run had not shut down cleanly; when it crashed is unknown. "
-            "Check the last lines that {node} logged before this start, and the system log for an out-of-memory kill."
-        ),
+        "At startup the gateway found that the last run had not shut down cleanly; when it crashed is unknown. "
+        "Check the last lines that {node} logged before this start, and the system log for an out-of-memory kill.",
         synonyms="down dead killed",
     ),
     "monitor_suspended": EventType(
         Severity.WARNING,
-        _(
-            "Helios Desktop was suspended: this machine was asleep or frozen. The cluster is not affected, but nothing "
-            "was recorded. On a server that should never sleep, check its load and its hypervisor."
-        ),
+        "Helios Desktop was suspended: this machine was asleep or frozen. The cluster is not affected, but "
+        "nothing was recorded. On a server that should never sleep, check its load and its hypervisor.",
         stored_as="slept",
         synonyms="sleep freeze frozen pause paused",
     ),
     "clock_changed": EventType(
         Severity.WARNING,
-        _(
-            "The clock of the machine that Helios Desktop runs on was corrected: by hand, by time synchronisation, or "
-            "because a virtual machine was paused. Earlier events keep the times of the old clock. If this happens "
-            "again, check the time synchronisation of that machine."
-        ),
+        "The clock of the machine that Helios Desktop runs on was corrected: by hand, by time synchronisation, "
+        "or because a virtual machine was paused. Earlier events keep the times of the old clock. "
+        "If this happens again, check the time synchronisation of that machine.",
     ),
     "split_brain": EventType(
         Severity.CRITICAL,
-        _(
-            "Split brain: two nodes lead the same term, which Raft rules out (Raft paper, figure 3). Stop client "
-            "writes, and back up all logs before you restart anything. Then compare the member lists. Likely causes: a "
-            "node lost its stored vote with a disk, nodes disagree on the members, or two clusters share node names."
-        ),
+        "Split brain: two nodes lead the same term, which Raft rules out (Raft paper, figure 3). Stop client "
+        "writes, and back up all logs before you restart anything. Then compare the member lists. Likely causes: "
+        "a node lost its stored vote with a disk, nodes disagree on the members, or two clusters share node "
+        "names.",
         stored_as="two_leaders",
         synonyms="two leaders partition",
     ),
     "term_mismatch": EventType(
         Severity.WARNING,
-        _(
-            "A node is stuck in an older term, although every message between nodes carries the newer one (Raft paper "
-            "§5.1): almost nothing reaches it. Check its network around {at}, in both directions."
-        ),
+        "A node is stuck in an older term, although every message between nodes carries the newer one (Raft "
+        "paper §5.1): almost nothing reaches it. Check its network around {at}, in both directions.",
         stored_as="terms_differ",
         synonyms="partition conflict",
     ),
     "membership_mismatch": EventType(
         Severity.WARNING,
-        _(
-            "Nodes disagree on the member list, and so on the quorum. For a moment that is normal while a membership "
-            "change spreads (Raft paper §6). If it lasts, one of them is not receiving the log: check its lag, and "
-            "whether it was removed without being stopped."
-        ),
+        "Nodes disagree on the member list, and so on the quorum. For a moment that is normal while a membership "
+        "change spreads (Raft paper §6). If it lasts, one of them is not receiving the log: "
+        "check its lag, and whether it was removed without being stopped.",
         stored_as="members_differ",
         synonyms="quorum conflict",
     ),
     "commit_index_regressed": EventType(
         Severity.CRITICAL,
-        _(
-            "A commit index went down without a restart, which Raft rules out (Raft paper §5.4). Another process may "
-            "answer under that name, or its data was replaced while it ran. Find out which process answers for {node}, "
-            "and save its log from {at} on."
-        ),
+        "A commit index went down without a restart, which Raft rules out (Raft paper §5.4). Another process may "
+        "answer under that name, or its data was replaced while it ran. "
+        "Find out which process answers for {node}, and save its log from {at} on.",
         stored_as="commit_went_back",
         synonyms="data loss",
     ),
     "conflict_resolved": EventType(
         Severity.NOTICE,
-        _(
-            "The conflicting reports match again. After a term or membership mismatch, nothing is left to do. After a "
-            "split brain or a commit index that went down, data may be lost: compare the nodes' logs from the start of "
-            "the conflict."
-        ),
+        "The conflicting reports match again. After a term or membership mismatch, nothing is left to do. After "
+        "a split brain or a commit index that went down, data may be lost: "
+        "compare the nodes' logs from the start of the conflict.",
         stored_as="agreement",
     ),
     "commit_stalled": EventType(
         Severity.CRITICAL,
-        _(
-            "Entries are waiting and none is committed: the leader cannot replicate to a majority (Raft paper §5.3), "
-            "so writes hang. Check that enough followers are reachable. If they are, check their disks: an entry "
-            "counts only once it is written to disk."
-        ),
+        "Entries are waiting and none is committed: the leader cannot replicate to a majority (Raft paper §5.3), "
+        "so writes hang. Check that enough followers are reachable. If they are, check their disks: "
+        "an entry counts only once it is written to disk.",
         synonyms="quorum hang stuck",
     ),
     "commit_resumed": EventType(
         Severity.NOTICE,
-        _(
-            "Entries are committed again. Pending writes went through or timed out. The likely cause is what changed "
-            "just before {at}: a member that came back, or a new leader."
-        ),
+        "Entries are committed again. Pending writes went through or timed out. "
+        "The likely cause is what changed just before {at}: a member that came back, or a new leader.",
     ),
 }
 """By name. The messages of the documented API come first, in its order."""
 _UNKNOWN_TYPE: Final = EventType(
     Severity.NOTICE,
-    _(
-        "A message of a type that this version does not know; it is kept unchanged. The gateway may be newer than this "
-        "program: see its release notes."
-    ),
+    "A message of a type that this version does not know; it is kept unchanged. "
+    "The gateway may be newer than this program: see its release notes.",
 )
 PERIODIC_TYPES: Final = frozenset({"status", "status_update", "latency", "uptime", "custom_metrics", "pong"})
 """Messages that arrive regularly, whether anything has changed or not."""
@@ -373,7 +298,7 @@ def severity_of(event_type: str) -> Severity:
 def explanation(event_type: str, node: str = "", at: str = "") -> str:
     """Return what a type means, with the node and the time `at` wherever a log should be checked."""
     paragraph = EVENT_TYPES.get(event_type, _UNKNOWN_TYPE).explanation
-    return paragraph.format(node=node or _("the node"), at=at or _("that time"))
+    return paragraph.format(node=node or "the node", at=at or "that time")
 
 
 def types_by_synonym(word: str, *, is_beginning: bool) -> list[str]:

@@ -9,7 +9,6 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import IO, Final, Self, TypeVar
 
-from helios_desktop.i18n import _
 from helios_desktop.journal import database
 from helios_desktop.journal.database import LOCK, PARTS, beside, is_locked
 from helios_desktop.root import keep_permissions, resolve_output
@@ -35,7 +34,7 @@ class ExportCancelled(ExportError):  # noqa: N818 - a cancelled export is not an
     """The export was cancelled, and nothing was written."""
 
     def __init__(self) -> None:
-        super().__init__(_("Export cancelled; no file was written."))
+        super().__init__("Export cancelled; no file was written.")
 
 
 class AtomicFile:
@@ -93,25 +92,24 @@ def check_writable(path: Path) -> None:
 def check_not_source(path: Path, source: Path) -> None:
     """Raise `ExportError` if `path` is the journal or recording that is being exported, or one of SQLite's files."""
     if any(_is_same_file(path, Path(f"{source}{ending}")) for ending in (*PARTS, LOCK)):
-        sentence = _("{path} is the source recording. Choose another file name.")
-        raise ExportError(sentence.format(path=path))
+        raise ExportError(f"{path} is the source recording. Choose another file name.")
 
 
 def write_error(path: Path, error: OSError) -> ExportError:
     """Return the error to show after writing to `path` failed."""
     reason = error.strerror or str(error)
     if error.errno in _DISK_FULL:
-        sentence = _("Cannot write {path}: the disk is full. Free some space, or choose another folder.")
+        sentence = "Cannot write {path}: the disk is full. Free some space, or choose another folder."
     elif error.errno in _NO_PERMISSION:
-        sentence = _("Cannot write {path}: {reason}. Choose another folder, or check permissions.")
+        sentence = "Cannot write {path}: {reason}. Choose another folder, or check permissions."
     elif error.errno in _NOT_FOUND:
-        sentence = _("Cannot write {path}: the folder does not exist. Create it, or choose another folder.")
+        sentence = "Cannot write {path}: the folder does not exist. Create it, or choose another folder."
     elif error.errno == errno.EBUSY:
-        sentence = _("{path} is being written by another process. Choose another file name or folder.")
+        sentence = "{path} is being written by another process. Choose another file name or folder."
     elif error.errno == errno.EISDIR:
-        sentence = _("Cannot write {path}: it is a folder. Add a file name.")
+        sentence = "Cannot write {path}: it is a folder. Add a file name."
     else:
-        sentence = _("Cannot write {path}: {reason}. Choose another file name or folder.")
+        sentence = "Cannot write {path}: {reason}. Choose another file name or folder."
     return ExportError(sentence.format(path=path, reason=reason))
 
 
@@ -122,7 +120,7 @@ def _resolve_target(path: Path) -> Path:
         raise IsADirectoryError(errno.EISDIR, os.strerror(errno.EISDIR))
     if path.exists() and not path.is_file():
         # If root renames a file to the path of a device, the device is gone.
-        raise OSError(errno.EINVAL, _("it is a device or a pipe"))
+        raise OSError(errno.EINVAL, "it is a device or a pipe")
     target = resolve_output(path)
     if is_locked(target):
         raise OSError(errno.EBUSY, os.strerror(errno.EBUSY))

@@ -20,7 +20,7 @@ from helios_desktop.cluster.state import ClusterState
 from helios_desktop.events.event import ConflictKind, timestamp_or_none
 from helios_desktop.events.event_types import Severity
 from helios_desktop.export.formatting import UNKNOWN, Clock, count_text, latency_text, rate_text, span_text
-from helios_desktop.i18n import _, names_text, ngettext
+from helios_desktop.i18n import names_text, plural
 from helios_desktop.observation import Phase
 from helios_desktop.protocol.messages import Stats
 from helios_desktop.protocol.timestamps import NS
@@ -71,8 +71,8 @@ def change_rows(found: Difference) -> tuple[ChangeRow, ...]:
         rows.append(
             ChangeRow(
                 first,
-                _("Commit and applied index") if has_both_indices else _field_title(first),
-                names_text(subjects) if len(subjects) < 3 else _("{n} nodes").format(n=len(subjects)),
+                "Commit and applied index" if has_both_indices else _field_title(first),
+                names_text(subjects) if len(subjects) < 3 else f"{len(subjects)} nodes",
                 before,
                 after,
                 _difference_text(first, found.reigns),
@@ -95,7 +95,7 @@ def _group_key(change: FactChange) -> object:
 
 def _subject(key: FactKey) -> str:
     if key.aspect is FactKind.DISAGREEMENT and key.name == ConflictKind.SPLIT_BRAIN:
-        return _("term {term}").format(term=key.node)
+        return f"term {key.node}"
     return key.name if key.aspect is FactKind.CONNECTION else key.node
 
 
@@ -103,19 +103,19 @@ def _field_title(change: FactChange) -> str:
     match change.key.aspect:
         case FactKind.DISAGREEMENT:
             return {
-                ConflictKind.SPLIT_BRAIN: _("Split brain"),
-                ConflictKind.TERM_MISMATCH: _("Term mismatch"),
-                ConflictKind.MEMBERSHIP_MISMATCH: _("Membership mismatch"),
-                ConflictKind.COMMIT_INDEX_REGRESSED: _("Commit index went down"),
+                ConflictKind.SPLIT_BRAIN: "Split brain",
+                ConflictKind.TERM_MISMATCH: "Term mismatch",
+                ConflictKind.MEMBERSHIP_MISMATCH: "Membership mismatch",
+                ConflictKind.COMMIT_INDEX_REGRESSED: "Commit index went down",
             }[ConflictKind(change.key.name)]
         case FactKind.LATENCY:
-            return _("Latency {names}").format(names=" / ".join(name for name, _old, _new in _latency_values(change)))
+            return "Latency {names}".format(names=" / ".join(name for name, _old, _new in _latency_values(change)))
         case FactKind.MEMBER:
-            return _("Member")
+            return "Member"
         case FactKind.RESTART:
-            return _("Restart")
+            return "Restart"
         case FactKind.CONNECTION:
-            return _("Connection")
+            return "Connection"
         case FactKind.METRIC:
             return change.key.name
         case aspect:
@@ -126,21 +126,21 @@ def _field_title(change: FactChange) -> str:
 def aspect_name(aspect: FactKind) -> str:
     """Return the name of a field as it is written within a sentence."""
     return {
-        FactKind.DISAGREEMENT: _("conflicting reports"),
-        FactKind.LEADER: _("leader"),
-        FactKind.STALL: _("commit progress"),
-        FactKind.ROLE: _("role"),
-        FactKind.MEMBER: _("members"),
-        FactKind.RESTART: _("uptime"),
-        FactKind.CRASHES: _("crashes"),
-        FactKind.TERM: _("term"),
-        FactKind.LAG: _("lag"),
-        FactKind.LATENCY: _("latency"),
-        FactKind.CONNECTION: _("connections"),
-        FactKind.SNAPSHOT: _("snapshot"),
-        FactKind.COMMIT_INDEX: _("commit index"),
-        FactKind.APPLIED_INDEX: _("applied index"),
-        FactKind.METRIC: _("metrics"),
+        FactKind.DISAGREEMENT: "conflicting reports",
+        FactKind.LEADER: "leader",
+        FactKind.STALL: "commit progress",
+        FactKind.ROLE: "role",
+        FactKind.MEMBER: "members",
+        FactKind.RESTART: "uptime",
+        FactKind.CRASHES: "crashes",
+        FactKind.TERM: "term",
+        FactKind.LAG: "lag",
+        FactKind.LATENCY: "latency",
+        FactKind.CONNECTION: "connections",
+        FactKind.SNAPSHOT: "snapshot",
+        FactKind.COMMIT_INDEX: "commit index",
+        FactKind.APPLIED_INDEX: "applied index",
+        FactKind.METRIC: "metrics",
     }[aspect]
 
 
@@ -169,29 +169,29 @@ def _latency_values(change: FactChange) -> list[tuple[str, float, float]]:
         (name, before, after) for name, before, after in percentiles if before is not None and after is not None
     ]
     return [
-        *(reported or [(_("average"), old.avg_value_ms, new.avg_value_ms)]),
-        (_("max"), old.max_value_ms, new.max_value_ms),
+        *(reported or [("average", old.avg_value_ms, new.avg_value_ms)]),
+        ("max", old.max_value_ms, new.max_value_ms),
     ]
 
 
 def _value_text(aspect: FactKind, value: Value) -> str:
     match aspect, value:
         case FactKind.LEADER, None:
-            return _("no leader")
+            return "no leader"
         case FactKind.MEMBER, _:
-            return _("no member") if value is None else _("member")
+            return "no member" if value is None else "member"
         case FactKind.STALL, _:
-            return _("stalled") if value else _("advancing")
+            return "stalled" if value else "advancing"
         case FactKind.ROLE, str(role):
-            return _(role.capitalize())  # `qt/style/theme.py` marks the names of roles for translation
+            return role.capitalize()
         case FactKind.CONNECTION, _:
             return _phase_text(value)
         case FactKind.DISAGREEMENT, _:
-            return _("yes") if value else _("no")
+            return "yes" if value else "no"
         case _, None:
-            return _("none")
+            return "none"
         case _, ProcessRun(uptime_ns=uptime_ns):
-            return _("uptime {span}").format(span=span_text(uptime_ns))
+            return f"uptime {span_text(uptime_ns)}"
         case _, int():
             return count_text(value)
         case _, float():
@@ -203,19 +203,19 @@ def _value_text(aspect: FactKind, value: Value) -> str:
 def _phase_text(phase: Value) -> str:
     match phase:
         case None:
-            return _("none")
+            return "none"
         case Phase.LIVE:
-            return _("live")
+            return "live"
         case Phase.POLLING:
-            return _("polling over REST")
+            return "polling over REST"
         case Phase.BACKOFF:
-            return _("retrying")
+            return "retrying"
         case Phase.REJECTED:
-            return _("access denied")
+            return "access denied"
         case Phase.CLOSED:
-            return _("disconnected")
+            return "disconnected"
         case _:
-            return _("connecting")
+            return "connecting"
 
 
 def _difference_text(change: FactChange, leadership: LeadershipSummary) -> str:
@@ -227,7 +227,7 @@ def _difference_text(change: FactChange, leadership: LeadershipSummary) -> str:
                 f"×{new / old:.2g}" if old > 0 else UNKNOWN for _name, old, new in _latency_values(change)
             )
         case ProcessRun(session=int(first)), ProcessRun(session=int(last)) if last > first:
-            return ngettext("{n} time", "{n} times", last - first).format(n=last - first)
+            return plural(last - first, "time")
         case int() | float() as old, int() | float() as new if change.key.aspect in _COUNTS:
             return _increase_text(new - old, change)
         case _:
@@ -237,9 +237,13 @@ def _difference_text(change: FactChange, leadership: LeadershipSummary) -> str:
 def _leadership_text(leadership: LeadershipSummary) -> str:
     parts = []
     if leadership.begun > 1:
-        parts.append(ngettext("{n} change", "{n} changes", leadership.begun).format(n=count_text(leadership.begun)))
+        parts.append(
+            f"{count_text(leadership.begun)} change"
+            if leadership.begun == 1
+            else f"{count_text(leadership.begun)} changes"
+        )
     if leadership.leaderless_ns:
-        parts.append(_("no leader for {span}").format(span=span_text(leadership.leaderless_ns)))
+        parts.append(f"no leader for {span_text(leadership.leaderless_ns)}")
     return ", ".join(parts)
 
 
@@ -254,25 +258,25 @@ def _increase_text(increase: float, change: FactChange) -> str:
 
 def closing_sentences(found: Difference) -> tuple[str, ...]:
     """Return what did not change, what is unknown, and whether there may have been more changes in between."""
-    sentences = [] if found.changes else [_("No changes found.")]
+    sentences = [] if found.changes else ["No changes found."]
     if found.same:
         unchanged = names_text([_unchanged_name(aspect) for aspect in found.same])
-        sentences.append(_("Unchanged: {fields}.").format(fields=unchanged))
+        sentences.append(f"Unchanged: {unchanged}.")
     sentences += _unknown_sentences(found.unknown)
     if found.reigns.unknown_ns:
-        no_data = _("No data for {span} in between: there may have been more changes.")
-        sentences.append(no_data.format(span=span_text(found.reigns.unknown_ns)))
+        no_data = f"No data for {span_text(found.reigns.unknown_ns)} in between: there may have been more changes."
+        sentences.append(no_data)
     elif not found.reigns.is_whole:
-        sentences.append(_("Part of the time in between is missing: there may have been more changes."))
+        sentences.append("Part of the time in between is missing: there may have been more changes.")
     return tuple(sentences)
 
 
 def _unchanged_name(aspect: FactKind) -> str:
     match aspect:
         case FactKind.RESTART:
-            return _("uptime (no restarts)")
+            return "uptime (no restarts)"
         case FactKind.LATENCY | FactKind.LAG:
-            return _("{field} (except for noise)").format(field=aspect_name(aspect))
+            return f"{aspect_name(aspect)} (except for noise)"
         case _:
             return aspect_name(aspect)
 
@@ -284,13 +288,13 @@ def _unknown_sentences(unknown: Sequence[UnknownFacts]) -> Iterator[str]:
         groups.setdefault((facts.is_missing_first, facts.aspects), []).append(facts.node)
     for (is_before, aspects), nodes in groups.items():
         if not aspects:
-            yield _("Before: no data from any gateway.") if is_before else _("After: no data from any gateway.")
+            yield "Before: no data from any gateway." if is_before else "After: no data from any gateway."
             continue
         fields = names_text([aspect_name(aspect) for aspect in aspects])
         if nodes != [""]:
-            fields = _("{fields} of {nodes}").format(fields=fields, nodes=names_text(nodes))
-        sentence = _("Unknown before: {fields}.") if is_before else _("Unknown after: {fields}.")
-        yield sentence.format(fields=fields)
+            fields = f"{fields} of {names_text(nodes)}"
+        sentence = f"Unknown before: {fields}." if is_before else f"Unknown after: {fields}."
+        yield sentence
 
 
 def change_lines(
@@ -300,16 +304,14 @@ def change_lines(
 
     `mark` returns the sign of a severity.
     """
-    titles = (_("Before"), _("After"))
+    titles = ("Before", "After")
     width = max(map(len, titles))
     for title, state in zip(titles, (before, after), strict=True):
         yield f"{title.ljust(width)}  {clock.full(state.now_ns)}  {assess(state).text}"
     rows = change_rows(found)
     if rows:
         yield ""
-    cells = [
-        (row.what, row.subject, _("{before} → {after}").format(before=row.before, after=row.after)) for row in rows
-    ]
+    cells = [(row.what, row.subject, f"{row.before} → {row.after}") for row in rows]
     widths = [max(map(len, column)) for column in zip(*cells, strict=True)]
     for row, texts in zip(rows, cells, strict=True):
         columns = [text.ljust(size) for text, size in zip(texts, widths, strict=True)]
@@ -321,9 +323,9 @@ def change_lines(
 def missing_data_warning(state: ClusterState, requested_ns: int, clock: Clock) -> str:
     """Return a warning if nothing was recorded at `asked_ns` and `state` is from another time; otherwise ""."""
     if is_state_old(state, requested_ns):
-        return _("Nothing was recorded at {at}; showing the last state before it.").format(at=clock.full(requested_ns))
+        return f"Nothing was recorded at {clock.full(requested_ns)}; showing the last state before it."
     if state.now_ns > requested_ns:
-        return _("Nothing was recorded at {at}; showing the first state after it.").format(at=clock.full(requested_ns))
+        return f"Nothing was recorded at {clock.full(requested_ns)}; showing the first state after it."
     return ""
 
 

@@ -3,7 +3,6 @@
 from datetime import UTC, datetime, timedelta, tzinfo
 from typing import Final
 
-from helios_desktop.i18n import _
 from helios_desktop.protocol.timestamps import NS
 
 UNKNOWN: Final = "—"
@@ -29,9 +28,9 @@ class Clock:
         name = "" if self._zone is None else str(self._zone)
         if name == "UTC":
             return name
-        offsets = first if first == last else _("{first}, later {last}").format(first=first, last=last)
+        offsets = first if first == last else f"{first}, later {last}"
         if "/" not in name:
-            return _("local time ({offsets})").format(offsets=offsets) if self._zone is None else offsets
+            return f"local time ({offsets})" if self._zone is None else offsets
         return f"{name} ({offsets})"
 
     def moment(self, at_ns: int) -> datetime:
@@ -67,7 +66,7 @@ class Clock:
         since = f"{first.day} {first:%B}{year}, {first:{clock}}"
         if self._has_offsets:
             since += f" {_offset(first)}"
-        return _("{since} to {until} {zone}").format(since=since, until=end, zone=_offset(last))
+        return f"{since} to {end} {_offset(last)}"
 
     def machine(self, at_ns: int) -> str:
         """Return RFC 3339 for the `datetime` attribute of HTML."""
@@ -93,19 +92,19 @@ def span_text(span_ns: int) -> str:
     Seconds are rounded, as in the summary of an incident.
     """
     if 0 < span_ns < _MS:
-        return _("<1 ms")
+        return "<1 ms"
     if span_ns < 950 * _MS:  # from here on, it is rounded to 1.0 s
-        return _("{n} ms").format(n=max(0, span_ns) // _MS)
+        return f"{max(0, span_ns) // _MS} ms"
     if span_ns < 60 * NS:
-        return _("{n} s").format(n=f"{span_ns / NS:.1f}")
+        return f"{span_ns / NS:.1f} s"
     minutes, seconds = divmod(span_ns // NS, 60)
     hours, minutes = divmod(minutes, 60)
     days, hours = divmod(hours, 24)
     if days:
-        return _("{d} d {h} h").format(d=days, h=hours)
+        return f"{days} d {hours} h"
     if hours:
-        return _("{h} h {m} min").format(h=hours, m=minutes)
-    return _("{m} min {s} s").format(m=minutes, s=seconds)
+        return f"{hours} h {minutes} min"
+    return f"{minutes} min {seconds} s"
 
 
 def count_text(count: int) -> str:

@@ -29,7 +29,7 @@ from helios_desktop.events.event import (
 )
 from helios_desktop.events.event_types import explanation
 from helios_desktop.export.formatting import Clock, count_text, rate_text, span_text
-from helios_desktop.i18n import _, as_sentence, names_text, ngettext
+from helios_desktop.i18n import as_sentence, names_text, plural
 from helios_desktop.journal.recording import BETWEEN_RUNS, LET_GO, MissingSpan
 from helios_desktop.protocol.timestamps import NS
 
@@ -46,26 +46,26 @@ _NOTICED_NS: Final = CUT_OFF_NS + CONTACT_NS
 SHORT_NS: Final = NS // 10
 """A shorter time without a leader is not worth mentioning."""
 _QUESTIONS: Final = {
-    IncidentCause.STOPPED: (_("Why did {node} stop?"), "node_restarted"),
-    IncidentCause.FROZEN: (_("What froze {node}?"), "status_timeout"),
-    IncidentCause.PARTITIONED: (_("What cut {node} off?"), "node_unreachable"),
-    IncidentCause.UNREACHABLE: (_("Why was {node} unreachable?"), "node_unreachable"),
-    IncidentCause.SLOW: (_("Why was {node} slow?"), "latency"),
-    IncidentCause.TRANSFERRED: (_("Was the transfer from {node} planned?"), "leader_change"),
-    IncidentCause.NO_LEADER: (_("Why was no leader elected?"), "leader_lost"),
-    IncidentCause.FLAPPING: (_("Why did the leader change so often?"), "term_change"),
-    IncidentCause.SPLIT_BRAIN: (_("How could two nodes be leader?"), "split_brain"),
-    IncidentCause.DUPLICATE_ID: (_("Which nodes have the id {node}?"), "commit_index_regressed"),
-    IncidentCause.DATA_LOST: (_("Where is the data of {node}?"), "data_lost"),
-    IncidentCause.SLOW_DISK: (_("Why was the disk of {node} slow?"), ""),
-    IncidentCause.NOT_STARTED: (_("Is {node} still needed?"), ""),
-    IncidentCause.LOW_SPACE: (_("How does the database get space again?"), ""),
-    IncidentCause.NO_SPACE: (_("How does the database get space again?"), ""),
-    IncidentCause.DATA_DIFFERS: (_("Which member has the wrong data?"), ""),
-    IncidentCause.DEFRAGMENTATION: (_("Why did {node} not respond?"), ""),
-    IncidentCause.CAUGHT_UP: (_("Should {node} get a vote?"), ""),
-    IncidentCause.CERTIFICATE: (_("Who renews the certificate of {node}?"), ""),
-    IncidentCause.OTHER_CLUSTER: (_("Which cluster does each address belong to?"), ""),
+    IncidentCause.STOPPED: ("Why did {node} stop?", "node_restarted"),
+    IncidentCause.FROZEN: ("What froze {node}?", "status_timeout"),
+    IncidentCause.PARTITIONED: ("What cut {node} off?", "node_unreachable"),
+    IncidentCause.UNREACHABLE: ("Why was {node} unreachable?", "node_unreachable"),
+    IncidentCause.SLOW: ("Why was {node} slow?", "latency"),
+    IncidentCause.TRANSFERRED: ("Was the transfer from {node} planned?", "leader_change"),
+    IncidentCause.NO_LEADER: ("Why was no leader elected?", "leader_lost"),
+    IncidentCause.FLAPPING: ("Why did the leader change so often?", "term_change"),
+    IncidentCause.SPLIT_BRAIN: ("How could two nodes be leader?", "split_brain"),
+    IncidentCause.DUPLICATE_ID: ("Which nodes have the id {node}?", "commit_index_regressed"),
+    IncidentCause.DATA_LOST: ("Where is the data of {node}?", "data_lost"),
+    IncidentCause.SLOW_DISK: ("Why was the disk of {node} slow?", ""),
+    IncidentCause.NOT_STARTED: ("Is {node} still needed?", ""),
+    IncidentCause.LOW_SPACE: ("How does the database get space again?", ""),
+    IncidentCause.NO_SPACE: ("How does the database get space again?", ""),
+    IncidentCause.DATA_DIFFERS: ("Which member has the wrong data?", ""),
+    IncidentCause.DEFRAGMENTATION: ("Why did {node} not respond?", ""),
+    IncidentCause.CAUGHT_UP: ("Should {node} get a vote?", ""),
+    IncidentCause.CERTIFICATE: ("Who renews the certificate of {node}?", ""),
+    IncidentCause.OTHER_CLUSTER: ("Which cluster does each address belong to?", ""),
 }
 """What to find out after an incident, and the type of event whose explanation says how.
 
@@ -116,16 +116,16 @@ class LeaderlessTime:
         shortest_ns = max(0, self.until_ns[0] - self.since_ns[1])
         longest = span_text(self.longest_ns)
         if not self.is_over:
-            return _("at least {duration}").format(duration=span_text(shortest_ns))
+            return f"at least {span_text(shortest_ns)}"
         if shortest_ns < NS // 10:
-            return _("up to {duration}").format(duration=longest)
+            return f"up to {longest}"
         if self.longest_ns - shortest_ns <= self.longest_ns // 50:
             return longest
         if self.longest_ns - shortest_ns <= self.longest_ns // 10:
-            return _("about {duration}").format(duration=longest)
+            return f"about {longest}"
         is_short = NS <= self.longest_ns < 60 * NS
         shortest = f"{shortest_ns / NS:.1f}" if is_short else span_text(shortest_ns)
-        return _("{shortest} to {longest}").format(shortest=shortest, longest=longest)
+        return f"{shortest} to {longest}"
 
     def overlaps(self, since_ns: int, until_ns: int) -> bool:
         """Return whether a part of it can lie within that time."""
@@ -166,7 +166,7 @@ class ReportedIncident:
     @property
     def cause_name(self) -> str:
         """The cause in one or two words."""
-        return _(self.incident.cause.value.replace("_", " "))
+        return self.incident.cause.value.replace("_", " ")
 
     @property
     def is_transfer(self) -> bool:
@@ -341,27 +341,27 @@ def _without_quorum(incidents: Sequence[ReportedIncident], until_ns: int) -> Ite
 def headline(story: Story) -> tuple[str, str]:
     """Return what happened to writes, and one sentence about why."""
     if not any(session.end.members for session in story.sessions):
-        return _("No data"), _("No gateway reported a status in this range.")
+        return "No data", "No gateway reported a status in this range."
     if not story.has_leaders and not story.incidents:
-        return _("Unknown"), _("No gateway reported a leader in this range.")
+        return "Unknown", "No gateway reported a leader in this range."
     stop, causes = story.longest_stop, {one.incident.cause for one in story.incidents}
     if any(not loss.node_id for loss in story.losses):
-        title = _("Data was lost")
+        title = "Data was lost"
     elif IncidentCause.SPLIT_BRAIN in causes:
-        title = _("Writes may have been lost")
+        title = "Writes may have been lost"
     elif IncidentCause.DATA_DIFFERS in causes:
-        title = _("Data differed between members")
+        title = "Data differed between members"
     elif IncidentCause.NO_SPACE in causes:
         full_ns = sum(
             one.end_ns - one.since_ns for one in story.incidents if one.incident.cause is IncidentCause.NO_SPACE
         )
-        title = _("Writes were refused for {duration}").format(duration=span_text(full_ns))
+        title = f"Writes were refused for {span_text(full_ns)}"
     elif stop is not None:
-        title = _("Writes were stopped for {duration}").format(duration=stop.text)
+        title = f"Writes were stopped for {stop.text}"
     elif stalled := [event for event in _events(story) if event.type == "commit_stalled"]:
-        title = ngettext("Writes stalled once", "Writes stalled {n} times", len(stalled)).format(n=len(stalled))
+        title = "Writes stalled once" if len(stalled) == 1 else f"Writes stalled {len(stalled)} times"
     else:
-        title = _("Writes continued") if story.incidents else _("No incidents")
+        title = "Writes continued" if story.incidents else "No incidents"
     return title, _reason(story, stop)
 
 
@@ -372,7 +372,7 @@ def _events(story: Story) -> Iterator[Event]:
 def _reason(story: Story, stop: LeaderlessTime | None) -> str:
     if not story.incidents:
         count, end = sum(bool(stop.new_leader) for stop in story.stops), _leader_text(story.health)
-        changes = ngettext("The leader changed once", "The leader changed {n} times", count).format(n=count)
+        changes = "The leader changed once" if count == 1 else f"The leader changed {count} times"
         return (f"{changes}; {end}" if count else _capital(end) if story.health.leader is None else end) + "."
     during = [one for one in story.incidents if stop is not None and stop.overlaps(one.since_ns, one.end_ns)]
     severe = [one for one in story.incidents if one.incident.cause in _SEVERE]
@@ -380,25 +380,25 @@ def _reason(story: Story, stop: LeaderlessTime | None) -> str:
     text = _what(main).removesuffix(".")
     earlier = [one for one in during if one is not main and one.is_loss]
     if main.is_loss and earlier and main.left < main.quorum:
-        was = _("{node} was {cause}")
+        was = "{node} was {cause}"
         lost = [was.format(node=one.incident.node, cause=one.incident.cause_text) for one in earlier[:MAX_NAMES]]
-        text = _("{what} while {others}, so no leader could be elected").format(what=text, others=names_text(lost))
+        text = f"{text} while {names_text(lost)}, so no leader could be elected"
     elif main.incident.new_leader is not None and not main.is_transfer:
-        text = _("{what}, and {node} took over").format(what=text, node=main.incident.new_leader)
+        text = f"{text}, and {main.incident.new_leader} took over"
     else:
         earlier = []
     text += "."
     more = len(story.incidents) - len(earlier) - 1
     if more:
-        others = ngettext("There was {n} other incident.", "There were {n} other incidents.", more)
+        others = ("There was {n} other incident.") if more == 1 else ("There were {n} other incidents.")
         text = f"{text} {others.format(n=more)}"
     if all(one.is_transfer for one in story.incidents):
         return text
     if story.is_open and main.incident.until_ns is not None:
-        return text + " " + _("At the end of this report, one was not resolved.")
+        return text + " At the end of this report, one was not resolved."
     if story.is_open:
-        return text + " " + _("At the end of this report, it was not resolved.")
-    return text + " " + (_("All are resolved.") if more else _("It is resolved."))
+        return text + " At the end of this report, it was not resolved."
+    return text + " " + ("All are resolved." if more else "It is resolved.")
 
 
 def figures(story: Story, clock: Clock) -> list[tuple[str, str, str]]:
@@ -406,15 +406,15 @@ def figures(story: Story, clock: Clock) -> list[tuple[str, str, str]]:
     stop = story.longest_stop
     others = [one for one in story.notable_stops if one is not stop]
     if not story.has_leaders:
-        without = (_("Without a leader"), _("Unknown"), _("no leader was reported"))
+        without = ("Without a leader", "Unknown", "no leader was reported")
     elif stop is None:
-        without = (_("Without a leader"), _("None reported"), _("a short election can be missed"))
+        without = ("Without a leader", "None reported", "a short election can be missed")
     elif len(others) == 1:
-        before = _("and {duration} before") if others[0].since_ns < stop.since_ns else _("and {duration} later")
-        without = (_("Without a leader"), _capital(stop.text), before.format(duration=others[0].text))
+        before = f"and {others[0].text} before" if others[0].since_ns < stop.since_ns else f"and {others[0].text} later"
+        without = ("Without a leader", _capital(stop.text), before)
     else:
-        more = ngettext("and {n} shorter time", "and {n} shorter times", len(others)).format(n=len(others))
-        without = (_("Without a leader"), _capital(stop.text), more if others else _("once"))
+        more = f"and {plural(len(others), 'shorter time')}"
+        without = ("Without a leader", _capital(stop.text), more if others else "once")
     return [without, _lost_entries(story), _affected(story), _end(story, clock)]
 
 
@@ -423,45 +423,44 @@ def _capital(text: str) -> str:
 
 
 def _lost_entries(story: Story) -> tuple[str, str, str]:
-    name = _("Committed entries lost")
+    name = "Committed entries lost"
     if not story.losses:
-        return name, _("None"), _("no commit index went down")
+        return name, "None", "no commit index went down"
     loss = min(story.losses, key=lambda one: one.node_id)  # that of the whole cluster, if there is one
     if loss.node_id:
-        return name, _("None"), _("only {node} lost its data").format(node=loss.node_id)
+        return name, "None", f"only {loss.node_id} lost its data"
     count = (loss.old_commit_index or 0) - (loss.new_commit_index or 0)
-    return name, count_text(count) if count > 0 else _("Unknown"), loss_text(loss)
+    return name, count_text(count) if count > 0 else "Unknown", loss_text(loss)
 
 
 def _affected(story: Story) -> tuple[str, str, str]:
     causes: dict[str, str] = {}
     for one in story.incidents:
         if not one.is_transfer:
-            causes[one.incident.node or _("the cluster")] = one.cause_name
+            causes[one.incident.node or "the cluster"] = one.cause_name
     names = list(causes)
     text = ", ".join(names[:MAX_NAMES])
     if len(names) > MAX_NAMES:
-        text = _("{names} and {n} more").format(names=text, n=len(names) - MAX_NAMES)
+        text = f"{text} and {len(names) - MAX_NAMES} more"
     kinds = "; ".join(dict.fromkeys(causes.values()))
-    return (_("Affected"), text or _("None"), kinds or _("no node was lost"))
+    return ("Affected", text or "None", kinds or "no node was lost")
 
 
 def _end(story: Story, clock: Clock) -> tuple[str, str, str]:
     health = story.health
-    name = _("At the end")
+    name = "At the end"
     ends_ns = [one.end_ns for one in story.incidents]
     if health.level is Health.HEALTHY and ends_ns:
-        name = _("Since {time}").format(time=clock.time(max(ends_ns), digits=0))
-    return (name, _(health.level.value).capitalize(), _leader_text(health))
+        name = f"Since {clock.time(max(ends_ns), digits=0)}"
+    return (name, health.level.value.capitalize(), _leader_text(health))
 
 
 def _leader_text(health: ClusterHealth) -> str:
     if health.has_leader is False:
-        return _("there is no leader")
+        return "there is no leader"
     if health.leader is None:
-        return _("the leader is unknown")
-    text = _("{node} is leader") if health.term is None else _("{node} is leader, term {term}")
-    return text.format(node=health.leader, term=health.term)
+        return "the leader is unknown"
+    return f"{health.leader} is leader" if health.term is None else f"{health.leader} is leader, term {health.term}"
 
 
 # --- What happened ----------------------------------------------------------------------------------------------------
@@ -487,69 +486,70 @@ def lines(story: Story) -> list[Line]:
             found.append(Line(event.at_ns, sign, as_sentence(summary(event), event.node)))
     for session in story.sessions:
         if session.is_cut:
-            what, more = _("Later incidents are left out."), _("Select a shorter range to see them.")
+            what, more = "Later incidents are left out.", "Select a shorter range to see them."
             found.append(Line(session.events[-1].at_ns, "critical", what, more))
     for gap in story.missing:
-        what = _("Nothing was recorded for {duration}.").format(duration=span_text(gap.until_ns - gap.since_ns))
+        what = f"Nothing was recorded for {span_text(gap.until_ns - gap.since_ns)}."
         found.append(Line(gap.since_ns, "gap", what, as_sentence(gap_reason(gap))))
     for blind in chain.from_iterable(session.end.blind_spans for session in story.sessions):
         until_ns = story.sessions[-1].until_ns if blind.until_ns is None else blind.until_ns
         if until_ns > story.sessions[0].since_ns and blind.since_ns < story.sessions[-1].until_ns:
-            what = _("No gateway reported a status for {duration}.")
-            found.append(Line(blind.since_ns, "gap", what.format(duration=span_text(until_ns - blind.since_ns))))
+            what = f"No gateway reported a status for {span_text(until_ns - blind.since_ns)}."
+            found.append(Line(blind.since_ns, "gap", what))
     # What happened to the old leader comes before its successor.
     return sorted(found, key=lambda line: line.at_ns)
 
 
 def gap_reason(gap: MissingSpan) -> str:
     """Return why something was not recorded."""
-    return {BETWEEN_RUNS: _("Helios Desktop was not running"), LET_GO: _("deleted by retention")}.get(
-        gap.reason, gap.reason
-    )
+    return {BETWEEN_RUNS: "Helios Desktop was not running", LET_GO: "deleted by retention"}.get(gap.reason, gap.reason)
 
 
 def _incident_lines(one: ReportedIncident, story: Story) -> Iterator[Line]:
     incident, what, more = one.incident, _what(one), []
     if incident.cause is IncidentCause.PARTITIONED:
-        more.append(_("Its process ran, but it took no part in the cluster."))
+        more.append("Its process ran, but it took no part in the cluster.")
     elif one.is_transfer:
         gaps = (stop for stop in story.stops if stop.until_ns[1] == incident.since_ns and stop.longest_ns >= SHORT_NS)
-        more += (_("There was no leader for {duration}.").format(duration=gap.text) for gap in gaps)
+        more += (f"There was no leader for {gap.text}." for gap in gaps)
     elif incident.cause is IncidentCause.DATA_LOST:
         more += (as_sentence(loss_text(loss)) for loss in story.losses if loss.node_id == incident.node)
     if one.is_loss and one.left < one.quorum:
-        left = ngettext("{n} of {total} votes was left, and a leader needs {quorum}.",
-                        "{n} of {total} votes were left, and a leader needs {quorum}.", one.left)  # fmt: skip
-        more.append(left.format(n=one.left, total=one.members, quorum=one.quorum))
+        left = ((
+f"{one.left} of {one.members} votes was left, and a leader needs {one.quorum}."
+) if one.left == 1 else (
+f"{one.left} of {one.members} votes were left, and a leader needs {one.quorum}."
+))  # fmt: skip
+        more.append(left)
     elif one.is_vote_lost and one.left == one.quorum and not one.has_stopped:
-        more.append(_("From here on, the cluster tolerated no failure."))
+        more.append("From here on, the cluster tolerated no failure.")
     if one.is_loss and one.has_stopped:
-        what += " " + _("Writes stopped with it.")
+        what += " Writes stopped with it."
     sign = "leader" if one.is_transfer else "critical" if one.has_stopped else "lost"
     yield Line(one.since_ns, sign, what, " ".join(more))
     if one.is_loss and incident.until_ns is not None:
         is_started = incident.cause is IncidentCause.STOPPED
-        what = _("{node} was started again") if is_started else _("{node} was reachable again")
-        after = _("after {duration}.").format(duration=span_text(incident.until_ns - one.since_ns))
+        what = "{node} was started again" if is_started else "{node} was reachable again"
+        after = f"after {span_text(incident.until_ns - one.since_ns)}."
         yield Line(incident.until_ns, "back", what.format(node=incident.node), after)
 
 
 def _leader_line(stop: LeaderlessTime, story: Story) -> Line:
-    what = _("{node} became leader").format(node=stop.new_leader)
-    parts = [] if stop.term is None else [_("of term {term}").format(term=stop.term)]
+    what = f"{stop.new_leader} became leader"
+    parts = [] if stop.term is None else [f"of term {stop.term}"]
     if stop.longest_ns >= SHORT_NS:
-        parts.append(_("after {duration} without a leader").format(duration=stop.text))
+        parts.append(f"after {stop.text} without a leader")
     more = ", ".join(parts) + "."
     has_stopped = any(one.has_stopped and stop.overlaps(one.since_ns, one.end_ns) for one in story.incidents)
     until_ns = stop.until_ns[1]
     if any(until_ns <= later.since_ns[1] <= until_ns + SETTLED_NS for later in story.stops if later is not stop):
         has_stopped = False  # it had no majority, and writes stayed stopped
-    return Line(stop.until_ns[1], "leader", what, more + (" " + _("Writes resumed.") if has_stopped else ""))
+    return Line(stop.until_ns[1], "leader", what, more + (" Writes resumed." if has_stopped else ""))
 
 
 def _what(one: ReportedIncident) -> str:
     """Return what happened as a sentence. The new leader has a line of its own, except after a transfer."""
-    node = _("{node}, the leader,").format(node=one.incident.node) if one.was_leader else one.incident.node
+    node = f"{one.incident.node}, the leader," if one.was_leader else one.incident.node
     new_leader = one.incident.new_leader if one.is_transfer else None
     return replace(one.incident, node=node, new_leader=new_leader, takeover_ns=None, until_ns=one.end_ns).sentence
 
@@ -566,7 +566,7 @@ def checks(story: Story, clock: Clock) -> list[tuple[str, str]]:
     """Return a question and its answer for each node and cause, most severe first."""
     found: dict[tuple[IncidentCause, str], tuple[str, str]] = {}
     for one in sorted(story.incidents, key=lambda one: (one.incident.cause not in _SEVERE, not one.has_stopped)):
-        cause, node = one.incident.cause, one.incident.node or _("the cluster")
+        cause, node = one.incident.cause, one.incident.node or "the cluster"
         question, event_type = _QUESTIONS[cause]
         if cause in ADVICE:
             answer = " ".join(what for what, _why in ADVICE[cause]).format(node=node)
@@ -575,7 +575,7 @@ def checks(story: Story, clock: Clock) -> list[tuple[str, str]]:
         found.setdefault((cause, node), (question.format(node=node), answer))
     if story.notable_stops and not found:
         at = clock.time(story.notable_stops[0].since_ns[1], digits=0)
-        return [(_("Why did the leader change?"), _advice("leader_change", "", at))]
+        return [("Why did the leader change?", _advice("leader_change", "", at))]
     return list(found.values())[: 2 * MAX_NAMES]
 
 
@@ -606,29 +606,29 @@ def compared(states: Sequence[ClusterState], rates: Sequence[float | None]) -> l
     healths = [assess(state) for state in states]
     known = [0.0 if one.has_leader is False else rate for one, rate in zip(healths, rates, strict=True)]
     return [
-        (_("Leader"), [_("none") if one.has_leader is False else one.leader or _("unknown") for one in healths]),
-        (_("Term"), [_("unknown") if one.term is None else count_text(one.term) for one in healths]),
-        (_("Reachable"), [_reachable(one) for one in healths]),
-        (_("Tolerates"), [_tolerance(one) for one in healths]),
-        (_("Commits"), [_("unknown") if rate is None else rate_text(rate) for rate in known]),
+        ("Leader", ["none" if one.has_leader is False else one.leader or "unknown" for one in healths]),
+        ("Term", ["unknown" if one.term is None else count_text(one.term) for one in healths]),
+        ("Reachable", [_reachable(one) for one in healths]),
+        ("Tolerates", [_tolerance(one) for one in healths]),
+        ("Commits", ["unknown" if rate is None else rate_text(rate) for rate in known]),
     ]
 
 
 def _reachable(health: ClusterHealth) -> str:
     total = len(health.members)
     if not total:
-        return _("unknown")
+        return "unknown"
     lost = sum(member.reachability in LOST for member in health.members.values())
     unknown = sum(member.reachability.value == "unknown" for member in health.members.values())
-    text = _("{n} of {total}").format(n=total - lost - unknown, total=total)
-    return _("{text}, {n} unknown").format(text=text, n=unknown) if unknown else text
+    text = f"{total - lost - unknown} of {total}"
+    return f"{text}, {unknown} unknown" if unknown else text
 
 
 def _tolerance(health: ClusterHealth) -> str:
     if health.is_quorum_lost:
-        return _("no majority")
+        return "no majority"
     if health.tolerance is None:
-        return _("unknown")
+        return "unknown"
     if not health.tolerance:
-        return _("no failure")
-    return ngettext("{n} failure", "{n} failures", health.tolerance).format(n=health.tolerance)
+        return "no failure"
+    return plural(health.tolerance, "failure")

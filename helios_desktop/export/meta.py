@@ -11,7 +11,7 @@ from helios_desktop.cluster.state import ClusterState, ObserverState
 from helios_desktop.events.event import Gap, timestamp_or_none
 from helios_desktop.events.event_filter import EventFilter
 from helios_desktop.export.source import EVERYTHING, SourceReader
-from helios_desktop.i18n import _, ngettext
+from helios_desktop.i18n import plural
 from helios_desktop.journal.bulk_reader import RecordingCounts
 from helios_desktop.journal.notes import Note
 from helios_desktop.journal.reader import LAST, JournalReader
@@ -277,7 +277,7 @@ def dialect(observer: ObserverState) -> str | None:
 
 
 def quality_lines(state: ClusterState) -> list[str]:
-    """Return one translated line per gateway that sent anything: what was received, lost and inferred."""
+    """Return one line per gateway that sent anything: what was received, lost and inferred."""
     return [
         _quality_line(observer, state)
         for observer in state.observers.values()
@@ -288,28 +288,27 @@ def quality_lines(state: ClusterState) -> list[str]:
 def _quality_line(observer: ObserverState, state: ClusterState) -> str:
     counters = observer.counters
     name = observer.name if observer.node in (None, observer.name) else f"{observer.name} ({observer.node})"
-    parts = [ngettext("{n} message", "{n} messages", observer.messages).format(n=observer.messages)]
+    parts = [plural(observer.messages, "message")]
     if is_numbered(observer):
-        parts.append(_("{n} dropped").format(n=observer.lost))
+        parts.append(f"{observer.lost} dropped")
     elif observer.is_go_gateway:
-        parts.append(_("about {n} dropped").format(n=counters.missed_statuses))
+        parts.append(f"about {counters.missed_statuses} dropped")
     for count, words in (
-        (observer.malformed, _("{n} malformed")),
-        (counters.unknown, _("{n} of unknown type")),
-        (counters.partly_parsed, _("{n} partially parsed")),
-        (counters.out_of_order, _("{n} out of order")),
+        (observer.malformed, "{n} malformed"),
+        (counters.unknown, "{n} of unknown type"),
+        (counters.partly_parsed, "{n} partially parsed"),
+        (counters.out_of_order, "{n} out of order"),
     ):
         if count:
             parts.append(words.format(n=count))
     gaps = _count_gaps(observer, state)
     if gaps:
-        parts.append(ngettext("{n} gap", "{n} gaps", gaps).format(n=gaps))
-    parts.append(_("{n} pushed").format(n=counters.pushed))
+        parts.append(plural(gaps, "gap"))
+    parts.append(f"{counters.pushed} pushed")
     if counters.inferred:  # only changes that the gateway should have pushed, so fewer than there are inferred events
-        parts.append(_("{n} not pushed, but inferred").format(n=counters.inferred))
+        parts.append(f"{counters.inferred} not pushed, but inferred")
     if counters.rest_responses:
-        responses = ngettext("{n} REST response", "{n} REST responses", counters.rest_responses)
-        parts.append(responses.format(n=counters.rest_responses))
+        parts.append(plural(counters.rest_responses, "REST response"))
     if observer.clock_offset_ns is not None:
-        parts.append(_("clock skew {offset:+d} ms").format(offset=round(observer.clock_offset_ns / _NS_PER_MS)))
+        parts.append(f"clock skew {round(observer.clock_offset_ns / _NS_PER_MS):+d} ms")
     return f"{name}: " + ", ".join(parts)

@@ -10,7 +10,6 @@ import msgspec
 from helios_desktop.events.event import Event
 from helios_desktop.export.atomic_file import ExportError
 from helios_desktop.export.event_json import event_record
-from helios_desktop.i18n import _
 from helios_desktop.protocol.timestamps import parse_timestamp
 
 MAX_GROUP_ROWS: Final = 20_000
@@ -129,5 +128,8 @@ def _import(name: str) -> Any:
     try:
         return importlib.import_module(name)
     except ImportError:
-        sentence = _("Parquet files need pyarrow. Run {command} in the project's folder, or choose another format.")
-        raise ExportError(sentence.format(command="pip install '.[parquet]'")) from None
+        sentence = (
+            "Parquet files need pyarrow. "
+            "Run pip install '.[parquet]' in the project's folder, or choose another format."
+        )
+        raise ExportError(sentence) from None

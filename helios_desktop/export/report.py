@@ -50,7 +50,7 @@ from helios_desktop.export.report_graphs import (
     lane,
     time_ticks,
 )
-from helios_desktop.i18n import _, ngettext
+from helios_desktop.i18n import plural
 from helios_desktop.journal.bulk_reader import Passage, RecordingCounts, snapshot
 from helios_desktop.journal.copying import TimeSlice, Within, stretches, unbroken
 from helios_desktop.journal.reader import JournalReader
@@ -237,7 +237,7 @@ def _collect(
     notes = [note for note in reader.notes() if note.at_ns < span[1] and (note.until_ns or note.at_ns) >= span[0]]
     is_simulated = any(session.end.is_simulated for session in sessions)
     return {
-        "program": _("Helios Desktop {version}").format(version=program_version()),
+        "program": f"Helios Desktop {program_version()}",
         "cluster": manifest.cluster or source.stem,
         "environment": "DEMO" if is_simulated else manifest.environment,
         "tint": story.health.level.value if story.is_open else "",
@@ -351,13 +351,13 @@ def _read_events(reader: JournalReader, chosen: EventFilter, work: _Work) -> tup
         work.step(0)
         if len(rows) >= MAX_EVENTS:
             break
-    kind = ngettext("{n} notable event.", "{n} notable events.", counted.total) if is_of_notable else ""
-    note = (kind or ngettext("{n} event.", "{n} events.", counted.total)).format(n=count_text(counted.total))
+    kind = (("{n} notable event.") if counted.total == 1 else ("{n} notable events.")) if is_of_notable else ""
+    note = (kind or (("{n} event.") if counted.total == 1 else ("{n} events."))).format(n=count_text(counted.total))
     if chosen.types is not None:
-        note += " " + _("Only these types: {types}.").format(types=", ".join(sorted(chosen.types)))
+        note += f" Only these types: {', '.join(sorted(chosen.types))}."
     if counted.total > len(rows):
-        more = _("The first {n} are shown. For all, use helios-desktop export, or a shorter range.")
-        note += " " + more.format(n=count_text(len(rows)))
+        more = f"The first {count_text(len(rows))} are shown. For all, use helios-desktop export, or a shorter range."
+        note += " " + more
     return rows, note
 
 
@@ -366,7 +366,7 @@ def _shortened(seen: Observation) -> Observation:
     omitted = len(seen.text) - MAX_RAW_LENGTH
     if omitted <= 0:
         return seen
-    more = _("… {n} more characters are in the recording.").format(n=count_text(omitted))
+    more = f"… {count_text(omitted)} more characters are in the recording."
     return replace(seen, text=seen.text[:MAX_RAW_LENGTH] + more)
 
 
@@ -377,32 +377,32 @@ def _shades(story: Story, span: Range, clock: Clock) -> list[Bar]:
     """Return the times without a leader, and those that were not recorded, as backgrounds of the graphs."""
     bars: list[Bar] = []
     for gap in story.missing:
-        add_bar(bars, "unrecorded", (gap.since_ns, gap.until_ns), span, clock, _("not recorded"))
+        add_bar(bars, "unrecorded", (gap.since_ns, gap.until_ns), span, clock, "not recorded")
     for stop in story.notable_stops:
-        add_bar(bars, "stop", (stop.since_ns[0], stop.until_ns[1]), span, clock, _("no leader"))
+        add_bar(bars, "stop", (stop.since_ns[0], stop.until_ns[1]), span, clock, "no leader")
     longest = max((bar for bar in bars if bar.kind == "stop"), key=lambda bar: bar.width, default=None)
     has_room = longest is not None and (longest.x >= _LABEL_WIDTH or longest.x + longest.width <= 100 - _LABEL_WIDTH)
     if longest is not None and has_room and len(story.notable_stops) <= _MAX_LABELLED:
-        longest.text = _("no leader")
+        longest.text = "no leader"
     return bars
 
 
 def _graphs(commits: Curve | None, curves: Curves, rates: Sequence[float | None], span: Range) -> list[Graph]:
     found = []
     if commits is not None:
-        notes = [_("highest: {value}").format(value=rate_text(commits.highest))]
+        notes = [f"highest: {rate_text(commits.highest)}"]
         if rates and rates[0] is not None and rates[-1] is not None:
             before, after = rate_text(rates[0]), rate_text(rates[-1])
-            notes = [_("before: {value}").format(value=before), _("after: {value}").format(value=after)]
-        found.append(graph(_("Commits"), notes, commits, rate_text))
+            notes = [f"before: {before}", f"after: {after}"]
+        found.append(graph("Commits", notes, commits, rate_text))
     for kind in ("peer", "rpc"):
         slowest = Curve(span)
         for key, curve in curves.of(kind):
             if key.stat == "p99":
                 slowest.add_highest(curve)
         if slowest.highest >= 0:
-            note = _("highest: {value}").format(value=latency_text(slowest.highest))
-            found.append(graph(_("p99 latency"), [note], slowest, latency_text))
+            note = f"highest: {latency_text(slowest.highest)}"
+            found.append(graph("p99 latency", [note], slowest, latency_text))
             break
     return found
 
@@ -417,21 +417,21 @@ def _latency_table(curves: Curves, clock: Clock) -> Table:
         texts = (_between(stats.get(stat)) for stat in ("p50", "p99"))
         highest = max(stats.values(), key=lambda curve: curve.highest)
         rows.append((name, *texts, clock.time(highest.highest_at_ns, 1)))
-    return _table((_("To"), "p50", "p99", _("Highest at")), rows)
+    return _table(("To", "p50", "p99", "Highest at"), rows)
 
 
 def _between(curve: Curve | None) -> str:
     if curve is None:
         return UNKNOWN
     lowest, highest = latency_text(curve.lowest), latency_text(curve.highest)
-    return highest if lowest == highest else _("{lowest} to {highest}").format(lowest=lowest, highest=highest)
+    return highest if lowest == highest else f"{lowest} to {highest}"
 
 
 def _gap_table(story: Story, clock: Clock) -> Table:
     """Return what was not recorded, and what each gateway did not report."""
     since_ns, until_ns = (story.sessions[0].since_ns, story.sessions[-1].until_ns) if story.sessions else (0, 0)
     found: list[tuple[int, int, str, str, int | None]] = [
-        (gap.since_ns, gap.until_ns, _("everything"), incident_story.gap_reason(gap), gap.lost or None)
+        (gap.since_ns, gap.until_ns, "everything", incident_story.gap_reason(gap), gap.lost or None)
         for gap in story.missing
     ]
     for session in story.sessions:
@@ -443,7 +443,7 @@ def _gap_table(story: Story, clock: Clock) -> Table:
         (who, why, clock.time(since_ns, 1), span_text(end_ns - since_ns), UNKNOWN if lost is None else count_text(lost))
         for since_ns, end_ns, who, why, lost in sorted(found, key=lambda gap: gap[:2])
     ]
-    return _table((_("From"), _("Reason"), _("Since"), _("Duration"), _("Messages lost")), rows)
+    return _table(("From", "Reason", "Since", "Duration", "Messages lost"), rows)
 
 
 def _quality_table(sessions: Sequence[RecordedPart]) -> Table:
@@ -458,8 +458,8 @@ def _quality_table(sessions: Sequence[RecordedPart]) -> Table:
         for name, record in records.items()
     ]
     head = (
-        *(_("Gateway"), _("Messages"), _("Dropped"), _("Dropped, estimated"), _("Malformed"), _("Out of order")),
-        *(_("Gaps"), _("Clock skew")),
+        *("Gateway", "Messages", "Dropped", "Dropped, estimated", "Malformed", "Out of order"),
+        *("Gaps", "Clock skew"),
     )
     return _table(head, rows)
 
@@ -474,18 +474,18 @@ def _source_text(sessions: Sequence[RecordedPart], missing: Sequence[object], *,
     gaps = len(missing) + sum(
         gap.until_ns is None or gap.until_ns > session.since_ns for session in sessions for gap in session.end.gaps
     )
-    text = _("Source: {gateways}, {messages}, {gaps}").format(
-        gateways=ngettext("{n} gateway", "{n} gateways", len(gateways)).format(n=len(gateways)),
-        messages=ngettext("{n} message", "{n} messages", messages).format(n=count_text(messages)),
-        gaps=ngettext("{n} gap", "{n} gaps", gaps).format(n=count_text(gaps)) if gaps else _("no gaps"),
+    text = "Source: {gateways}, {messages}, {gaps}".format(
+        gateways=plural(len(gateways), "gateway"),
+        messages=(f"{count_text(messages)} message" if messages == 1 else f"{count_text(messages)} messages"),
+        gaps=(f"{count_text(gaps)} gap" if gaps == 1 else f"{count_text(gaps)} gaps") if gaps else "no gaps",
     )
-    return text + (_("; names were replaced") if is_anonymised else "")
+    return text + ("; names were replaced" if is_anonymised else "")
 
 
 def _origin(source: Path, manifest: Manifest, clock: Clock) -> str:
-    text = _("{file}, recorded by Helios Desktop {version}. Report written by Helios Desktop {this} on {time}.")
-    return text.format(
-        file=source.name, version=manifest.program or UNKNOWN, this=program_version(), time=clock.full(time.time_ns())
+    return (
+        f"{source.name}, recorded by Helios Desktop {manifest.program or UNKNOWN}. "
+        f"Report written by Helios Desktop {program_version()} on {clock.full(time.time_ns())}."
     )
 
 
@@ -518,7 +518,6 @@ def _template() -> Template:
         finalize=visible,
     )
     environment.globals.update(
-        _=_,
         count_text=count_text,
         span_text=span_text,
         summary=summary,

@@ -17,7 +17,6 @@ from helios_desktop.cluster.series import SeriesBook, SeriesKey
 from helios_desktop.cluster.state import Role
 from helios_desktop.export.formatting import NO_BREAK_SPACE, Clock, span_text
 from helios_desktop.export.incident_story import RecordedPart, ReportedIncident
-from helios_desktop.i18n import _
 from helios_desktop.observation import STATUS_PERIOD_S
 from helios_desktop.protocol.timestamps import NS
 
@@ -105,24 +104,22 @@ def add_bar(bars: list[Bar], kind: str, of: Range, span: Range, clock: Clock, na
         last.width = round(end - last.x, 2)
         return
     text = name if kind in ("leader", "lost") else ""
-    title = _("{what}, {since} to {until}, {duration}").format(
-        what=name, since=clock.time(of[0]), until=clock.time(of[1]), duration=span_text(of[1] - of[0])
-    )
+    title = f"{name}, {clock.time(of[0])} to {clock.time(of[1])}, {span_text(of[1] - of[0])}"
     bars.append(Bar(kind, round(min(x, 100 - _MIN_WIDTH), 2), round(max(end - x, _MIN_WIDTH), 2), text, title))
 
 
 def _role_name(role: Role) -> str:
     match role:
         case Role.LEADER:
-            return _("leader")
+            return "leader"
         case Role.FOLLOWER:
-            return _("follower")
+            return "follower"
         case Role.CANDIDATE:
-            return _("candidate")
+            return "candidate"
         case Role.LEARNER:
-            return _("learner")
+            return "learner"
         case _:
-            return _("unknown")
+            return "unknown"
 
 
 # --- Graphs -----------------------------------------------------------------------------------------------------------

@@ -21,7 +21,6 @@ from msgspec.structs import replace
 from helios_desktop.events.event import Event, StoredFact, restore_fact, store_fact, summary
 from helios_desktop.events.event_filter import may_begin, seen_text, tokens
 from helios_desktop.events.event_types import Severity, current_name
-from helios_desktop.i18n import _
 from helios_desktop.journal.database import DamagedError, wrong_type_error
 from helios_desktop.observation import MONITOR, Int64, Kind, Observation
 from helios_desktop.protocol.codec import decode
@@ -296,9 +295,9 @@ def inflated(data: bytes | str) -> bytes:
     try:
         original = inflater.decompress(data, MAX_INFLATED)
     except zlib.error as error:
-        raise DamagedError(_("it has invalid text")) from error
+        raise DamagedError("it has invalid text") from error
     if not inflater.eof:
-        raise DamagedError(_("it contains an impossible size"))
+        raise DamagedError("it contains an impossible size")
     return original
 
 
@@ -315,7 +314,7 @@ def decode_observations(packed: bytes, count: int) -> list[Observation | None]:
     """Return the observations of a block that has `count`. Raises `DamagedError`."""
     lines = _decode_lines(_observation_lines, packed)
     if len(lines) != count:
-        raise DamagedError(_("a block of it has another length"))
+        raise DamagedError("a block of it has another length")
     return [None if line is None else _observation(line) for line in lines]
 
 
@@ -323,7 +322,7 @@ def decode_observation(packed: bytes, place: int) -> Observation | None:
     """Return one observation of a block, which is faster than to decode all. Raises `DamagedError`."""
     lines = inflated(packed).split(b"\n", place + 1)
     if place >= len(lines):
-        raise DamagedError(_("a block of it has another length"))
+        raise DamagedError("a block of it has another length")
     return decode_observations(lines[place], 1)[0]
 
 
@@ -415,7 +414,7 @@ def _block_events(lines: Sequence[_EventLine], header: BlockHeader) -> list[Bloc
 
 
 def _invalid_events() -> DamagedError:
-    return DamagedError(_("a block of it has invalid events"))
+    return DamagedError("a block of it has invalid events")
 
 
 def decode_header(row: Sequence[Any]) -> BlockHeader:
@@ -424,9 +423,9 @@ def decode_header(row: Sequence[Any]) -> BlockHeader:
         numbers = msgspec.convert(row[:6], tuple[int, int, int, int, int, int])
         header = BlockHeader(*numbers, _facets(row[6]), _decode_counts(row[7]), _decode_minutes(row[8]))
     except (msgspec.MsgspecError, UnicodeError, TypeError) as error:
-        raise DamagedError(_("it has invalid text")) from error
+        raise DamagedError("it has invalid text") from error
     if not 0 <= header.last_seq - header.first_seq < _MAX_LINES or len(header.facets) != len(header.counts):
-        raise DamagedError(_("it contains an impossible size"))
+        raise DamagedError("it contains an impossible size")
     return header
 
 
@@ -435,7 +434,7 @@ def decode_json(decode: "msgspec.json.Decoder[_T]", text: str | bytes) -> _T:
     try:
         return decode.decode(text)
     except (msgspec.MsgspecError, UnicodeError) as error:
-        raise DamagedError(_("it has invalid text")) from error
+        raise DamagedError("it has invalid text") from error
 
 
 @lru_cache(maxsize=256)
@@ -454,11 +453,11 @@ def _decode_lines(decode: Any, packed: bytes | str) -> Any:
     lines = inflated(packed)
     # A few kilobytes can inflate to millions of lines.
     if lines.count(b"\n") > _MAX_LINES:
-        raise DamagedError(_("it contains an impossible size"))
+        raise DamagedError("it contains an impossible size")
     try:
         return decode(lines)
     except (msgspec.MsgspecError, UnicodeError) as error:
-        raise DamagedError(_("it has invalid text")) from error
+        raise DamagedError("it has invalid text") from error
 
 
 def _observation(line: _ObservationLine) -> Observation:

@@ -22,7 +22,6 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 import msgspec
 import platformdirs
 
-from helios_desktop.i18n import _
 from helios_desktop.journal import schema, version_1
 from helios_desktop.journal.schema import SchemaError
 from helios_desktop.root import UntrustedError, check_opened, check_owner, is_trusted, resolve_output
@@ -201,7 +200,7 @@ class SeparateWalError(OSError):
     """Part of the file's contents is in its write-ahead log, which SQLite cannot read in a read-only folder."""
 
     def __init__(self) -> None:
-        super().__init__(errno.EROFS, _("part of it is in a separate log file, and its folder is read-only"))
+        super().__init__(errno.EROFS, "part of it is in a separate log file, and its folder is read-only")
 
 
 class GuardedConnection(sqlite3.Connection):
@@ -232,7 +231,7 @@ class GuardedConnection(sqlite3.Connection):
         try:
             return super().execute(sql, parameters)
         except OverflowError:
-            raise DamagedError(_("a number in it is too large")) from None
+            raise DamagedError("a number in it is too large") from None
 
     def _must_end(self) -> bool:
         self._steps += _CHECK_STEPS
@@ -386,7 +385,7 @@ def check_types(kind: type[T], row: object) -> T:
 
 def wrong_type_error() -> DamagedError:
     """Return the error for a value of the wrong type."""
-    return DamagedError(_("a value in it has the wrong type"))
+    return DamagedError("a value in it has the wrong type")
 
 
 def check_readable_without_wal(path: Path, error: sqlite3.OperationalError) -> None:
@@ -456,11 +455,11 @@ def _raising_damage() -> Iterator[None]:
         raise DamagedError(str(error)) from None
     except UnicodeDecodeError:
         # SQLite quotes the damaged text in its message, which Python cannot decode.
-        raise DamagedError(_("it has invalid text")) from None
+        raise DamagedError("it has invalid text") from None
 
 
 class LowDiskSpaceError(OSError):
-    """The free disk space is below the limit. The message is a translated clause."""
+    """The free disk space is below the limit. The message is a clause."""
 
     def __init__(self, clause: str) -> None:
         super().__init__(errno.ENOSPC, clause)
@@ -470,7 +469,7 @@ class AlreadyRecordingError(OSError):
     """Another process records this cluster."""
 
     def __init__(self) -> None:
-        super().__init__(errno.EBUSY, _("another process is recording this cluster"))
+        super().__init__(errno.EBUSY, "another process is recording this cluster")
 
 
 Failure = sqlite3.Error | OSError | DamagedError | SchemaError
@@ -489,38 +488,38 @@ def damage_reason(error: Failure) -> str:
     """Return what is damaged, as a clause. Only for errors for which `is_damage` is true."""
     # Python's message contains the statement and the text.
     if _is_broken_text(error):
-        return _("it has invalid text")
+        return "it has invalid text"
     if _code(error) in {sqlite3.SQLITE_INTERRUPT, sqlite3.SQLITE_TOOBIG}:
-        return _("it contains an impossible size")
+        return "it contains an impossible size"
     return str(error)
 
 
 def reason_of(error: Failure) -> str:
-    """Return the reason as a translated clause, such as “disk full”."""
+    """Return the reason as a clause, such as “disk full”."""
     if isinstance(error, SchemaError):
         return str(error)
     if is_damage(error):
-        return _("the file is damaged")
+        return "the file is damaged"
     if isinstance(error, LowDiskSpaceError | AlreadyRecordingError | SeparateWalError | UntrustedError):
         return str(error.strerror)
     if isinstance(error, OSError):
         return _errno_reason(error)
     match _code(error):
         case sqlite3.SQLITE_FULL:
-            return _("disk full")
+            return "disk full"
         case sqlite3.SQLITE_READONLY:
-            return _("the disk is read-only")
+            return "the disk is read-only"
         case sqlite3.SQLITE_CANTOPEN:
-            return _("the file cannot be opened")
+            return "the file cannot be opened"
         case sqlite3.SQLITE_PERM | sqlite3.SQLITE_AUTH:
-            return _("permission denied")
+            return "permission denied"
         case sqlite3.SQLITE_BUSY | sqlite3.SQLITE_LOCKED:
-            return _("another program has locked the file")
+            return "another program has locked the file"
         case sqlite3.SQLITE_IOERR if getattr(error, "sqlite_errorcode", None) == sqlite3.SQLITE_IOERR_WRITE:
             # SQLite reports an exceeded quota and a broken disk in the same way.
-            return _("write error: the disk is failing, or a quota is exceeded")
+            return "write error: the disk is failing, or a quota is exceeded"
         case sqlite3.SQLITE_IOERR:
-            return _("disk error")
+            return "disk error"
         case _:
             return str(error)
 
@@ -538,13 +537,13 @@ def _is_broken_text(error: Failure) -> bool:
 def _errno_reason(error: OSError) -> str:
     match error.errno:
         case errno.ENOSPC | errno.EDQUOT:
-            return _("disk full")
+            return "disk full"
         case errno.EROFS:
-            return _("the disk is read-only")
+            return "the disk is read-only"
         case errno.EACCES | errno.EPERM:
-            return _("permission denied")
+            return "permission denied"
         case errno.ENOENT | errno.ENOTDIR | errno.EEXIST:
-            return _("the folder does not exist")
+            return "the folder does not exist"
         case _:
             return error.strerror or str(error)
 

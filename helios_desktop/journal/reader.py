@@ -23,7 +23,6 @@ from msgspec import Struct
 
 from helios_desktop.events.event import Event
 from helios_desktop.events.event_types import Severity
-from helios_desktop.i18n import _
 from helios_desktop.journal.block import (
     BlockEvent,
     BlockHeader,
@@ -197,7 +196,7 @@ class JournalReader:
         ]
         for before, after in pairwise(blocks):
             if after.first_seq <= before.last_seq or after.first_event < before.end_event:
-                raise DamagedError(_("its rows are out of order"))  # reading them would never end
+                raise DamagedError("its rows are out of order")  # reading them would never end
         self._packed = {block: header for block, header in zip(found, blocks, strict=True) if block[1]}
         self._blocks, self._data_version = blocks, version
         return blocks
@@ -463,4 +462,4 @@ def _decode(decode: Callable[[str], T], text: str) -> T:
     try:
         return decode(text)
     except (msgspec.MsgspecError, UnicodeError) as error:
-        raise DamagedError(_("it has invalid text")) from error
+        raise DamagedError("it has invalid text") from error

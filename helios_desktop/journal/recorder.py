@@ -12,7 +12,6 @@ from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
-from helios_desktop.i18n import _
 from helios_desktop.journal import notes as rows
 from helios_desktop.journal.database import BUSY_S, FAILURES, is_damage, open_journal, reason_of
 from helios_desktop.journal.notes import Note, PutNote, RemoveNote
@@ -172,5 +171,5 @@ def _writing(path: Path) -> Iterator[sqlite3.Connection]:
     except FAILURES as error:
         if is_damage(error):
             raise unreadable(path, error) from error
-        sentence = _("Note not saved in {path}: {cause}. Save a copy of the recording in a writable folder.")
-        raise RecordingError(sentence.format(path=path, cause=reason_of(error))) from error
+        sentence = f"Note not saved in {path}: {reason_of(error)}. Save a copy of the recording in a writable folder."
+        raise RecordingError(sentence) from error

@@ -18,7 +18,6 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from helios_desktop.i18n import _
 from helios_desktop.journal.database import (
     FAILURES,
     PARTS,
@@ -50,11 +49,11 @@ MANIFEST: Final = "manifest"
 ANONYMISED: Final = "anonymised"
 """The key in `meta` of recordings with invented host names and addresses."""
 BETWEEN_RUNS: Final = "not recording"
-"""The reason of a gap between two runs. Programs read it, so it is never translated."""
+"""The reason of a gap between two runs. Programs read it, so it never changes."""
 _FILE_KEYS: Final = frozenset({MANIFEST, "indexed"})
 """Files of version 1 have the second one."""
 LET_GO: Final = "let go"
-"""The reason of a gap that retention left within a run. Programs read it, so it is never translated."""
+"""The reason of a gap that retention left within a run. Programs read it, so it never changes."""
 _encode: Final = msgspec.json.Encoder().encode
 _HEADER_BYTES: Final = 100
 _MAGIC: Final = b"SQLite format 3\x00"
@@ -221,25 +220,27 @@ def unreadable(path: Path, error: Failure) -> RecordingError:
     """Return the error for a file that could not be read."""
     command = f"helios-desktop trim {shlex.quote(str(path))} --recover --out {_recovered_name(path)}"
     if is_damage(error):
-        sentence = _("{path} is damaged ({cause}). Save what can still be read: {command}")
-        return RecordingError(sentence.format(path=path, cause=damage_reason(error), command=command), is_damaged=True)
+        sentence = f"{path} is damaged ({damage_reason(error)}). Save what can still be read: {command}"
+        return RecordingError(sentence, is_damaged=True)
     if isinstance(error, AlteredSchemaError):
-        sentence = _("Cannot open {path}: {cause}. Save what can still be read: {command}")
-        return RecordingError(sentence.format(path=path, cause=reason_of(error), command=command))
+        return RecordingError(f"Cannot open {path}: {reason_of(error)}. Save what can still be read: {command}")
     if isinstance(error, FileNotFoundError):
-        return RecordingError(_("{path} not found. Check whether it was moved or renamed.").format(path=path))
+        return RecordingError(f"{path} not found. Check whether it was moved or renamed.")
     if isinstance(error, IsADirectoryError):
-        return RecordingError(_("{path} is a folder. Choose a recording, a file named *.helios.").format(path=path))
+        return RecordingError(f"{path} is a folder. Choose a recording, a file named *.helios.")
     if isinstance(error, SeparateWalError):
-        sentence = _("Cannot open {path}: {cause}. Copy it together with {log} to a writable folder.")
-        return RecordingError(sentence.format(path=path, cause=reason_of(error), log=f"{path.name}{WAL_SUFFIX}"))
+        sentence = (
+            f"Cannot open {path}: {reason_of(error)}. "
+            f"Copy it together with {path.name}{WAL_SUFFIX} to a writable folder."
+        )
+        return RecordingError(sentence)
     if isinstance(error, SchemaError):
-        sentence = _("Cannot open {path}: {cause}. Open it with the program that wrote it.")
+        sentence = "Cannot open {path}: {cause}. Open it with the program that wrote it."
     elif isinstance(error, PermissionError):
-        sentence = _("Cannot open {path}: {cause}. Ask its owner for read permission, or open a copy.")
-        return RecordingError(sentence.format(path=path, cause=_("permission denied")))
+        sentence = f"Cannot open {path}: permission denied. Ask its owner for read permission, or open a copy."
+        return RecordingError(sentence)
     else:
-        sentence = _("Cannot read {path}: {cause}. Check whether its disk is connected, then try again.")
+        sentence = "Cannot read {path}: {cause}. Check whether its disk is connected, then try again."
     return RecordingError(sentence.format(path=path, cause=reason_of(error)))
 
 
@@ -251,11 +252,11 @@ def _recovered_name(path: Path) -> str:
 def nothing_readable(path: Path) -> RecordingError:
     """Return the error for a damaged file without any readable observation."""
     command = f"sqlite3 {shlex.quote(str(path))} .recover | sqlite3 {_recovered_name(path)}"
-    sentence = _(
-        "{path} is damaged, and no observation in it can be read. The sqlite3 shell from sqlite.org may repair it: "
-        "{command}"
+    sentence = (
+        f"{path} is damaged, and no observation in it can be read. The sqlite3 shell from sqlite.org may repair it: "
+        f"{command}"
     )
-    return RecordingError(sentence.format(path=path, command=command))
+    return RecordingError(sentence)
 
 
 @contextmanager
@@ -271,7 +272,7 @@ def reading(path: Path) -> Iterator[None]:
         raise
     except (msgspec.MsgspecError, ValueError, TypeError, OverflowError) as error:
         # SQLite accepts values of any type in any column.
-        raise unreadable(path, DamagedError(_("it has invalid text"))) from error
+        raise unreadable(path, DamagedError("it has invalid text")) from error
 
 
 @contextmanager
@@ -292,10 +293,12 @@ def _is_content_error(error: Failure) -> bool:
 def unwritable(path: Path, error: Failure) -> RecordingError:
     """Return the error for a recording that could not be written."""
     if is_damage(error) or _is_content_error(error):
-        sentence = _("Cannot write {path}: its source is damaged. Recover that first: helios-desktop trim --recover")
-        return RecordingError(sentence.format(path=path))
-    sentence = _("Cannot write {path}: {cause}. Choose another folder, or free some disk space, and try again.")
-    return RecordingError(sentence.format(path=path, cause=reason_of(error)))
+        sentence = f"Cannot write {path}: its source is damaged. Recover that first: helios-desktop trim --recover"
+        return RecordingError(sentence)
+    sentence = (
+        f"Cannot write {path}: {reason_of(error)}. Choose another folder, or free some disk space, and try again."
+    )
+    return RecordingError(sentence)
 
 
 def copy_whole(source: Path, target: Path) -> None:
@@ -377,8 +380,7 @@ def new_recording(target: Path) -> Iterator[NewFile]:
 def _refuse_locked(path: Path) -> None:
     """Raise `RecordingError` if another process is recording into this file."""
     if is_locked(path):
-        sentence = _("{path} is being written by another process. Choose another file name or folder.")
-        raise RecordingError(sentence.format(path=path))
+        raise RecordingError(f"{path} is being written by another process. Choose another file name or folder.")
 
 
 def _replace(new: Path, target: Path) -> None:
@@ -397,7 +399,7 @@ def _replace(new: Path, target: Path) -> None:
 
 def _refuse_folder(target: Path) -> None:
     if target.is_dir():
-        raise RecordingError(_("{path} is a folder. Add a file name.").format(path=target))
+        raise RecordingError(f"{target} is a folder. Add a file name.")
 
 
 def _sync(path: Path) -> None:
@@ -410,18 +412,16 @@ def _check_header(path: Path) -> None:
     with path.open("rb") as file:
         header = file.read(_HEADER_BYTES)
     if not header:
-        raise RecordingError(_("{path} is empty. Choose a recording, a file named *.helios.").format(path=path))
+        raise RecordingError(f"{path} is empty. Choose a recording, a file named *.helios.")
     if not header.startswith(_MAGIC):
-        sentence = _("{path} is not a Helios Desktop recording. Choose a recording, a file named *.helios.")
-        raise RecordingError(sentence.format(path=path))
+        raise RecordingError(f"{path} is not a Helios Desktop recording. Choose a recording, a file named *.helios.")
     log, size = Path(f"{path.resolve()}{WAL_SUFFIX}"), path.stat().st_size
     is_logged, is_one_page = header[18:19] == b"\x02", size == int.from_bytes(header[16:18])
     if is_logged and is_one_page and header[68:72] == bytes(4) and not log.exists():
         # If a recorder is killed early, everything is still in the log, even the application id.
-        sentence = _("{path} is empty without {log}, which was beside it. Copy that to the same folder.")
-        raise RecordingError(sentence.format(path=path, log=log.name))
+        raise RecordingError(f"{path} is empty without {log.name}, which was beside it. Copy that to the same folder.")
     if len(header) < _HEADER_BYTES or size < _min_size(header):
-        raise DamagedError(_("its end is missing"))
+        raise DamagedError("its end is missing")
 
 
 def _min_size(header: bytes) -> int:
@@ -442,5 +442,5 @@ def _check_tables(reader: JournalReader) -> None:
     except sqlite3.OperationalError as error:
         if not is_damage(error) and error.sqlite_errorcode == sqlite3.SQLITE_ERROR:
             is_missing = str(error).startswith("no such table")
-            raise DamagedError(_("a table is missing") if is_missing else str(error)) from error
+            raise DamagedError("a table is missing" if is_missing else str(error)) from error
         raise

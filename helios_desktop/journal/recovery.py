@@ -11,7 +11,6 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Any, Final
 
-from helios_desktop.i18n import _
 from helios_desktop.journal.block import KINDS, MAX_ROWS, KindNumber, encode_block, readable_observations
 from helios_desktop.journal.copying import copy_gaps
 from helios_desktop.journal.database import (
@@ -28,7 +27,7 @@ from helios_desktop.journal.writer import INSERT_BLOCK, RecordingGap
 from helios_desktop.observation import Observation
 
 DAMAGED: Final = "damaged"
-"""The reason of gaps that stand for lost observations. Programs read it, so it is never translated."""
+"""The reason of gaps that stand for lost observations. Programs read it, so it never changes."""
 
 _TABLES: Final[dict[str, tuple[str, Any]]] = {
     "name": ("id, text", tuple[int, str]),
@@ -150,9 +149,9 @@ class _Recovery:
         check_types(kind, row)
         # The pages of a hostile file can refer to each other, so that it seems to have endless rows.
         if row[0] < first:
-            raise DamagedError(_("its rows are out of order"))
+            raise DamagedError("its rows are out of order")
         if self._read_size > self._size:
-            raise DamagedError(_("it contains an impossible size"))
+            raise DamagedError("it contains an impossible size")
 
     def _insert(self, table: str, row: tuple[Any, ...]) -> None:
         places = ", ".join("?" * len(row))
@@ -253,7 +252,7 @@ class _Recovery:
         """Add the gaps, and return how many observations are missing in all."""
         count, last_ns, losses = self._count, self._last_ns, self._losses
         if not count or last_ns is None:
-            raise DamagedError(_("no observation can be read"))
+            raise DamagedError("no observation can be read")
         manifest = self._manifest()
         # The manifest of a recording has the exact number. Numbers can also be missing between two runs.
         lost = sum(loss.lost for loss in losses) + self._lost_at_end()

@@ -16,7 +16,6 @@ from typing import Final
 
 import msgspec
 
-from helios_desktop.i18n import _
 from helios_desktop.journal.age import Span, count_expired
 from helios_desktop.journal.database import LowDiskSpaceError
 from helios_desktop.protocol.timestamps import NS
@@ -116,7 +115,7 @@ class Retention:
                 # Check this here too: without writing there are no steps, and deleting may help by now.
                 self._is_short_of_disk(connection, read_segments(connection))
         if self._is_short and not self._can_help:
-            raise LowDiskSpaceError(_("less than {size} GB free").format(size=f"{self._limits().free_bytes / GIB:g}"))
+            raise LowDiskSpaceError(f"less than {self._limits().free_bytes / GIB:g} GB free")
 
     def step(self, connection: sqlite3.Connection) -> bool:
         """Delete a segment, or return some pages to the disk. Return whether there may be more to do."""

@@ -11,8 +11,6 @@ from contextlib import closing, suppress
 from functools import cache
 from typing import Final
 
-from helios_desktop.i18n import _
-
 APPLICATION_ID: Final = 0x48_45_4C_49
 """“HELI”, the `application_id` in the header of the file. `file` and this program recognise it."""
 
@@ -182,7 +180,7 @@ class AlteredSchemaError(SchemaError):
     """The file has tables, views, triggers or indexes that this program does not create."""
 
     def __init__(self) -> None:
-        super().__init__(_("another program changed its tables"))
+        super().__init__("another program changed its tables")
 
 
 def version() -> int:
@@ -209,10 +207,10 @@ def check(connection: sqlite3.Connection) -> int:
         (application,) = connection.execute("PRAGMA application_id").fetchone()
         (found,) = connection.execute("PRAGMA user_version").fetchone()
         if application != APPLICATION_ID:
-            raise SchemaError(_("it is a database of another program"))
+            raise SchemaError("it is a database of another program")
         if found > version():
-            later = _("a later version of this program wrote it (format {found}, this one reads up to {known})")
-            raise SchemaError(later.format(found=found, known=version()))
+            later = f"a later version of this program wrote it (format {found}, this one reads up to {version()})"
+            raise SchemaError(later)
         if found < 1 or not all(entry in _known_entries(found) for entry in connection.execute(_SCHEMA)):
             raise AlteredSchemaError
         return int(found)

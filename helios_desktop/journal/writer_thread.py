@@ -17,7 +17,6 @@ from enum import Enum, auto
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from helios_desktop.i18n import _
 from helios_desktop.journal.database import (
     FAILURES,
     AlreadyRecordingError,
@@ -285,7 +284,7 @@ class WriterThread:
             self._write_rest()
         except BaseException:
             self.status = replace(
-                self.status, is_recording=False, problem=_("the recorder failed: restart Helios Desktop")
+                self.status, is_recording=False, problem="the recorder failed: restart Helios Desktop"
             )
             opened(Opening.FAILED)
             raise
@@ -338,12 +337,12 @@ class WriterThread:
             started_ns = self.status.until_ns or started_ns if first is None else first.received_ns
             first_event = self.status.last_event + 1
         if writer.last_event >= first_event:
-            raise SchemaError(_("the clock was ahead when this file was recorded: restart Helios Desktop"))
+            raise SchemaError("the clock was ahead when this file was recorded: restart Helios Desktop")
         writer.describe(self._run.about)
-        unended = _("the program ended before everything was written")
+        unended = "the program ended before everything was written"
         writer.begin_run(started_ns, first_event, self._run.program, self._run.fold, unended=unended)
         if self._started_ns is not None:
-            lost = _("the earlier file was deleted or moved")
+            lost = "the earlier file was deleted or moved"
             writer.write([RecordingGap(self._started_ns, started_ns, lost, self._last_seq)])
             self.needs_checkpoint = True
         self._writer, self._started_ns, self._last_seq = writer, started_ns, writer.last_seq
@@ -454,7 +453,7 @@ class WriterThread:
         writer = self._writer
         if writer is None:
             return
-        self._queue.reason = _("the disk is too slow")
+        self._queue.reason = "the disk is too slow"
         self._last_seq = writer.last_seq
         last = next((item.observation for item in reversed(written) if isinstance(item, RecordedObservation)), None)
         for item in written:

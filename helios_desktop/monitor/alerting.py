@@ -11,7 +11,6 @@ from helios_desktop.cluster.health import DATA_LOSS_NS
 from helios_desktop.config.settings import AlertSettings
 from helios_desktop.events.event import Alert, Condition, Event, Incident, IncidentCause
 from helios_desktop.events.event_types import Severity
-from helios_desktop.i18n import _
 from helios_desktop.monitor.clock import shifted
 from helios_desktop.monitor.cluster_source import ClusterSource, environment_of
 from helios_desktop.monitor.notifications import Notification, Notifier
@@ -129,7 +128,7 @@ def _not_recording(source: ClusterSource) -> tuple[Condition, ...]:
     status = source.recording
     if status is None or not status.problem:
         return ()
-    text = _("Not recording: {reason}.").format(reason=status.problem)
+    text = f"Not recording: {status.problem}."
     return (Condition("not_recording", "", text, Severity.WARNING),)
 
 

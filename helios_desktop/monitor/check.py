@@ -6,7 +6,6 @@ from typing import Final
 
 from msgspec import Struct
 
-from helios_desktop.i18n import _
 from helios_desktop.monitor.cluster_config import ClusterConfig
 from helios_desktop.observation import Cause
 from helios_desktop.protocol.timestamps import NS
@@ -37,18 +36,18 @@ class CheckStep(StrEnum):
 
 
 _NAMES: Final = {
-    CheckStep.ADDRESS: _("Address"),
-    CheckStep.TLS: _("TLS"),
-    CheckStep.HTTP: _("HTTP"),
-    CheckStep.LOGIN: _("Login path"),
-    CheckStep.CREDENTIALS: _("Credentials"),
-    CheckStep.ADMIN: _("Administrator"),
-    CheckStep.SOCKET: _("WebSocket"),
-    CheckStep.STATUS: _("First status"),
-    CheckStep.DIALECT: _("Protocol"),
-    CheckStep.CLOCK: _("Clock"),
-    CheckStep.KINDS: _("Message types"),
-    CheckStep.LIMIT: _("Rate limit"),
+    CheckStep.ADDRESS: "Address",
+    CheckStep.TLS: "TLS",
+    CheckStep.HTTP: "HTTP",
+    CheckStep.LOGIN: "Login path",
+    CheckStep.CREDENTIALS: "Credentials",
+    CheckStep.ADMIN: "Administrator",
+    CheckStep.SOCKET: "WebSocket",
+    CheckStep.STATUS: "First status",
+    CheckStep.DIALECT: "Protocol",
+    CheckStep.CLOCK: "Clock",
+    CheckStep.KINDS: "Message types",
+    CheckStep.LIMIT: "Rate limit",
 }
 _REQUIRED: Final = {
     CheckStep.TLS: CheckStep.ADDRESS,
@@ -127,7 +126,7 @@ def failed(failure: Failure, advice: str = "") -> Finding:
 
 
 def step_name(step: CheckStep) -> str:
-    """Return the translated name of a step."""
+    """Return the name of a step."""
     return _NAMES[step]
 
 
@@ -160,7 +159,7 @@ async def check(
             failed_step = failed_steps.get(_REQUIRED.get(step, step))
             if failed_step is not None:
                 failed_steps[step] = failed_step
-                reason = _("Skipped: “{step}” failed.").format(step=step_name(failed_step))
+                reason = f"Skipped: “{step_name(failed_step)}” failed."
                 yield CheckResult(gateway, step, Outcome.SKIPPED, 0.0, reason)
                 continue
             started_ns = now_ns()

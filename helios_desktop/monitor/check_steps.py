@@ -14,7 +14,7 @@ import aiohttp
 from helios_desktop.cluster.fold import fold
 from helios_desktop.cluster.problems import EXPIRES_DAYS, find_problems
 from helios_desktop.cluster.state import ClusterState, ObserverState
-from helios_desktop.i18n import _, ngettext
+from helios_desktop.i18n import plural
 from helios_desktop.monitor.check import CheckStep, Finding, Outcome, failed, note, ok, skipped
 from helios_desktop.monitor.cluster_config import ClusterConfig
 from helios_desktop.observation import Cause, Observation, Phase
@@ -227,9 +227,7 @@ async def try_address(address: Address) -> Finding:
     except CallError as error:
         return failed(error.failure)
     if proxy is not None:
-        return skipped(
-            _("Skipped: the proxy {host}:{port} resolves the name.").format(host=proxy.host, port=proxy.port)
-        )
+        return skipped(f"Skipped: the proxy {proxy.host}:{proxy.port} resolves the name.")
     try:
         peer = await _connect(address, None)
     except (OSError, UnicodeError) as error:
@@ -237,16 +235,16 @@ async def try_address(address: Address) -> Finding:
     ip, port = peer.get_extra_info("peername")[:2]
     peer.abort()
     if ip == address.host:
-        return ok(_("Port {port} of {ip} is open.").format(ip=ip, port=port))
-    return ok(_("{host} is {ip}; port {port} is open.").format(host=address.host, ip=ip, port=port))
+        return ok(f"Port {port} of {ip} is open.")
+    return ok(f"{address.host} is {ip}; port {port} is open.")
 
 
 async def try_tls(address: Address, target: ClusterConfig, now_ns: int) -> Finding:
     """Do a TLS handshake, and check the certificate. `now_ns` is the wall clock."""
     if not address.is_encrypted:
-        return skipped(_("Skipped: http:// is not encrypted."))
+        return skipped("Skipped: http:// is not encrypted.")
     if proxy_of(address) is not None:
-        return skipped(_("Skipped: the next step checks the certificate, through the proxy."))
+        return skipped("Skipped: the next step checks the certificate, through the proxy.")
     try:
         peer = await _connect(address, target.tls or ssl.create_default_context(), target.tls_server_name)
     except (OSError, UnicodeError) as error:
@@ -255,13 +253,14 @@ async def try_tls(address: Address, target: ClusterConfig, now_ns: int) -> Findi
     version, certificate = connection.version(), connection.getpeercert()
     peer.abort()
     if not certificate:
-        return ok(_("{version}; the certificate is not checked.").format(version=version))
-    text = _("{version} with a trusted certificate: {subject}, issued by {issuer}").format(
-        version=version, subject=_name(certificate.get("subject")), issuer=_name(certificate.get("issuer"))
+        return ok(f"{version}; the certificate is not checked.")
+    text = (
+        f"{version} with a trusted certificate: "
+        f"{_name(certificate.get('subject'))}, issued by {_name(certificate.get('issuer'))}"
     )
     days = int(ssl.cert_time_to_seconds(certificate["notAfter"]) - now_ns / NS) // DAY_S
-    text += ngettext(", valid for {days} day.", ", valid for {days} days.", days).format(days=days)
-    return ok(text) if days >= EXPIRES_DAYS else note(text, _("Renew the certificate before it expires."))
+    text += f", valid for {days} day." if days == 1 else f", valid for {days} days."
+    return ok(text) if days >= EXPIRES_DAYS else note(text, "Renew the certificate before it expires.")
 
 
 async def try_session(address: Address, target: ClusterConfig, now_ns: Callable[[], int], status_s: float) -> Finding:
@@ -296,10 +295,10 @@ async def try_session(address: Address, target: ClusterConfig, now_ns: Callable[
         return Finding(Outcome.FAILED, explanation.sentence, explanation.next_step, observer.cause)
     status = observer.report.status.value
     if status.peers is None:
-        text = _("{node} is a learner, and does not know the other members.").format(node=status.node_id)
-        return note(text, _("Connect to a voting member."))
-    members = ngettext("the cluster has {n} member", "the cluster has {n} members", len(state.members))
-    text = _("{node} is {role} in term {term}; {members}.")
+        text = f"{status.node_id} is a learner, and does not know the other members."
+        return note(text, "Connect to a voting member.")
+    members = ("the cluster has {n} member") if len(state.members) == 1 else ("the cluster has {n} members")
+    text = "{node} is {role} in term {term}; {members}."
     members = members.format(n=len(state.members))
     text = text.format(node=status.node_id, role=status.state, term=status.term, members=members)
     problems = [problem for problem in find_problems(state, state.now_ns) if not problem.is_minor]
@@ -323,7 +322,7 @@ def _name(relative_names: object) -> str:
     """Return the common name of a subject or issuer, otherwise its organisation, otherwise all its fields."""
     fields = dict(_name_fields(relative_names))
     name = fields.get("commonName") or fields.get("organizationName") or ", ".join(fields.values())
-    return detail_of(name) or _("without a name")
+    return detail_of(name) or "without a name"
 
 
 def _name_fields(relative_names: object) -> Iterator[tuple[str, str]]:
@@ -363,20 +362,18 @@ class RestChecks:
             response = await self._read_status("")
         except CallError as error:
             # A port that requires TLS closes a plain connection without a response.
-            advice = "" if self._address.is_encrypted else _("Check the port. If it requires TLS, use https://.")
+            advice = "" if self._address.is_encrypted else "Check the port. If it requires TLS, use https://."
             return failed(error.failure, advice)
         if response.status == 401:
-            return ok(_("Gateway found; login required (401), as expected."))
+            return ok("Gateway found; login required (401), as expected.")
         failure = self._failure_of(response)
         if response.status >= 500 or 300 <= response.status < 400:
             return failed(failure)
         other = next((source.name for source in SOURCES.values() if source.default_port == self._address.port), "")
         if response.status in _NOT_FOUND and not other:
-            return ok(_("Response received. The next steps show whether this is a gateway."))
-        advice = _("If this is {name}, use {name}://{address}.").format(name=other, address=self._address.host_and_port)
-        return note(
-            _("Unexpected response instead of 401: {detail}.").format(detail=failure.detail), advice if other else ""
-        )
+            return ok("Response received. The next steps show whether this is a gateway.")
+        advice = f"If this is {other}, use {other}://{self._address.host_and_port}."
+        return note(f"Unexpected response instead of 401: {failure.detail}.", advice if other else "")
 
     async def try_login(self) -> Finding:
         """Find the login path, and log in. A rejected login is reported by the next step."""
@@ -384,7 +381,7 @@ class RestChecks:
         if not may_send:
             return failed(Failure(Cause.PLAIN_TEXT, self._address.host_and_port))
         if not self._target.credentials.has_login:
-            return skipped(_("Skipped: a token was given.") if self.token else _("Skipped: no username given."))
+            return skipped("Skipped: a token was given." if self.token else "Skipped: no username given.")
         failure = Failure(Cause.NOT_FOUND)
         for path in dict.fromkeys(path for path in (self._target.login_path, *LOGIN_PATHS) if path):
             try:
@@ -398,10 +395,10 @@ class RestChecks:
                         self._rejected_login = error.failure
                     case _:
                         return failed(error.failure)
-            return ok(_("{path} responds to logins.").format(path=path))
+            return ok(f"{path} responds to logins.")
         return failed(
             failure,
-            _("Check the address: the gateway has none of the paths {paths}.").format(paths=" ".join(LOGIN_PATHS)),
+            f"Check the address: the gateway has none of the paths {' '.join(LOGIN_PATHS)}.",
         )
 
     async def try_credentials(self) -> Finding:
@@ -414,22 +411,20 @@ class RestChecks:
         if not self.token:
             return Finding(
                 Outcome.FAILED,
-                _("No username or token given."),
-                _("Enter a username or a token."),
+                "No username or token given.",
+                "Enter a username or a token.",
                 Cause.BAD_CREDENTIALS,
             )
         expires_s = token_expiry_s(self.token)
         if expires_s is None:
-            return ok(_("Using the given token; when it expires is unknown."))
+            return ok("Using the given token; when it expires is unknown.")
         left_s = expires_s - self._now_ns() / NS
         if left_s <= 0:
             return note(
-                _("Using the given token; by this machine's clock it expired {ago} ago.").format(
-                    ago=_duration(-left_s)
-                ),
-                _("Get a new token, or sign in with a username."),
+                f"Using the given token; by this machine's clock it expired {_duration(-left_s)} ago.",
+                "Get a new token, or sign in with a username.",
             )
-        return ok(_("Using the given token (JWT), valid for {left}.").format(left=_duration(left_s)))
+        return ok(f"Using the given token (JWT), valid for {_duration(left_s)}.")
 
     async def try_admin(self) -> Finding:
         """Request the status with the token, which only administrators may read."""
@@ -441,34 +436,34 @@ class RestChecks:
         match response.status:
             case 200:
                 self.status, self.is_admin = response.text, True
-                return ok(_("User has the admin role."))
+                return ok("User has the admin role.")
             case 401 | 403:
                 return failed(failure)
             case 429:
                 return _as_warning(
                     failure,
-                    _("Other clients may be using the same account. The next steps show whether it has access."),
+                    "Other clients may be using the same account. The next steps show whether it has access.",
                 )
             case status if RAFT_NOT_ENABLED in response.text.lower() and status >= 500:
                 self.has_raft, self.is_admin = False, True
-                sentence = _("User has the admin role, but Raft is not enabled on this node ({detail}).")
+                sentence = "User has the admin role, but Raft is not enabled on this node ({detail})."
                 advice = explain(Cause.RAFT_NOT_ENABLED, "").next_step
                 return note(sentence.format(detail=failure.detail), advice, Cause.RAFT_NOT_ENABLED)
             case status if status in _NOT_FOUND:
                 # A gateway in front of another cluster has none.
-                return skipped(_("Skipped: no status over REST. The next steps show whether the user has access."))
+                return skipped("Skipped: no status over REST. The next steps show whether the user has access.")
             case _:
                 return _as_warning(failure)
 
     async def try_limit(self) -> Finding:
         """Return whether the gateway limited any request so far. No request is sent for this."""
         if not self._responses:
-            return skipped(_("Skipped: there was no response."))
+            return skipped("Skipped: there was no response.")
         if not self._is_limited:
-            return ok(_("No request was limited."))
+            return ok("No request was limited.")
         return note(
-            _("Rate limit exceeded (429): too many requests from this user."),
-            _("Wait a few seconds, and use a separate account for this program."),
+            "Rate limit exceeded (429): too many requests from this user.",
+            "Wait a few seconds, and use a separate account for this program.",
         )
 
     def redacted(self, text: str) -> str:
@@ -498,11 +493,11 @@ class RestChecks:
         expires_s = token_expiry_s(login.token)
         if expires_s is not None:
             left = _duration(expires_s - self._now_ns() / NS)
-            return _("Signed in; token (JWT) valid for {left}.").format(left=left)
+            return f"Signed in; token (JWT) valid for {left}."
         if login.expires_in is not None:
-            return _("Signed in; token valid for {left}.").format(left=_duration(login.expires_in))
+            return f"Signed in; token valid for {_duration(login.expires_in)}."
         left = _duration(self._target.opaque_token_life_s)
-        return _("Signed in; token lifetime unknown, assuming {left}.").format(left=left)
+        return f"Signed in; token lifetime unknown, assuming {left}."
 
 
 def _as_warning(failure: Failure, advice: str = "") -> Finding:
@@ -531,7 +526,7 @@ class SocketChecks:
             await self._socket.open(self._rest.token)
         except CallError as error:
             return self._explain_blocked_socket(error.failure)
-        return ok(_("WebSocket open."))
+        return ok("WebSocket open.")
 
     async def try_status(self) -> Finding:
         """Wait for the first status. If there is none, find out why from pings and REST."""
@@ -542,7 +537,7 @@ class SocketChecks:
         )
         if socket.status is not None and isinstance(socket.status.body, Status):
             status = self._describe_status(socket.status.body)
-            return ok(_("{status}, after {after} s.").format(status=status, after=f"{socket.age_s:.2f}"))
+            return ok(f"{status}, after {socket.age_s:.2f} s.")
         if socket.close_message is not None:
             return failed(Failure(Cause.SERVER_CLOSED, rest.redacted(socket.close_message)))
         if socket.malformed:
@@ -558,42 +553,38 @@ class SocketChecks:
         message = self._socket.status
         status = message.body if message is not None else decode_body("status", self._rest.status or "null")
         if not isinstance(status, Status):
-            return skipped(_("Skipped: only a status shows the protocol, and none was received."))
+            return skipped("Skipped: only a status shows the protocol, and none was received.")
         if status.node is not None:
-            return ok(_("Go gateway API; some data is polled over REST."))
+            return ok("Go gateway API; some data is polled over REST.")
         if message is not None and message.boot is not None and message.seq is not None:
-            return ok(_("Gateway of Helios Desktop (helios-gateway)."))
-        return ok(_("Documented API; all message types are pushed."))
+            return ok("Gateway of Helios Desktop (helios-gateway).")
+        return ok("Documented API; all message types are pushed.")
 
     async def try_clock(self) -> Finding:
         """Compare the clocks, with a new ping: an older pong may have been buffered."""
         trip = await self._socket.measure(PONG_TIMEOUT_S) if self._socket.counts else None
         if trip is None:
-            return note(_("Clock skew unknown: no reply to pings."))
+            return note("Clock skew unknown: no reply to pings.")
         trip_ms = trip.took_ns / 1e6
         if trip.offset_ns is None:
-            return note(_("Clock skew unknown, round trip {trip:.1f} ms.").format(trip=trip_ms))
+            return note(f"Clock skew unknown, round trip {trip_ms:.1f} ms.")
         offset_ms = round(trip.offset_ns / 1e6, 1) + 0.0  # never -0.0
-        text = _("Clock skew {offset:+.1f} ms, round trip {trip:.1f} ms.").format(offset=offset_ms, trip=trip_ms)
+        text = f"Clock skew {offset_ms:+.1f} ms, round trip {trip_ms:.1f} ms."
         if abs(offset_ms) <= max(MAX_CLOCK_SKEW_MS, trip_ms):
             return ok(text)
-        return note(text, _("Synchronise both clocks with NTP, or expect times to differ."))
+        return note(text, "Synchronise both clocks with NTP, or expect times to differ.")
 
     async def try_message_types(self) -> Finding:
         """Count the messages by type."""
         socket = self._socket
         if self._watch_s <= 0:
-            return skipped(_("Skipped: messages are not counted."))
+            return skipped("Skipped: messages are not counted.")
         await socket.receive_until(lambda: False, self._watch_s)
         seconds = round(max(socket.age_s, 0.0))
         if not socket.counts:
-            return note(
-                ngettext("No messages in {n} second.", "No messages in {n} seconds.", seconds).format(n=seconds)
-            )
+            return note(f"No messages in {plural(seconds, 'second')}.")
         kinds = ", ".join(f"{self._rest.redacted(kind)} {count}" for kind, count in sorted(socket.counts.items()))
-        text = ngettext("Received in {n} second: {kinds}.", "Received in {n} seconds: {kinds}.", seconds).format(
-            n=seconds, kinds=kinds
-        )
+        text = f"Received in {plural(seconds, 'second')}: {kinds}."
         if socket.close_message is not None:
             closed = explain(Cause.SERVER_CLOSED, self._rest.redacted(socket.close_message))
             return Finding(Outcome.NOTE, f"{text} {closed.sentence}", closed.next_step, Cause.SERVER_CLOSED)
@@ -605,14 +596,14 @@ class SocketChecks:
         # REST works with the same token, so only the WebSocket upgrade is blocked.
         advice = explain(Cause.SOCKET_BLOCKED, "").next_step
         if "http.Hijacker" in failure.detail:
-            text = _("REST works, but a plugin of the gateway blocks WebSockets ({detail}).")
-            advice = _("Add /ws/cluster to the skip_paths of the gateway's plugin http_access.")
+            text = "REST works, but a plugin of the gateway blocks WebSockets ({detail})."
+            advice = "Add /ws/cluster to the skip_paths of the gateway's plugin http_access."
         else:
-            text = _("REST works, but a proxy or firewall blocks WebSockets ({detail}).")
+            text = "REST works, but a proxy or firewall blocks WebSockets ({detail})."
         return Finding(Outcome.FAILED, text.format(detail=failure.detail), advice, Cause.SOCKET_BLOCKED)
 
     def _describe_status(self, status: Status) -> str:
         node, role = self._rest.redacted(status.node_id), self._rest.redacted(status.state or "")
         if status.term is None or not role:
-            return _("Status of {node}").format(node=node)
-        return _("Status of {node}: {role} in term {term}").format(node=node, role=role, term=status.term)
+            return f"Status of {node}"
+        return f"Status of {node}: {role} in term {status.term}"

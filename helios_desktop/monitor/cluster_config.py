@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, Final
 from helios_desktop.config.saved_clusters import Profile
 from helios_desktop.config.secrets import Secrets
 from helios_desktop.config.settings import RecordingSettings
-from helios_desktop.i18n import _
 from helios_desktop.journal.retention import DAY_S, GIB, RetentionLimits
 from helios_desktop.protocol.codec import decode_as, encode
 from helios_desktop.protocol.messages import Malformed
@@ -128,18 +127,18 @@ def trust(addresses: Iterable[Address], certificates: CertificateFiles) -> ssl.S
             context.load_cert_chain(path, certificates.key_file or None, password=_refuse_password)
     except ssl.SSLError:
         if path == certificates.cert_file:
-            sentence = _("{path} and its private key do not belong together, or are no PEM files. Check both.")
-            raise TrustError(sentence.format(path=path)) from None
-        raise TrustError(_("{path} contains no certificates. Choose a PEM file.").format(path=path)) from None
+            sentence = f"{path} and its private key do not belong together, or are no PEM files. Check both."
+            raise TrustError(sentence) from None
+        raise TrustError(f"{path} contains no certificates. Choose a PEM file.") from None
     except OSError as error:
         # OpenSSL does not say which of the two files it cannot read.
         path = f"{path}, {certificates.key_file}" if path == certificates.cert_file else path
         reason = error.strerror or os.strerror(error.errno or 0)
     except ValueError:
-        reason = _("invalid file name")  # the file of saved clusters can contain a null character
+        reason = "invalid file name"  # the file of saved clusters can contain a null character
     else:
         return context
-    raise TrustError(_("Cannot read {path}: {reason}. Check name and permissions.").format(path=path, reason=reason))
+    raise TrustError(f"Cannot read {path}: {reason}. Check name and permissions.")
 
 
 def _refuse_password() -> str:
@@ -185,8 +184,8 @@ class DemoAccess:
                     await self._log_in(http)
                     status, text = await self._post(http, fault)
         except (aiohttp.ClientError, TimeoutError) as error:
-            return _("Demo gateway unreachable: {reason}").format(reason=str(error) or type(error).__name__)
-        return None if status == 200 else _("The demo gateway rejected the fault: {reason}").format(reason=text)
+            return f"Demo gateway unreachable: {str(error) or type(error).__name__}"
+        return None if status == 200 else f"The demo gateway rejected the fault: {text}"
 
     async def _log_in(self, http: "aiohttp.ClientSession") -> None:
         body = encode(LoginRequest(self.username, self.password))

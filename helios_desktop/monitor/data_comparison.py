@@ -7,7 +7,7 @@ from typing import Final
 
 from helios_desktop.cluster.data_comparison import ComparedData, comparisons
 from helios_desktop.cluster.state import ClusterState
-from helios_desktop.i18n import _, names_text
+from helios_desktop.i18n import names_text
 from helios_desktop.sources.helios.failures import CallError
 from helios_desktop.sources.source import ComparingSession
 
@@ -33,30 +33,30 @@ class ComparisonResult:
 
     @property
     def lines(self) -> list[str]:
-        """The result, who was not compared and why, and what to do, as translated sentences."""
-        no_result = _("No result: fewer than two members could be compared.")
+        """The result, who was not compared and why, and what to do, as sentences."""
+        no_result = "No result: fewer than two members could be compared."
         lines = [no_result if self.compared is None else self.compared.text]
         for node, reason in self.not_compared.items():
-            lines.append(_("{node} was not compared: {reason}.").format(node=node, reason=reason))
+            lines.append(f"{node} was not compared: {reason}.")
         if self.compared is not None and len(self.compared.groups) > 1:
             lines.append(self._advice(self.compared))
         return lines
 
     def _advice(self, compared: ComparedData) -> str:
         if not compared.is_confirmed:
-            return _("Change nothing, and compare again.")
+            return "Change nothing, and compare again."
         largest, *others = compared.groups
         different = list(chain.from_iterable(others))
         if len(largest) <= len(different) + len(self.not_compared):
-            return _(
-                "A second comparison confirmed that. Back up the data of all members, and delete nothing: no majority "
-                "has the same data, so it is unknown whose data is right."
+            return (
+                "A second comparison confirmed that. Back up the data of all members, and delete nothing: "
+                "no majority has the same data, so it is unknown whose data is right."
             )
-        return _(
+        return (
             "A second comparison confirmed that. Back up the data of all members. Then make sure that the leader is "
-            "one of {majority}, and replace {names}: remove one member at a time, and add it again with an empty "
-            "folder."
-        ).format(majority=names_text(largest), names=names_text(different))
+            f"one of {names_text(largest)}, and replace {names_text(different)}: "
+            "remove one member at a time, and add it again with an empty folder."
+        )
 
 
 async def compare_data(
@@ -73,14 +73,14 @@ async def compare_data(
         compared = comparisons(get_state()).get(number)
         if compared is None or compared.is_confirmed or not (compared.incomparable or len(compared.groups) > 1):
             break
-    reasons = dict.fromkeys(sorted(get_state().members), _("not connected"))
-    reasons |= dict.fromkeys(sessions, _("its response is not a hash")) | errors
+    reasons = dict.fromkeys(sorted(get_state().members), "not connected")
+    reasons |= dict.fromkeys(sessions, "its response is not a hash") | errors
     if compared is None:
         return ComparisonResult(None, reasons)
-    reasons |= dict.fromkeys(compared.incomparable, _("the history was compacted between its hash and the others"))
+    reasons |= dict.fromkeys(compared.incomparable, "the history was compacted between its hash and the others")
     if not (compared.groups or compared.incomparable):
         only = get_state().observers[compared.evidence.observation.observer].node or ""
-        reasons[only] = _("no other member has sent a hash")
+        reasons[only] = "no other member has sent a hash"
     for node in chain.from_iterable(compared.groups):
         reasons.pop(node, None)
     return ComparisonResult(compared if compared.groups else None, reasons)

@@ -8,7 +8,6 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from helios_desktop.i18n import _
 from helios_desktop.monitor.cluster_config import ClusterConfig, DemoAccess
 from helios_desktop.monitor.monitor import Monitor
 from helios_desktop.sources.helios.credentials import RefusedPasswords
@@ -209,7 +208,7 @@ class Fleet:
             return  # another task watches it now
         error = None if task.cancelled() else task.exception()
         if error is not None:
-            opened.message = _("The monitor stopped because of an error in Helios Desktop: {error}").format(error=error)
+            opened.message = f"The monitor stopped because of an error in Helios Desktop: {error}"
         opened.is_ready.set()
         self._notify()
 

@@ -28,7 +28,6 @@ from yarl import URL
 from helios_desktop.cluster.health import age_text
 from helios_desktop.config.settings import AlertSettings
 from helios_desktop.events.event_types import Severity
-from helios_desktop.i18n import _
 from helios_desktop.monitor.check import Outcome
 from helios_desktop.observation import Cause
 from helios_desktop.protocol.timestamps import NS, format_timestamp
@@ -82,11 +81,11 @@ class Target(StrEnum):
     COMMAND = "command"
 
 
-_TARGET_NAMES: Final = {Target.WEBHOOK: _("Webhook"), Target.COMMAND: _("Command")}
+_TARGET_NAMES: Final = {Target.WEBHOOK: "Webhook", Target.COMMAND: "Command"}
 
 
 def target_name(target: Target) -> str:
-    """Return the translated name of a target."""
+    """Return the name of a target."""
     return _TARGET_NAMES[target]
 
 
@@ -160,7 +159,7 @@ class Notifier:
         """Send a test notification once, and return one result per target that is set. Does not need `run`."""
         now_ns = time.time_ns()
         test = Notification(
-            "Helios Desktop", "TEST", "test", False, Severity.INFO, _("This is a test notification."), now_ns
+            "Helios Desktop", "TEST", "test", False, Severity.INFO, "This is a test notification.", now_ns
         )
         targets = [target for target in Target if self._setting(target)]
         return tuple(await asyncio.gather(*(self._test(target, test) for target in targets)))
@@ -205,8 +204,8 @@ class Notifier:
         except _DeliveryError:
             raise
         except Exception as error:  # noqa: BLE001 - its message is not logged, because it can contain the URL
-            sentence = _("Delivery failed because of an internal error ({error}).").format(error=error_name(error))
-            raise _DeliveryError(sentence, _("If it persists, please report this bug."), is_temporary=True) from None
+            sentence = f"Delivery failed because of an internal error ({error_name(error)})."
+            raise _DeliveryError(sentence, "If it persists, please report this bug.", is_temporary=True) from None
 
 
 def notification_record(notification: Notification) -> dict[str, str | None]:
@@ -220,13 +219,13 @@ def notification_record(notification: Notification) -> dict[str, str | None]:
         for text in (notification.cluster, notification.environment, notification.id, notification.text)
     )
     since_ns, until_ns = notification.since_ns, notification.until_ns
-    name = _("{cluster} ({environment})").format(cluster=cluster, environment=environment) if environment else cluster
+    name = f"{cluster} ({environment})" if environment else cluster
     if notification.is_resolved:
-        text = _("Resolved: {cluster}: {summary}").format(cluster=name, summary=summary)
+        text = f"Resolved: {name}: {summary}"
         if until_ns is not None:
-            text = _("{text} It lasted {duration}.").format(text=text, duration=age_text(until_ns - since_ns))
+            text = f"{text} It lasted {age_text(until_ns - since_ns)}."
     else:
-        text = _("{severity}: {cluster}: {summary} Since {time} UTC.").format(
+        text = "{severity}: {cluster}: {summary} Since {time} UTC.".format(
             severity=notification.severity.name.capitalize(),
             cluster=name,
             summary=summary,
@@ -257,7 +256,7 @@ async def _post(webhook: str, record: Mapping[str, str | None]) -> str:
         url = URL(webhook)
         address = Address("https" if url.scheme == "https" else "http", url.host or "", url.port or 80)
     except ValueError:
-        raise _DeliveryError(_("The URL of the webhook is invalid."), _("Copy it again.")) from None
+        raise _DeliveryError("The URL of the webhook is invalid.", "Copy it again.") from None
     body = msgspec.json.encode({**record, "text": (record["text"] or "").translate(_CHAT_ESCAPES)})
     proxy = None
     try:
@@ -280,13 +279,13 @@ async def _post(webhook: str, record: Mapping[str, str | None]) -> str:
         failure = failure_of_request(error, address, proxy)
     else:
         _check_status(address.host, status, retry_after_s)
-        return _("Delivered to {host}.").format(host=address.host)
-    message = explain(failure.cause, failure.detail, _("webhook"))
+        return f"Delivered to {address.host}."
+    message = explain(failure.cause, failure.detail, "webhook")
     if failure.cause is Cause.TLS:
-        advice = _("Check the URL. If the certificate is from your own CA, set SSL_CERT_FILE to its file.")
+        advice = "Check the URL. If the certificate is from your own CA, set SSL_CERT_FILE to its file."
         raise _DeliveryError(message.sentence, advice, is_temporary=True)
     if failure.cause is Cause.NOT_HELIOS:
-        raise _DeliveryError(_("The response of {host} is not HTTP.").format(host=address.host), _("Check the port."))
+        raise _DeliveryError(f"The response of {address.host} is not HTTP.", "Check the port.")
     raise _DeliveryError(message.sentence, message.next_step, is_temporary=True)
 
 
@@ -297,17 +296,17 @@ def _check_status(host: str, status: int, retry_after_s: float) -> None:
     # The body is not quoted, because it can repeat the URL.
     answer = f"{status} {responses.get(status, '')}".rstrip()
     if 300 <= status < 400:
-        sentence, advice = _("{host} redirects to another address ({status})."), _("Use the URL of that address.")
+        sentence, advice = "{host} redirects to another address ({status}).", "Use the URL of that address."
     elif status >= 500 or status in {_REQUEST_TIMEOUT, TOO_MANY_REQUESTS}:
         raise _DeliveryError(
-            _("{host} cannot accept the notification now ({status}).").format(host=host, status=answer),
-            _("Try again later."),
+            f"{host} cannot accept the notification now ({answer}).",
+            "Try again later.",
             is_temporary=True,
             retry_after_s=retry_after_s,
         )
     else:
-        sentence = _("{host} rejected the notification ({status}).")
-        advice = _("Check the URL, and that the webhook still exists.")
+        sentence = "{host} rejected the notification ({status})."
+        advice = "Check the URL, and that the webhook still exists."
     raise _DeliveryError(sentence.format(host=host, status=answer), advice)
 
 
@@ -335,7 +334,7 @@ async def _run(command: str, record: Mapping[str, str | None]) -> str:
     try:
         arguments = shlex.split(command)
     except ValueError:
-        raise _DeliveryError(_("The command has a quote without its end."), _("Correct it in the settings.")) from None
+        raise _DeliveryError("The command has a quote without its end.", "Correct it in the settings.") from None
     program = arguments[0]
     environment = {f"HELIOS_{key.upper()}": value or "" for key, value in record.items()}
     try:
@@ -346,15 +345,15 @@ async def _run(command: str, record: Mapping[str, str | None]) -> str:
         )
     except UntrustedError as error:
         raise _DeliveryError(
-            _("Cannot run {program}: {reason}.").format(program=program, reason=error),
-            _("Copy it to a folder that only root can change."),
+            f"Cannot run {program}: {error}.",
+            "Copy it to a folder that only root can change.",
         ) from None
     except (OSError, ValueError) as error:
         number = error.errno if isinstance(error, OSError) else None
-        reason = os.strerror(number) if number else _("invalid characters")
+        reason = os.strerror(number) if number else "invalid characters"
         raise _DeliveryError(
-            _("Cannot run {program}: {reason}.").format(program=program, reason=reason),
-            _("Use the full path of a program, and make sure that you can execute it."),
+            f"Cannot run {program}: {reason}.",
+            "Use the full path of a program, and make sure that you can execute it.",
             is_temporary=number in _NO_RESOURCES,
         ) from None
     try:
@@ -368,10 +367,10 @@ async def _run(command: str, record: Mapping[str, str | None]) -> str:
                 async with asyncio.timeout(_LAST_OUTPUT_S):
                     await process.is_output_closed.wait()
     except TimeoutError:
-        sentence = _("{program} did not exit within {limit:.0f} s, and was stopped.")
+        sentence = f"{program} did not exit within {COMMAND_TIMEOUT_S:.0f} s, and was stopped."
         raise _DeliveryError(
-            sentence.format(program=program, limit=COMMAND_TIMEOUT_S),
-            _("Run it in a terminal to see what it waits for."),
+            sentence,
+            "Run it in a terminal to see what it waits for.",
             is_temporary=True,
         ) from None
     finally:
@@ -381,8 +380,8 @@ async def _run(command: str, record: Mapping[str, str | None]) -> str:
     code = transport.get_returncode()
     if code:
         raise _DeliveryError(
-            _("{program} failed with exit code {code}.").format(program=program, code=code),
-            _("Run it in a terminal, or see its output in the log."),
+            f"{program} failed with exit code {code}.",
+            "Run it in a terminal, or see its output in the log.",
             is_temporary=True,
         )
-    return _("{program} exited with code 0.").format(program=program)
+    return f"{program} exited with code 0."

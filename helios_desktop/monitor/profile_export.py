@@ -13,7 +13,6 @@ from msgspec.structs import asdict, replace
 
 from helios_desktop.config.saved_clusters import Profile, ProfileError, new_id, read_profiles, table_of
 from helios_desktop.config.text_file import FileError, read_whole, with_entry
-from helios_desktop.i18n import _
 from helios_desktop.sources.helios.address import AddressError, parse_addresses
 
 _LOCAL_SETTINGS: Final = {"ca_file": "", "cert_file": "", "key_file": "", "allows_plain_text": False, "login_path": ""}
@@ -52,13 +51,12 @@ class Incoming:
 
 def exported(profiles: Iterable[Profile]) -> str:
     """Return the text of the file. Raises `ProfileError` for an invalid address, since it may contain a password."""
-    text = _("# Clusters of Helios Desktop, without passwords and tokens. Import them under “Saved clusters”.") + "\n"
+    text = "# Clusters of Helios Desktop, without passwords and tokens. Import them under “Saved clusters”." + "\n"
     for profile in profiles:
         try:
             parse_addresses("\n".join(profile.addresses))
         except AddressError as error:
-            sentence = _("“{name}” cannot be exported: {reason}")
-            raise ProfileError(sentence.format(name=profile.name, reason=error)) from None
+            raise ProfileError(f"“{profile.name}” cannot be exported: {error}") from None
         text = with_entry(text, ("profiles", profile.id), table_of(replace(profile, **_LOCAL_SETTINGS)))
     return text
 

@@ -27,7 +27,6 @@ from helios_desktop.cluster.series import SamplesError, longest_samples, split_s
 from helios_desktop.cluster.state import ClusterState
 from helios_desktop.events import event
 from helios_desktop.events.event_types import EVENT_TYPES
-from helios_desktop.i18n import _
 from helios_desktop.journal.anonymise import Anonymiser, HostFinder
 from helios_desktop.journal.block import inflated
 from helios_desktop.journal.copying import (
@@ -196,7 +195,7 @@ def merge(
         work = Progress(_size(slices), progress, is_cancelled)
         parts = merge_parts(list(readers.values()), slices, work.advance)
         if not parts:
-            raise RecordingError(_("Nothing to merge: these recordings are empty. Choose others."))
+            raise RecordingError("Nothing to merge: these recordings are empty. Choose others.")
         new = stack.enter_context(new_recording(target))
         for path, of_path in groupby(parts, key=lambda part: part.time_slice.path):
             _copy(new, readers[path], list(of_path), work)
@@ -222,8 +221,7 @@ def insert(source: Path, journal: Path, gap_since_ns: int, newer: RunKey | None)
             key = _run_key(time_slice)
             join = partial(_join, reader, part) if newer in {None, key} else None
             if not insert_part(reader, connection, part, gap_since_ns, join):
-                sentence = _("{path} has no room for older data: it is too large, or had a wrong clock.")
-                raise RecordingError(sentence.format(path=journal))
+                raise RecordingError(f"{journal} has no room for older data: it is too large, or had a wrong clock.")
             newer = key
     return newer
 
@@ -233,8 +231,7 @@ def _reading(source: Path, target: Path) -> Iterator[JournalReader]:
     """Read a file as it is now, even if it is written meanwhile."""
     with opened(source) as reader:
         if target.exists() and target.samefile(source):
-            sentence = _("{path} is the source recording. Choose another file name.")
-            raise RecordingError(sentence.format(path=target))
+            raise RecordingError(f"{target} is the source recording. Choose another file name.")
         reader.connection.execute("BEGIN")
         yield reader
 
@@ -265,8 +262,8 @@ def _size(slices: Sequence[TimeSlice]) -> int:
 
 def _empty(source: Path, *, has_bounds: bool) -> str:
     if has_bounds:
-        return _("Nothing to save: {path} has no data in this time range. Choose another one.").format(path=source)
-    return _("Nothing to save: {path} has no data yet.").format(path=source)
+        return f"Nothing to save: {source} has no data in this time range. Choose another one."
+    return f"Nothing to save: {source} has no data yet."
 
 
 def merged_meta(readers: Sequence[JournalReader], *, is_one_cluster: bool) -> Mapping[str, str]:
@@ -277,18 +274,18 @@ def merged_meta(readers: Sequence[JournalReader], *, is_one_cluster: bool) -> Ma
     metas = [cluster_meta(reader.meta()) for reader in readers]
     names = sorted({_cluster_name(about) for about in metas if about.get("cluster")})
     if len(names) > 1 and not is_one_cluster:
-        sentence = _(
-            "These recordings are from different clusters: {names}. If this is one cluster with several names, add "
-            "--one-cluster."
+        sentence = (
+            f"These recordings are from different clusters: {', '.join(names)}. "
+            "If this is one cluster with several names, add --one-cluster."
         )
-        raise RecordingError(sentence.format(names=", ".join(names)))
+        raise RecordingError(sentence)
     for reader, about in zip(readers, metas, strict=True):
         if ANONYMISED in about and len(metas) > 1:
-            sentence = _(
-                "{path} has invented host names, which can stand for other hosts in another recording. "
+            sentence = (
+                f"{reader.path} has invented host names, which can stand for other hosts in another recording. "
                 "Merge the original recordings first, then anonymise the result."
             )
-            raise RecordingError(sentence.format(path=reader.path))
+            raise RecordingError(sentence)
     sources = dict.fromkeys(address for about in metas for address in about.get("sources", "").split())
     merged: dict[str, str] = {}
     for about in reversed(metas):
@@ -477,8 +474,7 @@ def rebuild(
     Raises `RecordingError`, also if no observation can be read, and `CancelledError`.
     """
     if target.exists() and target.samefile(source):
-        sentence = _("{path} is the source recording. Choose another file name.")
-        raise RecordingError(sentence.format(path=target))
+        raise RecordingError(f"{target} is the source recording. Choose another file name.")
     try:
         return Rebuilt(_rebuild_whole(source, target, maker, progress, is_cancelled), 0)
     except RecordingError as error:

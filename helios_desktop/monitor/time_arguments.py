@@ -7,7 +7,6 @@ from datetime import UTC, datetime, time, timedelta, tzinfo
 from decimal import Decimal
 from typing import Final
 
-from helios_desktop.i18n import _
 from helios_desktop.protocol.timestamps import NS, parse_timestamp
 
 _SPAN: Final = re.compile(r"(?:\d+(?:\.\d+)?[smhd])+|\d+(?:\.\d+)?", re.ASCII)
@@ -49,7 +48,7 @@ def parse_span(text: str) -> int:
     if _SPAN.fullmatch(text):
         span_ns = round(sum(Decimal(count) * _UNITS_S[unit] * NS for count, unit in _PART.findall(text)))
     if not 0 < span_ns < _MAX_NS:
-        raise InstantError(_("Invalid duration “{text}”: use 90s, 30m or 1h30m.").format(text=text))
+        raise InstantError(f"Invalid duration “{text}”: use 90s, 30m or 1h30m.")
     return span_ns
 
 
@@ -64,8 +63,7 @@ def parse_instant(text: str) -> Instant:
             return TimeOfDay(hour, minute, second)
     at_ns = parse_timestamp(text)
     if at_ns is None or abs(at_ns) > _MAX_NS:
-        sentence = _("Invalid time “{text}”: use 2024-01-15T10:30:00+01:00, 10:30 or -30m (before the end).")
-        raise InstantError(sentence.format(text=text))
+        raise InstantError(f"Invalid time “{text}”: use 2024-01-15T10:30:00+01:00, 10:30 or -30m (before the end).")
     return at_ns
 
 
@@ -93,15 +91,9 @@ def _resolve_time_of_day(clock: TimeOfDay, first_ns: int, last_ns: int, zone: tz
         return times[0]  # the recording is of one day
     text = f"{clock.hour:02d}:{clock.minute:02d}:{clock.second:02d}"
     if not recorded:
-        raise InstantError(
-            _("{text} is outside the recording ({first} to {last}).").format(
-                text=text, first=_format(first_ns, zone), last=_format(last_ns, zone)
-            )
-        )
+        raise InstantError(f"{text} is outside the recording ({_format(first_ns, zone)} to {_format(last_ns, zone)}).")
     raise InstantError(
-        _("The recording contains {text} more than once: add the date, like {time}.").format(
-            text=text, time=_format(recorded[-1], zone)
-        )
+        f"The recording contains {text} more than once: add the date, like {_format(recorded[-1], zone)}."
     )
 
 

@@ -10,7 +10,6 @@ from PySide6.QtCore import QFileSystemWatcher, QObject, QSettings, QTimer, Signa
 
 from helios_desktop.config.settings import Settings
 from helios_desktop.config.settings_file import Mistake, SettingsError, SettingsFile, is_valid
-from helios_desktop.i18n import _, ngettext
 
 SETTLE_MS: Final = 100
 """Many editors delete the file for a moment before they write the new one."""
@@ -83,9 +82,9 @@ class LiveSettings(QObject):
         if not self.mistakes:
             return ""
         first = self.mistakes[0]
-        said = _("{path}, line {line}: {said}").format(path=self.file.path, line=first.line, said=first.reason)
+        said = f"{self.file.path}, line {first.line}: {first.reason}"
         more = len(self.mistakes) - 1
-        return said + (ngettext(" And {n} more.", " And {n} more.", more).format(n=more) if more else "")
+        return said + ((f" And {more} more.") if more else "")
 
     def watch(self, profiles: Path) -> None:
         """Follow the file, and that of the saved clusters. Needs a QApplication."""

@@ -22,6 +22,7 @@ _NAMES: Final = "(told|tells?|heard|hears?|anew|unheard|untold|nobody|whom)"
 PRIVATE_NAME: Final = re.compile(rf"(^|_){_NAMES}(_|$)", re.IGNORECASE)
 ANYTHING_PRIVATE: Final = re.compile(rf"(\b|_){_NAMES}(\b|_)|{PRIVATE_WORDS.pattern}", re.IGNORECASE)
 """Finds quickly which modules can have a private word."""
+SENTENCE: Final = re.compile(r"[^`]* [^`]*[.?]")
 
 
 def private_prose(source: str) -> list[str]:
@@ -84,10 +85,12 @@ def test_class_names_are_unique() -> None:
 def test_texts_for_users_contain_no_class_names() -> None:
     classes, texts = set(), []
     for path in PRODUCT:
-        for node in ast.walk(ast.parse(path.read_text("utf-8"))):
+        nodes = list(ast.walk(ast.parse(path.read_text("utf-8"))))
+        docstrings = {node.value for node in nodes if isinstance(node, ast.Expr)}
+        for node in nodes:
             if isinstance(node, ast.ClassDef) and re.search("[a-z][A-Z]", node.name):
                 classes.add(node.name)
-            elif isinstance(node, ast.Call) and isinstance(node.func, ast.Name) and node.func.id in {"_", "ngettext"}:
-                texts += [str(argument.value) for argument in node.args if isinstance(argument, ast.Constant)]
-    assert len(texts) > 1_000
+            elif isinstance(node, ast.Constant) and node not in docstrings and SENTENCE.fullmatch(str(node.value)):
+                texts.append(str(node.value))
+    assert len(texts) > 300
     assert {word for text in texts for word in re.findall(r"\w+", text)} & classes == set()

@@ -1,4 +1,4 @@
-"""The summary of an event is one line of English in every locale."""
+"""The summary of an event is one line."""
 
 import pytest
 

@@ -26,7 +26,7 @@ from PySide6.QtWidgets import (
     QVBoxLayout,
 )
 
-from helios_desktop.i18n import _, ngettext
+from helios_desktop.i18n import plural
 from helios_desktop.qt.alerts.alerting import ClusterAlert
 from helios_desktop.qt.alerts.notifications import account, lasted_text, level_of, times_text, title_of
 from helios_desktop.qt.commands.actions import Action, MenuSection, something_shown
@@ -86,7 +86,7 @@ class AlertsModel(QAbstractListModel):
         one = self.alerts[index.row()]
         match role:
             case Qt.ItemDataRole.DisplayRole | Qt.ItemDataRole.AccessibleTextRole:
-                state = _("active") if one.alert.until_ns is None else _("resolved")
+                state = "active" if one.alert.until_ns is None else "resolved"
                 title, where, duration = self.parts(one)
                 return f"{title}, {state}. {one.alert.text} {where}, {duration}"
             case Qt.ItemDataRole.ToolTipRole:
@@ -154,8 +154,8 @@ class AlertList(QFrame):
         self._bell = bell
         self.model = AlertsModel(view)
         self.list = QListView()
-        self.heading = make_label(_("Alerts"), font=ui_font(weight=QFont.Weight.DemiBold))
-        self.mark = FlatButton(_("Mark all as seen"))
+        self.heading = make_label("Alerts", font=ui_font(weight=QFont.Weight.DemiBold))
+        self.mark = FlatButton("Mark all as seen")
         self.note = make_note(kind="")
         """Shows that there are no alerts, and why notifications cannot be shown on this desktop."""
         self._delegate = _AlertDelegate(view, self.model)
@@ -171,7 +171,7 @@ class AlertList(QFrame):
         self.list.setVisible(bool(bell.alerts))
         self.mark.setVisible(any(not one.is_seen for one in bell.alerts))
         self.mark.set_colours(theme.text_secondary, theme.text_tertiary, theme.accent)
-        show_text(self.note, "\n".join(filter(None, ("" if bell.alerts else _("No alerts."), bell.problem))))
+        show_text(self.note, "\n".join(filter(None, ("" if bell.alerts else "No alerts.", bell.problem))))
         tint(self.note, theme.text_secondary)
         self.note.setVisible(bool(self.note.text()))
 
@@ -204,11 +204,11 @@ class AlertList(QFrame):
 
     def _build(self) -> None:
         self.setProperty("kind", "popup")
-        self.setAccessibleName(_("Alerts"))
+        self.setAccessibleName("Alerts")
         self.setFixedWidth(_WIDTH_PX)
         self.list.setModel(self.model)
         self.list.setItemDelegate(self._delegate)
-        self.list.setAccessibleName(_("Alerts"))
+        self.list.setAccessibleName("Alerts")
         self.list.setProperty("kind", "page")
         self.list.setMouseTracking(True)
         self.list.setVerticalScrollMode(QListView.ScrollMode.ScrollPerPixel)
@@ -259,7 +259,7 @@ class AlertBell(FlatButton):
         self.alerts = tuple(alerts)
         count = sum(one.is_open for one in alerts)
         self.show_parts("" if not count else str(count) if count <= _MAX_COUNT else f"{_MAX_COUNT}+", "bell")
-        name = ngettext("{n} open alert", "{n} open alerts", count).format(n=count) if count else _("No open alerts")
+        name = plural(count, "open alert") if count else "No open alerts"
         self.setAccessibleName(name)
         self.setToolTip(name)
         if self._list is not None and self._list.isVisible():
@@ -271,17 +271,17 @@ class AlertBell(FlatButton):
 
     def offers(self) -> tuple[Action, ...]:
         """Return what the user can do with it."""
-        tip = _("Active and resolved alerts of all open clusters")
+        tip = "Active and resolved alerts of all open clusters"
         return (
             Action(
                 "alerts.show",
-                _("&Alerts…"),
+                "&Alerts…",
                 self._open,
                 MenuSection.DETAILS,
                 "A",
                 tip,
                 needs=something_shown,
-                synonyms=_("notifications alarms"),
+                synonyms="notifications alarms",
             ),
         )
 

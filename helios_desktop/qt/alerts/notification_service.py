@@ -15,7 +15,6 @@ from jeepney.io.common import RouterClosed
 from jeepney.low_level import HeaderFields, Message
 from jeepney.wrappers import DBusAddress, DBusErrorResponse, new_method_call, new_signal, unwrap_msg
 
-from helios_desktop.i18n import _
 from helios_desktop.qt.alerts.notifications import NoServiceError, Notice
 from helios_desktop.tasks import Tasks, keep_running
 
@@ -132,8 +131,8 @@ class NotificationService:
         texts = error.data[:1] if isinstance(error, DBusErrorResponse) else (str(error),)
         reason = "".join(map(str, texts)) or type(error).__name__
         if isinstance(error, FileNotFoundError):
-            reason = _("D-Bus is not running")
-        return NoServiceError(_("This desktop shows no notifications: {reason}").format(reason=reason))
+            reason = "D-Bus is not running"
+        return NoServiceError(f"This desktop shows no notifications: {reason}")
 
     async def _handle_signals(self, signals_queue: asyncio.Queue[Message]) -> None:
         """Follow what the user does with what is shown."""
@@ -165,7 +164,7 @@ def notify_message(program: str, icon: Path, notice: Notice, replaces: int, *, h
         **({"sound-name": ("s", notice.sound)} if notice.sound else {"suppress-sound": ("b", True)}),
     }
     body = html.escape(notice.body, quote=False) if has_markup else notice.body
-    arguments = (_("Helios"), replaces, icon.as_uri(), notice.title, body, [_CLICKED, _("Open")], hints, -1)
+    arguments = ("Helios", replaces, icon.as_uri(), notice.title, body, [_CLICKED, "Open"], hints, -1)
     message: Message = new_method_call(_ADDRESS, "Notify", "susssasa{sv}i", arguments)
     return message
 

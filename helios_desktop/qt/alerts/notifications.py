@@ -11,7 +11,7 @@ from helios_desktop.cluster.alerts import BLIND_NS
 from helios_desktop.cluster.health import Health
 from helios_desktop.events.event import Alert, AlertKind
 from helios_desktop.events.event_types import Severity
-from helios_desktop.i18n import _, ngettext
+from helios_desktop.i18n import plural
 from helios_desktop.monitor.fleet import OpenCluster
 from helios_desktop.qt.alerts.alerting import Alerting, ClusterAlert
 from helios_desktop.qt.live_settings import LiveSettings
@@ -42,13 +42,13 @@ def title_of(alert: Alert) -> str:
     """Return the title of an alert, one or two words."""
     match alert.kind:
         case "incident":
-            return _("Outage") if alert.severity is Severity.CRITICAL else _("Incident")
+            return "Outage" if alert.severity is Severity.CRITICAL else "Incident"
         case "observer_lost":
-            return _("Gateway unreachable")
+            return "Gateway unreachable"
         case "not_recording":
-            return _("Recording failed")
+            return "Recording failed"
         case "threshold":
-            return _("Threshold exceeded")
+            return "Threshold exceeded"
 
 
 def level_of(alert: Alert) -> Health:
@@ -63,21 +63,21 @@ def lasted_text(alert: Alert, now_ns: int) -> str:
     until_ns = now_ns if alert.until_ns is None else alert.until_ns
     span = span_text(max(0, until_ns - alert.since_ns))
     is_bound = alert.until_ns is not None and alert.until_ns - alert.after_ns > BLIND_NS
-    return _("up to {span}").format(span=span) if is_bound else span
+    return f"up to {span}" if is_bound else span
 
 
 def times_text(alert: Alert) -> str:
     """Return how often it happened, such as `4 times`; "" for the first time."""
-    return "" if alert.times == 1 else ngettext("{n} time", "{n} times", alert.times).format(n=alert.times)
+    return "" if alert.times == 1 else plural(alert.times, "time")
 
 
 def headline(alert: Alert, cluster: str) -> str:
     """Return the title of the notification, such as `prod-eu: Outage`, or `Resolved: prod-eu: Outage (12 s)`."""
     title = title_of(alert)
     if alert.until_ns is None:
-        return _("{cluster}: {title}").format(cluster=cluster, title=title)
+        return f"{cluster}: {title}"
     span = lasted_text(alert, alert.until_ns)
-    return _("Resolved: {cluster}: {title} ({span})").format(cluster=cluster, span=span, title=title)
+    return f"Resolved: {cluster}: {title} ({span})"
 
 
 def account(alert: Alert, style: TimeStyle) -> str:
@@ -85,13 +85,13 @@ def account(alert: Alert, style: TimeStyle) -> str:
     text = alert.text if len(alert.text) <= LONGEST else f"{alert.text[:LONGEST]}…"
     since, times = clock_text(alert.since_ns, style), times_text(alert)
     if alert.until_ns is None:
-        sentences = [text, _("Since {since}.").format(since=since)]
+        sentences = [text, f"Since {since}."]
     else:
         # What is over must not read as if it lasted.
         until = clock_text(alert.until_ns, style)
-        sentences = [_("From {since} to {until}: “{text}”").format(since=since, until=until, text=text)]
+        sentences = [f"From {since} to {until}: “{text}”"]
     if times:
-        sentences.append(_("It happened {times}.").format(times=times))
+        sentences.append(f"It happened {times}.")
     return " ".join(sentences)
 
 
@@ -189,7 +189,7 @@ class DesktopNotifications(QObject):
             self._set_problem(str(error))
 
     async def _show(self, key: _Key, notice: Notice) -> None:
-        problem = _("This system shows no notifications.")
+        problem = "This system shows no notifications."
         try:
             if self._service is not None:
                 await self._service.show(key, notice)

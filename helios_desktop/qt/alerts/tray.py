@@ -9,7 +9,7 @@ from PySide6.QtGui import QIcon, QPainter, QPen, QPixmap, QPolygonF
 from PySide6.QtWidgets import QMenu, QSystemTrayIcon
 
 from helios_desktop.cluster.health import Health
-from helios_desktop.i18n import _, ngettext
+from helios_desktop.i18n import plural
 from helios_desktop.monitor.fleet import OpenCluster
 from helios_desktop.qt.alerts.notifications import Notice
 from helios_desktop.qt.clusters.open_clusters import state_of
@@ -65,10 +65,10 @@ class Tray(QObject):
         if level is not self.level:
             self.level = level
             self.icon.setIcon(level_icon(level))
-        tip = "\n".join(_line(*state) for state in self._states) or _("No cluster is open")
+        tip = "\n".join(_line(*state) for state in self._states) or "No cluster is open"
         count = self._count()
         if count:
-            tip = ngettext("{n} alert", "{n} alerts", count).format(n=count) + "\n" + tip
+            tip = plural(count, "alert") + "\n" + tip
         if tip != self.icon.toolTip():
             self.icon.setToolTip(tip)
 
@@ -84,14 +84,14 @@ class Tray(QObject):
 
     def _fill(self) -> None:
         self.menu.clear()
-        self.menu.addAction(_("Show Helios Desktop"), self.window_requested.emit)
+        self.menu.addAction("Show Helios Desktop", self.window_requested.emit)
         self.menu.addSeparator()
         for state in self._states:
             # An ampersand is no mnemonic here.
             line = _line(*state).replace("&", "&&")
             self.menu.addAction(line, partial(self.cluster_requested.emit, state[0]))
         self.menu.addSeparator()
-        self.menu.addAction(_("Quit"), self.quit_requested.emit)
+        self.menu.addAction("Quit", self.quit_requested.emit)
 
     def _clicked(self, reason: QSystemTrayIcon.ActivationReason) -> None:
         if reason is QSystemTrayIcon.ActivationReason.Trigger:
@@ -100,7 +100,7 @@ class Tray(QObject):
 
 def _line(opened: OpenCluster, level: Health, headline: str) -> str:
     glyph = LEVEL_GLYPHS[level]
-    return _("{glyph} {cluster}: {verdict}").format(glyph=glyph, cluster=opened.target.name, verdict=headline)
+    return f"{glyph} {opened.target.name}: {headline}"
 
 
 def level_icon(level: Health) -> QIcon:

@@ -10,7 +10,6 @@ from PySide6.QtWidgets import QAbstractButton, QMenu, QSizePolicy, QVBoxLayout, 
 
 from helios_desktop.cluster.health import Health, assess
 from helios_desktop.config.saved_clusters import Profile
-from helios_desktop.i18n import _
 from helios_desktop.monitor.fleet import OpenCluster
 from helios_desktop.qt.commands.actions import Action, MenuSection, something_live
 from helios_desktop.qt.commands.commands import Commands
@@ -45,14 +44,14 @@ class Rail(QWidget):
         self.has_page = True
         """False while the window shows all clusters, and not the one of the host."""
         self.buttons: dict[OpenCluster, RailButton] = {}
-        self.add = RailButton(view, "plus", _("Add"))
-        self.add.setToolTip(_("Connect to another cluster"))
+        self.add = RailButton(view, "plus", "Add")
+        self.add.setToolTip("Connect to another cluster")
         self._column = QVBoxLayout(self)
         self._column.setContentsMargins(0, 6, 0, 8)
         self._column.setSpacing(4)
         self._column.addStretch(1)
         self._column.addWidget(self.add)
-        self.setAccessibleName(_("Open clusters"))
+        self.setAccessibleName("Open clusters")
         self.hide()
 
     def refresh(self) -> None:
@@ -127,7 +126,7 @@ def state_of(opened: OpenCluster) -> tuple[Health, str]:
     """Return the state of an open cluster, and the headline that says it."""
     source = opened.monitor
     if source is None:
-        return Health.UNKNOWN, opened.message or _("Connecting…")
+        return Health.UNKNOWN, opened.message or "Connecting…"
     health = assess(source.state, source.now_ns())
     return health.level, health.headline
 
@@ -166,24 +165,22 @@ class Clusters:
         return (
             Action(
                 "clusters.all",
-                _("&All clusters"),
+                "&All clusters",
                 self._show_all,
                 MenuSection.CLUSTERS,
                 "Ctrl+Shift+A",
-                _("Show the state of all open clusters, the worst first"),
-                synonyms=_("overview fleet dashboard"),
+                "Show the state of all open clusters, the worst first",
+                synonyms="overview fleet dashboard",
             ),
             Action(
                 "cluster.beside",
-                _("Open in a new &window"),
+                "Open in a new &window",
                 self.show_beside,
                 MenuSection.CLUSTER,
                 "Ctrl+Shift+N",
                 needs=something_live,
             ),
-            Action(
-                "cluster.close", _("C&lose the cluster"), self.close_shown, MenuSection.CLUSTER, needs=something_live
-            ),
+            Action("cluster.close", "C&lose the cluster", self.close_shown, MenuSection.CLUSTER, needs=something_live),
         )
 
     def menu(self, parent: QWidget, commands: Commands, more: list[QAction], theme: Theme) -> QMenu:

@@ -10,7 +10,7 @@ from PySide6.QtGui import QPainter, QPaintEvent
 
 from helios_desktop.cluster.health import Health, age_text, assess
 from helios_desktop.config.saved_clusters import Profile
-from helios_desktop.i18n import _, ngettext
+from helios_desktop.i18n import plural
 from helios_desktop.journal.database import SUFFIX, size_of
 from helios_desktop.journal.recording import RecordingError, opened, read_manifest
 from helios_desktop.monitor.state_at import state_at
@@ -139,26 +139,26 @@ class SavedClusterRow(RowButton):
         self.setContextMenuPolicy(Qt.ContextMenuPolicy.CustomContextMenu)
         place, count = gateways_text(profile), len(profile.addresses)
         if count > 1:
-            place = ngettext("{n} gateway, {place}", "{n} gateways, {place}", count).format(n=count, place=place)
+            place = f"{plural(count, 'gateway')}, {place}"
         self._place = f"{profile.group}: {place}" if profile.group else place
         self._symbol = ""
         self._state = self._opened = ("", "")
         if needs_login:
-            self._symbol, self._state = "question", (_("Open in the last session"), _("Its password is not saved"))
+            self._symbol, self._state = "question", ("Open in the last session", "Its password is not saved")
         self._name()
 
     def show_history(self, history: ClusterHistory | None, now_ns: int) -> None:
         """Show what the journal knows of it; None if nothing is recorded. Until then it says nothing of its state."""
         if history is None:
-            symbol, state = "question", (_("Unknown"), _("never reached"))
-            self._opened = _("Not opened yet"), _("Nothing recorded")
+            symbol, state = "question", ("Unknown", "never reached")
+            self._opened = "Not opened yet", "Nothing recorded"
         else:
             symbol = _SYMBOLS.get(history.level, "warning")
-            headline = _("Was healthy") if history.level is Health.HEALTHY else history.headline
-            state = headline, _("{time} ago").format(time=long_age(now_ns - history.seen_ns))
+            headline = "Was healthy" if history.level is Health.HEALTHY else history.headline
+            state = headline, f"{long_age(now_ns - history.seen_ns)} ago"
             days = 1 + (history.seen_ns - history.first_ns) // _DAY_NS
-            recorded = ngettext("{n} day recorded", "{n} days recorded", days).format(n=days)
-            opened = _("Opened {day}").format(day=day_text(history.opened_ns, now_ns, self._view.times))
+            recorded = f"{plural(days, 'day')} recorded"
+            opened = f"Opened {day_text(history.opened_ns, now_ns, self._view.times)}"
             self._opened = opened, f"{recorded}, {bytes_text(history.size_bytes)}"
         if not self.needs_login:
             self._symbol, self._state = symbol, state
@@ -196,7 +196,7 @@ class SavedClusterRow(RowButton):
         draw_text(painter, QPointF(MARGIN, 43), self._place, theme.text_secondary, width=room)
         if self._symbol:
             draw_symbol(painter, self._symbol, QPointF(state_at + 3, 21), theme.text_secondary)
-        button = _("Sign in") if self.needs_login else _("Connect")
+        button = "Sign in" if self.needs_login else "Connect"
         button_px = draw_text(None, QPointF(), button, theme.text, weight=MEDIUM) + 28
         left = width - MARGIN - button_px
         for number, (y, colour) in enumerate(((21, theme.text_secondary), (43, quiet))):
@@ -248,13 +248,13 @@ def day_text(at_ns: int, now_ns: int, times: TimeStyle) -> str:
     """Return `today, 03:04` or `18 Dec, 16:20`."""
     at = moment(at_ns, times)
     is_today = at.date() == moment(now_ns, times).date()
-    return f"{_('today')}, {at:%H:%M}" if is_today else f"{at.day} {at:%b}, {at:%H:%M}"
+    return f"{'today'}, {at:%H:%M}" if is_today else f"{at.day} {at:%b}, {at:%H:%M}"
 
 
 def long_age(age_ns: int) -> str:
     """Return `9 h 4 min` or `5 days`."""
     days = age_ns // _DAY_NS
-    return ngettext("{n} day", "{n} days", days).format(n=days) if days else age_text(max(0, age_ns))
+    return plural(days, "day") if days else age_text(max(0, age_ns))
 
 
 def _period(recording: RecentRecording, times: TimeStyle) -> str:
@@ -262,4 +262,4 @@ def _period(recording: RecentRecording, times: TimeStyle) -> str:
         return ""
     first, last = moment(recording.first_ns, times), moment(recording.last_ns, times)
     day = "" if first.date() == last.date() else f"{last.day} {last:%b}, "
-    return f"{first.day} {first:%b}, {first:%H:%M} {_('to')} {day}{last:%H:%M}"
+    return f"{first.day} {first:%b}, {first:%H:%M} {'to'} {day}{last:%H:%M}"

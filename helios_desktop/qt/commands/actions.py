@@ -10,8 +10,6 @@ from enum import Enum, auto
 from msgspec import Struct
 from msgspec.structs import replace
 
-from helios_desktop.i18n import _
-
 
 @dataclass(frozen=True)
 class ActionContext:
@@ -46,7 +44,7 @@ def nothing(_situation: ActionContext) -> str:
 
 def something_shown(situation: ActionContext) -> str:
     """Is about what the panels show."""
-    return "" if situation.is_watching else _("No data: open a cluster or a recording first.")
+    return "" if situation.is_watching else "No data: open a cluster or a recording first."
 
 
 def a_cluster(situation: ActionContext) -> str:
@@ -54,35 +52,35 @@ def a_cluster(situation: ActionContext) -> str:
     if situation.reaches_cluster:
         return ""
     if situation.is_replay:
-        return _("Not available in a replay: it is not connected to a cluster.")
+        return "Not available in a replay: it is not connected to a cluster."
     if situation.is_watching:
-        return _("Shared view: another window owns the connection to this cluster.")
-    return _("No cluster is open.")
+        return "Shared view: another window owns the connection to this cluster."
+    return "No cluster is open."
 
 
 def a_demo(situation: ActionContext) -> str:
     """Injects faults."""
-    return "" if situation.is_demo else _("Only the demo cluster has faults to inject.")
+    return "" if situation.is_demo else "Only the demo cluster has faults to inject."
 
 
 def comparable_data(situation: ActionContext) -> str:
     """Reaches a cluster whose members can compute a hash of their data."""
-    return a_cluster(situation) or ("" if situation.compares_data else _("Only members of etcd can do that."))
+    return a_cluster(situation) or ("" if situation.compares_data else "Only members of etcd can do that.")
 
 
 def something_live(situation: ActionContext) -> str:
     """Available if a cluster is live, shown or behind a replay."""
-    return "" if situation.has_live else _("No cluster is open in this window.")
+    return "" if situation.has_live else "No cluster is open in this window."
 
 
 def a_history(situation: ActionContext) -> str:
     """Is about what is recorded."""
-    return "" if situation.has_history else something_shown(situation) or _("Nothing is recorded for this cluster.")
+    return "" if situation.has_history else something_shown(situation) or "Nothing is recorded for this cluster."
 
 
 def a_replay(situation: ActionContext) -> str:
     """Moves a replay."""
-    return "" if situation.is_replay else _("Works only in a replay: click the history bar to start one.")
+    return "" if situation.is_replay else "Works only in a replay: click the history bar to start one."
 
 
 class MenuSection(Enum):
@@ -110,7 +108,7 @@ class MenuSection(Enum):
 class Action:
     """Something that the user can do.
 
-    id:    never translated and never changed, since changed keys are kept under it; like `timeline.find`
+    id:    never changed, since changed keys are kept under it; like `timeline.find`
     title: with & before the letter that chooses it in its menu, and … at the end where it asks first
     run:   does it; nothing else may be expected of its caller
     place: its menu

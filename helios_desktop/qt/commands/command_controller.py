@@ -8,7 +8,6 @@ from PySide6.QtCore import QSettings
 from PySide6.QtWidgets import QMainWindow
 
 from helios_desktop.config.saved_clusters import Profile
-from helios_desktop.i18n import _
 from helios_desktop.qt.commands.actions import Action, MenuSection, Shortcuts
 from helios_desktop.qt.commands.commands import Commands, Menus
 from helios_desktop.qt.commands.palette import Palette
@@ -60,8 +59,8 @@ class CommandController:
         self.menus.show_profiles(profiles)
 
     def _all_actions(self) -> tuple[Action, ...]:
-        find, keys = _("Find &anything…"), _("&Keyboard shortcuts")
-        tip = _("Search all actions, nodes, saved clusters, filters and bookmarks")
+        find, keys = "Find &anything…", "&Keyboard shortcuts"
+        tip = "Search all actions, nodes, saved clusters, filters and bookmarks"
         return (
             Action(PALETTE, find, self.palette.open, MenuSection.SEARCH, "Ctrl+K", tip=tip),
             Action(
@@ -70,8 +69,8 @@ class CommandController:
                 self.show_sheet,
                 MenuSection.HELP,
                 "?",
-                tip=_("Show, search and change the keyboard shortcuts"),
-                synonyms=_("keys hotkeys help"),
+                tip="Show, search and change the keyboard shortcuts",
+                synonyms="keys hotkeys help",
             ),
         )
 

@@ -21,7 +21,6 @@ from PySide6.QtWidgets import (
 )
 
 from helios_desktop.config.saved_clusters import Profile
-from helios_desktop.i18n import _
 from helios_desktop.qt.commands.actions import Action, ActionContext, MenuSection, Shortcuts, plain_title
 from helios_desktop.qt.widgets.labels import show_tip
 from helios_desktop.qt.wording.connection_text import gateways_text
@@ -172,7 +171,7 @@ def is_taken(keys: str, focused: QWidget | None) -> bool:
 def menu_names() -> dict[str, tuple[MenuSection, ...]]:
     """The menus with their places, from top to bottom; a line parts them."""
     return {
-        _("&Cluster"): (
+        "&Cluster": (
             MenuSection.CLUSTERS,
             MenuSection.SAVED,
             MenuSection.RECORDINGS,
@@ -180,7 +179,7 @@ def menu_names() -> dict[str, tuple[MenuSection, ...]]:
             MenuSection.CLUSTER,
             MenuSection.PROGRAM,
         ),
-        _("&View"): (
+        "&View": (
             MenuSection.HOLDING,
             MenuSection.GRAPHS,
             MenuSection.WINDOW,
@@ -188,17 +187,17 @@ def menu_names() -> dict[str, tuple[MenuSection, ...]]:
             MenuSection.THEME,
             MenuSection.TIMES,
         ),
-        _("&Go"): (MenuSection.SEARCH, MenuSection.EVENTS, MenuSection.NOTES),
-        _("&Help"): (MenuSection.HELP,),
+        "&Go": (MenuSection.SEARCH, MenuSection.EVENTS, MenuSection.NOTES),
+        "&Help": (MenuSection.HELP,),
     }
 
 
 def submenu_names() -> dict[MenuSection, str]:
     """The places that are menus of their own within another."""
     return {
-        MenuSection.GRAPHS: _("&Graphs"),
-        MenuSection.THEME: _("&Theme"),
-        MenuSection.TIMES: _("T&imes"),
+        MenuSection.GRAPHS: "&Graphs",
+        MenuSection.THEME: "&Theme",
+        MenuSection.TIMES: "T&imes",
     }
 
 
@@ -227,7 +226,7 @@ class Menus:
                     self._fill(self.within[place], place)
                     continue
                 if place is MenuSection.SAVED:
-                    self.saved = menu.addMenu(_("&Saved clusters"))
+                    self.saved = menu.addMenu("&Saved clusters")
                 self._fill(menu, place)
                 menu.addSeparator()
 

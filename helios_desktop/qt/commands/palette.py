@@ -20,7 +20,7 @@ from PySide6.QtWidgets import (
 )
 from shiboken6 import isValid
 
-from helios_desktop.i18n import _, ngettext
+from helios_desktop.i18n import plural
 from helios_desktop.qt.commands.palette_entries import PaletteEntry, Source, Titles, fold
 from helios_desktop.qt.style.icons import draw_symbol
 from helios_desktop.qt.style.theme import Theme
@@ -115,7 +115,7 @@ class PaletteModel(QAbstractListModel):
             case Qt.ItemDataRole.DisplayRole:
                 return self._rows[index.row()] if entry is None else entry.title
             case Qt.ItemDataRole.AccessibleTextRole if entry is not None:
-                state = _("active") if entry.is_on else ""
+                state = "active" if entry.is_on else ""
                 parts = (entry.title, entry.group, entry.label, entry.detail, state, entry.keys, entry.why_not)
                 return ", ".join(filter(None, parts))
             case _:
@@ -145,7 +145,7 @@ class PaletteDelegate(QStyledItemDelegate):
         if is_current:
             draw_ground(painter, room.adjusted(8, 0, -8, 0), theme.dialog_button)
         quiet = theme.text_secondary if is_current else theme.text_tertiary
-        beside = "" if entry.why_not else entry.keys or (_("Enter") if is_current else "")
+        beside = "" if entry.why_not else entry.keys or ("Enter" if is_current else "")
         right = draw_text_before(painter, QPointF(room.right() - 20, middle), beside, quiet) - 12
         symbol = "check" if entry.is_on else entry.symbol
         colour = theme.accent if symbol == "star" else theme.text_secondary
@@ -159,7 +159,7 @@ class PaletteDelegate(QStyledItemDelegate):
         found = _beginnings(detail, self._model.words)
         in_title = bool(self._model.letters(index.row()))
         if not (found or in_title or entry.why_not) and _beginnings(entry.synonyms, self._model.words):
-            detail = _("also: {words}").format(words=entry.synonyms)
+            detail = f"also: {entry.synonyms}"
             found = _beginnings(detail, self._model.words)
         _draw_marked(painter, QPointF(left + 8, middle), detail, found, theme.text_secondary, right)
 
@@ -270,8 +270,8 @@ class Palette(QWidget):
         self.list.setCurrentIndex(index)
         if row == 1:
             self.list.scrollToTop()
-        results = ngettext("{n} result", "{n} results", self.model.count).format(n=self.model.count)
-        show_text(self.count, results if self.model.count else _("No results"))
+        results = plural(self.model.count, "result")
+        show_text(self.count, results if self.model.count else "No results")
         self.field.setAccessibleDescription(str(index.data(Qt.ItemDataRole.AccessibleTextRole) or self.count.text()))
         self._place()
 
@@ -329,10 +329,10 @@ class Palette(QWidget):
 
     def _build(self) -> None:
         self.box.setProperty("kind", "dialog")
-        self.setAccessibleName(_("Command palette"))
+        self.setAccessibleName("Command palette")
         self.field.setProperty("kind", "bare")
-        self.field.setPlaceholderText(_("Find an action, a node, a cluster, a bookmark…"))
-        self.field.setAccessibleName(_("Find anything"))
+        self.field.setPlaceholderText("Find an action, a node, a cluster, a bookmark…")
+        self.field.setAccessibleName("Find anything")
         self.field.textChanged.connect(self._search)
         self.list.setProperty("kind", "bare")
         self.list.setModel(self.model)
@@ -340,7 +340,7 @@ class Palette(QWidget):
         self.list.setFocusPolicy(Qt.FocusPolicy.NoFocus)
         self.list.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
         self.list.setVerticalScrollMode(QListView.ScrollMode.ScrollPerPixel)
-        self.list.setAccessibleName(_("Results"))
+        self.list.setAccessibleName("Results")
         self.list.clicked.connect(self.run)
         head = QFrame()
         head.setProperty("kind", "header")

@@ -10,7 +10,6 @@ from typing import Final, NamedTuple
 from helios_desktop.config.filters import FiltersError, SavedFilters
 from helios_desktop.config.saved_clusters import Profile
 from helios_desktop.events.event_filter import EventFilter
-from helios_desktop.i18n import _
 from helios_desktop.journal.notes import Note
 from helios_desktop.monitor.cluster_source import ClusterSource
 from helios_desktop.monitor.fleet import OpenCluster
@@ -94,7 +93,7 @@ def _letters_in_order(word: str) -> re.Pattern[str]:
 class PaletteEntry:
     """One line of the palette.
 
-    id:      never translated: by it is kept what was used lately; like `node.node3`
+    id:      never changed: by it is kept what was used lately; like `node.node3`
     group:   the heading below which it stands, searched too
     run:     called when the palette is closed and the focus is back
     detail:  what distinguishes it from others of the same title
@@ -140,7 +139,7 @@ def action_entries(commands: Commands) -> Iterator[PaletteEntry]:
         yield PaletteEntry(
             action.id,
             commands.title(action),
-            _("Actions"),
+            "Actions",
             made.trigger,
             detail=groups[action.place],
             keys=commands.keys(action),
@@ -160,9 +159,9 @@ def node_entries(
     for name, node in watched.state.nodes.items():
         is_old = is_head_old(node, now_ns)
         role, symbol = ("", "question") if is_old else (role_word(node.role), ROLE_SYMBOLS[node.role])
-        yield PaletteEntry(f"node.{name}", name, _("Nodes"), partial(go_to, name), role, symbol=symbol)
-        only = _("Only {node} in the timeline").format(node=name)
-        yield PaletteEntry(f"node.only.{name}", only, _("Filters"), partial(show_only, name), symbol="search")
+        yield PaletteEntry(f"node.{name}", name, "Nodes", partial(go_to, name), role, symbol=symbol)
+        only = f"Only {name} in the timeline"
+        yield PaletteEntry(f"node.only.{name}", only, "Filters", partial(show_only, name), symbol="search")
 
 
 def cluster_entries(
@@ -179,14 +178,14 @@ def cluster_entries(
         ids.add(target.profile_id)
         name = f"cluster.open.{target.profile_id or target.name}"
         run = partial(show, one)
-        detail = _("this window") if one is shown else ""
-        yield PaletteEntry(name, target.name, _("Clusters"), run, detail, symbol="dot", label=target.environment)
+        detail = "this window" if one is shown else ""
+        yield PaletteEntry(name, target.name, "Clusters", run, detail, symbol="dot", label=target.environment)
     for profile in profiles:
         if profile.id not in ids:
             yield PaletteEntry(
                 f"cluster.saved.{profile.id}",
                 profile.name,
-                _("Clusters"),
+                "Clusters",
                 partial(open_, profile),
                 gateways_text(profile),
                 symbol="dot_outline",
@@ -201,7 +200,7 @@ def filter_entries(saved: SavedFilters, choose: Callable[[EventFilter], None]) -
     except FiltersError:
         return
     for name, chosen in filters.items():
-        yield PaletteEntry(f"filter.{name}", name, _("Filters"), partial(choose, chosen), symbol="search")
+        yield PaletteEntry(f"filter.{name}", name, "Filters", partial(choose, chosen), symbol="search")
 
 
 def note_entries(notes: Iterable[Note], go_to: Callable[[Note], None], style: TimeStyle) -> Iterator[PaletteEntry]:
@@ -209,4 +208,4 @@ def note_entries(notes: Iterable[Note], go_to: Callable[[Note], None], style: Ti
     for note in sorted(notes, key=lambda note: note.at_ns, reverse=True):
         at = instant_text(note.at_ns, style)
         title, detail = note.text.partition("\n")[0] or at, at if note.text else ""
-        yield PaletteEntry(f"note.{note.id}", title, _("Bookmarks"), partial(go_to, note), detail, symbol="bookmark")
+        yield PaletteEntry(f"note.{note.id}", title, "Bookmarks", partial(go_to, note), detail, symbol="bookmark")

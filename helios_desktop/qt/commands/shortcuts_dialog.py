@@ -30,7 +30,6 @@ from PySide6.QtWidgets import (
     QWidget,
 )
 
-from helios_desktop.i18n import _
 from helios_desktop.qt.commands.actions import Action, Shortcuts, plain_title
 from helios_desktop.qt.commands.commands import Commands, menu_names, shown_keys
 from helios_desktop.qt.commands.palette_entries import Titles
@@ -51,19 +50,19 @@ class ShortcutsDialog(ModalDialog):
     """Emitted with the new `Shortcuts`."""
 
     def __init__(self, commands: Commands, theme: Theme, parent: QWidget) -> None:
-        super().__init__(_("Keyboard shortcuts"), parent, *_SIZE_PX)
+        super().__init__("Keyboard shortcuts", parent, *_SIZE_PX)
         self._commands = commands
         self._asked: tuple[Action, str] | None = None
         self.search = ClearableField()
         self.model = ShortcutsModel(commands)
         self.list = QListView()
         self.said = ElidedLabel("dim")
-        self.take = QPushButton(_("Reassign"))
-        self.leave = QPushButton(_("Keep"))
-        self.change = QPushButton(_("Change…"))
-        self.clear = QPushButton(_("Clear"))
-        self.reset = QPushButton(_("Reset"))
-        self.reset_all = QPushButton(_("Reset all"))
+        self.take = QPushButton("Reassign")
+        self.leave = QPushButton("Keep")
+        self.change = QPushButton("Change…")
+        self.clear = QPushButton("Clear")
+        self.reset = QPushButton("Reset")
+        self.reset_all = QPushButton("Reset all")
         self._row = ShortcutsRow(self.model, theme, self._give)
         self._build()
         self._connect_signals()
@@ -85,8 +84,7 @@ class ShortcutsDialog(ModalDialog):
             self._change(self._commands.shortcuts.with_keys(action, keys))
             return
         self._ask(action, keys)
-        sentence = _("{keys} is already used by “{other}”.")
-        self.said.show_line(sentence.format(keys=shown_keys(keys), other=self._commands.title(holder)))
+        self.said.show_line(f"{shown_keys(keys)} is already used by “{self._commands.title(holder)}”.")
         self.take.setFocus()
 
     def _ask(self, action: Action | None, keys: str = "") -> None:
@@ -119,12 +117,12 @@ class ShortcutsDialog(ModalDialog):
         self.reset.setEnabled(action is not None and kept.of(action) != action.keys)
         self.reset_all.setEnabled(bool(kept.keys))
         if action is None:
-            self.said.show_line("" if self.model.rowCount() else _("No results."))
+            self.said.show_line("" if self.model.rowCount() else "No results.")
         elif kept.of(action) != action.keys:
-            usual = shown_keys(action.keys) or _("none")
-            self.said.show_line(_("Changed. The default is {keys}.").format(keys=usual))
+            usual = shown_keys(action.keys) or "none"
+            self.said.show_line(f"Changed. The default is {usual}.")
         else:
-            self.said.show_line(_("Press Enter to change the selected shortcut."))
+            self.said.show_line("Press Enter to change the selected shortcut.")
 
     def _search(self, query: str) -> None:
         self.model.search(query)
@@ -149,11 +147,11 @@ class ShortcutsDialog(ModalDialog):
             self._give(self._chosen, self._chosen.keys)
 
     def _build(self) -> None:
-        self.search.setPlaceholderText(_("Search by name or keys, for example Ctrl+B"))
-        self.search.setAccessibleName(_("Search keyboard shortcuts"))
+        self.search.setPlaceholderText("Search by name or keys, for example Ctrl+B")
+        self.search.setAccessibleName("Search keyboard shortcuts")
         self.list.setModel(self.model)
         self.list.setItemDelegate(self._row)
-        self.list.setAccessibleName(_("Shortcuts"))
+        self.list.setAccessibleName("Shortcuts")
         self.list.setVerticalScrollMode(QAbstractItemView.ScrollMode.ScrollPerPixel)
         self.list.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
         self.list.setEditTriggers(
@@ -169,7 +167,7 @@ class ShortcutsDialog(ModalDialog):
         asked.addWidget(self.said, 1)
         for button in (self.take, self.leave, self.change, self.clear, self.reset):
             asked.addWidget(button)
-        done = QPushButton(_("Done"))
+        done = QPushButton("Done")
         done.clicked.connect(self.accept)
         self.body.setContentsMargins(PADDING - GAP, 0, PADDING - GAP, GAP)
         self.body.addWidget(self.list, 1)
@@ -255,7 +253,7 @@ class ShortcutsModel(QAbstractListModel):
             case Qt.ItemDataRole.DisplayRole:
                 return title
             case Qt.ItemDataRole.AccessibleTextRole if isinstance(one, Action):
-                return f"{title}: {self.keys(index.row()) or _('no shortcut')}"
+                return f"{title}: {self.keys(index.row()) or 'no shortcut'}"
             case Qt.ItemDataRole.ToolTipRole if isinstance(one, Action):
                 return one.tip or None
             case _:
@@ -306,9 +304,9 @@ class ShortcutsRow(QStyledItemDelegate):
         """Return a field for one combination of keys."""
         editor = QKeySequenceEdit(parent)
         editor.setMaximumSequenceLength(1)
-        editor.setAccessibleName(_("Press the new shortcut"))
+        editor.setAccessibleName("Press the new shortcut")
         for field in editor.findChildren(QLineEdit):
-            field.setPlaceholderText(_("Press the new shortcut"))
+            field.setPlaceholderText("Press the new shortcut")
         editor.editingFinished.connect(lambda: self._finish(editor))
         return editor
 

@@ -4,7 +4,6 @@ from typing import Final
 
 from PySide6.QtWidgets import QPushButton, QWidget
 
-from helios_desktop.i18n import _
 from helios_desktop.monitor.monitor import Monitor
 from helios_desktop.qt.widgets.dialogs import ModalDialog
 from helios_desktop.qt.widgets.labels import make_label
@@ -17,18 +16,16 @@ class CompareDialog(ModalDialog):
     """Closing it ends the comparison."""
 
     def __init__(self, parent: QWidget, monitor: Monitor, tasks: Tasks) -> None:
-        super().__init__(_("Compare data"), parent, _WIDTH_PX)
+        super().__init__("Compare data", parent, _WIDTH_PX)
         self._monitor = monitor
         self._tasks = tasks
         self.text = make_label(
-            _(
-                "One member after the other reads its whole database, to compute a hash of all data at one revision. "
-                "This can take minutes, and slows the members down meanwhile. It is repeated to confirm a difference, "
-                "or if the history is compacted meanwhile. Nothing is changed."
-            )
+            "One member after the other reads its whole database, to compute a hash of all data at one revision. "
+            "This can take minutes, and slows the members down meanwhile. It is repeated to confirm a "
+            "difference, or if the history is compacted meanwhile. Nothing is changed."
         )
         self.text.setWordWrap(True)
-        self.compare = QPushButton(_("Compare"))
+        self.compare = QPushButton("Compare")
         self.compare.setProperty("kind", "primary")
         self.compare.clicked.connect(self._start)
         self.body.addWidget(self.text)
@@ -37,7 +34,7 @@ class CompareDialog(ModalDialog):
 
     def _start(self) -> None:
         self.compare.setEnabled(False)
-        self.text.setText(_("Comparing…"))
+        self.text.setText("Comparing…")
         comparing = self._tasks.start(self._compare())
         self.finished.connect(comparing.cancel)
 

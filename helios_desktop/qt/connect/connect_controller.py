@@ -9,7 +9,6 @@ from PySide6.QtWidgets import QWidget
 from shiboken6 import isValid
 
 from helios_desktop.config.saved_clusters import Profile, ProfileError
-from helios_desktop.i18n import _
 from helios_desktop.monitor.cluster_config import ClusterConfig, kept_credentials
 from helios_desktop.monitor.monitor import Monitor
 from helios_desktop.qt.commands.actions import Action, MenuSection, a_cluster, comparable_data
@@ -57,19 +56,19 @@ class ConnectController:
         return (
             Action(
                 "cluster.demo",
-                _("Try the &demo cluster"),
+                "Try the &demo cluster",
                 self.start_demo,
                 MenuSection.CLUSTERS,
                 "Ctrl+D",
-                synonyms=_("simulation example"),
+                synonyms="simulation example",
             ),
             Action(
                 "cluster.connect",
-                _("&Connect to a cluster…"),
+                "&Connect to a cluster…",
                 self.ask,
                 MenuSection.CLUSTERS,
                 "Ctrl+N",
-                synonyms=_("add new login url"),
+                synonyms="add new login url",
             ),
         )
 
@@ -83,7 +82,7 @@ class ConnectController:
 
     def ask_about(self, address: str) -> None:
         """Open the dialog for an address from a link. Only the address is filled in."""
-        reason = _("This address came from a link. Sign in only if you trust this gateway.")
+        reason = "This address came from a link. Sign in only if you trust this gateway."
         self._begin(partial(self._ask_where, Profile(id="", name="", addresses=(address,)), reason))
 
     def open_profile(self, profile: Profile) -> None:
@@ -221,7 +220,7 @@ class ConnectionActions:
 
     def offers(self) -> tuple[Action, ...]:
         """Return the actions for the connection."""
-        again, off = _("&Reconnect now"), _("Disco&nnect")
+        again, off = "&Reconnect now", "Disco&nnect"
         return (
             Action(
                 "cluster.reconnect",
@@ -230,17 +229,17 @@ class ConnectionActions:
                 MenuSection.CONNECTION,
                 "Ctrl+R",
                 needs=a_cluster,
-                synonyms=_("retry refresh"),
+                synonyms="retry refresh",
             ),
             Action("cluster.disconnect", off, self.disconnect, MenuSection.CONNECTION, needs=a_cluster),
             Action(
                 "cluster.compare_data",
-                _("Com&pare data of all members…"),
+                "Com&pare data of all members…",
                 self.compare_data,
                 MenuSection.CONNECTION,
-                tip=_("Each member reads its whole database for that."),
+                tip="Each member reads its whole database for that.",
                 needs=comparable_data,
-                synonyms=_("hash corrupt corruption checksum inconsistent"),
+                synonyms="hash corrupt corruption checksum inconsistent",
             ),
         )
 

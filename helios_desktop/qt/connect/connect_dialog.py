@@ -7,7 +7,6 @@ from msgspec.structs import replace
 from PySide6.QtWidgets import QCheckBox, QHBoxLayout, QLabel, QLineEdit, QPushButton, QVBoxLayout, QWidget
 
 from helios_desktop.config.saved_clusters import Profile, ProfileError, Profiles
-from helios_desktop.i18n import _
 from helios_desktop.monitor.check import CheckStep
 from helios_desktop.monitor.cluster_config import ClusterConfig, needs_login
 from helios_desktop.qt.connect.connection_test import INDENT, Check, ConnectionTest, check_briefly
@@ -53,7 +52,7 @@ class ConnectDialog(ModalDialog):
         only_saves: bool = False,
         check_one: Check = check_briefly,
     ) -> None:
-        super().__init__(_("Edit a saved cluster") if only_saves else _("Connect to a cluster"), parent)
+        super().__init__("Edit a saved cluster" if only_saves else "Connect to a cluster", parent)
         self._profiles = profiles
         self._known = known
         self._only_saves = only_saves
@@ -62,21 +61,21 @@ class ConnectDialog(ModalDialog):
         self.username = QLineEdit()
         self.password = QLineEdit()
         self.name = QLineEdit()
-        self.environment = Segments({"": _("None"), "DEV": "DEV", "STAGE": "STAGE", "PROD": "PROD"})
+        self.environment = Segments({"": "None", "DEV": "DEV", "STAGE": "STAGE", "PROD": "PROD"})
         self.environment.show_value("")
-        self.plain_text = QCheckBox(_("Allow an unencrypted connection"))
-        self.plain_text.setToolTip(_("This holds for all members of the cluster, also those that you do not enter."))
-        self.keep = QCheckBox(_("Remember password"))
+        self.plain_text = QCheckBox("Allow an unencrypted connection")
+        self.plain_text.setToolTip("This holds for all members of the cluster, also those that you do not enter.")
+        self.keep = QCheckBox("Remember password")
         self.address_error, self.plain_text_error, self.error = (make_note(kind="problem") for _number in range(3))
         self.reason = make_note(reason, kind="problem")
         self._form = make_form()
         self.test = ConnectionTest(tasks, check_one)
-        self.accept_button = QPushButton(_("Save") if only_saves else _("Connect"))
+        self.accept_button = QPushButton("Save" if only_saves else "Connect")
         self._build()
         self.more = MoreFields(self._form)
         self.more.group.addItems(("", *self._groups()))
         # After all fields, so that Tab reaches it last.
-        cancel = QPushButton(_("Cancel"))
+        cancel = QPushButton("Cancel")
         cancel.clicked.connect(self.reject)
         self.add_buttons(cancel, self.accept_button, left=(self.test.button, self.test.summary))
         if known is not None:
@@ -88,7 +87,7 @@ class ConnectDialog(ModalDialog):
     def show_where(self, sentence: str, *, is_persistent: bool) -> None:
         """Show where secrets are stored, once that is known."""
         show_tip(self.keep, sentence)
-        self.keep.setText(_("Remember password") if is_persistent else _("Remember password for this session"))
+        self.keep.setText("Remember password" if is_persistent else "Remember password for this session")
 
     def accept(self) -> None:
         """Check everything, save the cluster if it has a name, and close.
@@ -100,7 +99,7 @@ class ConnectDialog(ModalDialog):
         if target is None or not (self._only_saves or self._has_who(target)):
             return
         if self._only_saves and not profile.name:
-            self._show_error(self.error, _("Enter a name for the saved cluster."), self.name)
+            self._show_error(self.error, "Enter a name for the saved cluster.", self.name)
             return
         if profile.name:
             try:
@@ -118,7 +117,7 @@ class ConnectDialog(ModalDialog):
         if target is None or not self._has_who(target):
             return
         if self._only_saves and target.lacks_login:
-            sentence = _("To test the connection, enter the password or a token. The saved one is not used here.")
+            sentence = "To test the connection, enter the password or a token. The saved one is not used here."
             self._show_error(self.error, sentence, self.password)
             return
         self.test.start(target)
@@ -138,7 +137,7 @@ class ConnectDialog(ModalDialog):
     def _has_who(self, target: ClusterConfig) -> bool:
         if target.credentials.username or target.credentials.token or not needs_login(target.addresses):
             return True
-        self._show_error(self.error, _("Enter a username or a token."), self.username)
+        self._show_error(self.error, "Enter a username or a token.", self.username)
         return False
 
     def _credentials(self) -> Credentials:
@@ -244,7 +243,7 @@ class ConnectDialog(ModalDialog):
         self.more.unfold_if_used()
         self.plain_text.setChecked(profile.allows_plain_text)
         if self._only_saves:
-            unchanged = _("Leave blank to keep the saved one")
+            unchanged = "Leave blank to keep the saved one"
             self.password.setPlaceholderText(unchanged)
             self.more.token.setPlaceholderText(unchanged)
         else:
@@ -285,17 +284,17 @@ class ConnectDialog(ModalDialog):
     def _build(self) -> None:
         self.username.setPlaceholderText("admin")
         self.password.setEchoMode(QLineEdit.EchoMode.Password)
-        self.name.setPlaceholderText(_("Leave blank not to save this cluster"))
+        self.name.setPlaceholderText("Leave blank not to save this cluster")
         self.keep.setChecked(True)
         for hidden in (self.keep, self.address_error, self.plain_text_error, self.error):
             hidden.setVisible(False)
         self.reason.setVisible(bool(self.reason.text()))
         for text, name, control, below in (
-            (_("Addresses"), _("Addresses of the gateways"), self.address, self._below_address),
-            (_("Username"), _("Username"), self.username, ()),
-            (_("Password"), _("Password"), self.password, (self.keep,)),
-            (_("Name"), _("Name of the saved cluster"), self.name, ()),
-            (_("Environment"), _("Environment label"), self.environment, ()),
+            ("Addresses", "Addresses of the gateways", self.address, self._below_address),
+            ("Username", "Username", self.username, ()),
+            ("Password", "Password", self.password, (self.keep,)),
+            ("Name", "Name of the saved cluster", self.name, ()),
+            ("Environment", "Environment label", self.environment, ()),
         ):
             control.setAccessibleName(name)
             add_row(self._form, text, control, stacked(control, *below))

@@ -8,7 +8,6 @@ from PySide6.QtCore import QPointF, QSize, Signal
 from PySide6.QtGui import QGuiApplication, QPainter, QPaintEvent
 from PySide6.QtWidgets import QFrame, QPushButton, QSizePolicy, QVBoxLayout, QWidget
 
-from helios_desktop.i18n import _, ngettext
 from helios_desktop.monitor.check import CheckResult, CheckStep, Outcome, check, step_name
 from helios_desktop.monitor.clock import make_clock
 from helios_desktop.monitor.cluster_config import ClusterConfig
@@ -69,7 +68,7 @@ class ConnectionTest(QWidget):
         self.failure.copy.clicked.connect(lambda: QGuiApplication.clipboard().setText(self.details))
         self.button.setAutoDefault(False)
         self.button.clicked.connect(self._pressed)
-        self.setAccessibleName(_("Steps of the connection test"))
+        self.setAccessibleName("Steps of the connection test")
         self.clear()
 
     @property
@@ -99,7 +98,7 @@ class ConnectionTest(QWidget):
         task, self._task = self._task, None
         if task is not None:
             task.cancel()
-            self.summary.show_line(_("Test cancelled."))
+            self.summary.show_line("Test cancelled.")
             self._name_button()
 
     def clear(self) -> None:
@@ -107,7 +106,7 @@ class ConnectionTest(QWidget):
         self.stop()
         self.results = {}
         self._show("")
-        self.title.show_line(_("Connection test"))
+        self.title.show_line("Connection test")
         self.summary.show_line("")
         self._name_button()
 
@@ -117,7 +116,7 @@ class ConnectionTest(QWidget):
         except BaseException:
             # Stopped, it has said so, and may be gone already.
             if self._task is asyncio.current_task():
-                self._end(_("The test did not finish."))
+                self._end("The test did not finish.")
             raise
         self._end(self._summary(target.addresses, failed))
         if failed:
@@ -137,7 +136,7 @@ class ConnectionTest(QWidget):
     def _show(self, gateway: str) -> None:
         """Show the results of this gateway."""
         results = {result.step: result for result in self.results.get(gateway, ())}
-        self.title.show_line(_("Test of {gateway}").format(gateway=gateway))
+        self.title.show_line(f"Test of {gateway}")
         is_next = self.is_running
         first_failure = next((one for one in results.values() if one.outcome is Outcome.FAILED), None)
         for step, row in self.rows.items():
@@ -162,19 +161,19 @@ class ConnectionTest(QWidget):
 
     def _summary(self, addresses: Sequence[Address], failed: Sequence[Address]) -> str:
         if len(addresses) == 1 and not failed:
-            return _("This gateway passed the test")
+            return "This gateway passed the test"
         if len(addresses) == 1:
             results = self.results[addresses[0].name]
             passed = sum(result.outcome in (Outcome.OK, Outcome.NOTE) for result in results)
-            return _("{passed} of {n} steps passed").format(passed=passed, n=len(results))
+            return f"{passed} of {len(results)} steps passed"
         if not failed:
             n = len(addresses)
-            return ngettext("{n} gateway passed the test", "All {n} gateways passed the test", n).format(n=n)
+            return f"{n} gateway passed the test" if n == 1 else f"All {n} gateways passed the test"
         names = ", ".join(address.name for address in failed)
-        return _("{failed} of {n} gateways failed: {names}").format(failed=len(failed), n=len(addresses), names=names)
+        return f"{len(failed)} of {len(addresses)} gateways failed: {names}"
 
     def _name_button(self) -> None:
-        self.button.setText(_("Cancel test") if self.is_running else _("Test connection"))
+        self.button.setText("Cancel test" if self.is_running else "Test connection")
 
     def _pressed(self) -> None:
         if self.is_running:
@@ -211,7 +210,7 @@ class StepRow(QWidget):
     def _words(self) -> tuple[str, str]:
         result = self.result
         if result is None or result.outcome is Outcome.SKIPPED:
-            return "", _("testing…") if self._is_next else _("not tested")
+            return "", "testing…" if self._is_next else "not tested"
         return result.text, tick_latency_text(round(result.took_s * 1000))
 
     def sizeHint(self) -> QSize:
@@ -241,7 +240,7 @@ class FailureBox(QFrame):
         super().__init__()
         self.setProperty("kind", "failure")
         self.cause, self.advice = make_note(kind="strong"), make_note(kind="")
-        self.copy = QPushButton(_("Copy details"))
+        self.copy = QPushButton("Copy details")
         self.copy.setAutoDefault(False)
         self.copy.setSizePolicy(QSizePolicy.Policy.Fixed, QSizePolicy.Policy.Fixed)
         column = QVBoxLayout(self)
@@ -257,7 +256,7 @@ class FailureBox(QFrame):
         show_text(self.cause, result.text)
         show_text(self.advice, result.advice)
         self.advice.setVisible(bool(result.advice))
-        self.setAccessibleName(_("{step}: failed").format(step=step_name(result.step)))
+        self.setAccessibleName(f"{step_name(result.step)}: failed")
 
     def paintEvent(self, event: QPaintEvent) -> None:
         """Draw the symbol beside the title."""

@@ -16,7 +16,6 @@ from PySide6.QtWidgets import (
     QWidget,
 )
 
-from helios_desktop.i18n import _
 from helios_desktop.protocol.rest import OPAQUE_TOKEN_LIFE_S
 from helios_desktop.qt.style.style_sheet import GAP
 from helios_desktop.qt.widgets.dialogs import add_row, file_to_open, stacked
@@ -50,7 +49,7 @@ class AddressField(QPlainTextEdit):
         self.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
         self.document().setDocumentMargin(2)
         self.setPlaceholderText("https://node1.example.com:8443\nhttps://node2.example.com:8443")
-        self.setToolTip(_("Gateways of one cluster: one per line (Shift+Enter), or separated by commas"))
+        self.setToolTip("Gateways of one cluster: one per line (Shift+Enter), or separated by commas")
         self.textChanged.connect(self._fit)
         self._fit()
 
@@ -107,7 +106,7 @@ class MoreFields:
         self.label = QLineEdit()
         self.colour = ColourButton()
         self.ca_error, self.name_error = make_note(kind="problem"), make_note(kind="problem")
-        self._choose = QPushButton(_("Choose…"))
+        self._choose = QPushButton("Choose…")
         self._life_s: float = OPAQUE_TOKEN_LIFE_S
         self._form = form
         self._build()
@@ -142,15 +141,15 @@ class MoreFields:
         label.setVisible(bool(sentence))
 
     def _fold(self, is_open: bool) -> None:
-        self.switch.show_parts(_("Token, CA file, group"), "chevron_down" if is_open else "chevron_right")
+        self.switch.show_parts("Token, CA file, group", "chevron_down" if is_open else "chevron_right")
         for row in range(self._first_row, self._form.rowCount()):
             self._form.setRowVisible(row, is_open)
         for label in (self.ca_error, self.name_error):
             label.setVisible(is_open and bool(label.text()))
 
     def _choose_ca_file(self) -> None:
-        filters = _("Certificates (*.pem *.crt *.cer)"), _("All files (*)")
-        dialog = file_to_open(self.ca_file.window(), _("Choose a CA file"), *filters)
+        filters = "Certificates (*.pem *.crt *.cer)", "All files (*)"
+        dialog = file_to_open(self.ca_file.window(), "Choose a CA file", *filters)
         dialog.fileSelected.connect(self.ca_file.setText)
         dialog.finished.connect(dialog.deleteLater)
         dialog.open()
@@ -158,32 +157,32 @@ class MoreFields:
     def _build(self) -> None:
         self.switch.setCheckable(True)
         self.token.setEchoMode(QLineEdit.EchoMode.Password)
-        self.token.setPlaceholderText(_("Used instead of a password"))
-        self.ca_file.setPlaceholderText(_("System certificates"))
-        self.cert_file.setPlaceholderText(_("Certificate (PEM)"))
-        self.key_file.setPlaceholderText(_("Private key (PEM)"))
-        self.key_file.setAccessibleName(_("Private key of the client certificate"))
-        self.server_name.setPlaceholderText(_("Host name of the address"))
-        tip = _("The host name in the gateway's certificate, if it differs from the address, as with an SSH tunnel")
+        self.token.setPlaceholderText("Used instead of a password")
+        self.ca_file.setPlaceholderText("System certificates")
+        self.cert_file.setPlaceholderText("Certificate (PEM)")
+        self.key_file.setPlaceholderText("Private key (PEM)")
+        self.key_file.setAccessibleName("Private key of the client certificate")
+        self.server_name.setPlaceholderText("Host name of the address")
+        tip = "The host name in the gateway's certificate, if it differs from the address, as with an SSH tunnel"
         show_tip(self.server_name, tip)
         self.group.setEditable(True)
-        self.label.setPlaceholderText(_("Another label, for example EU-PROD"))
+        self.label.setPlaceholderText("Another label, for example EU-PROD")
         self._choose.setAutoDefault(False)
         self._choose.clicked.connect(self._choose_ca_file)
         self.life.setValidator(QIntValidator(1, _MOST_MINUTES, self.life))
         self.life.setFixedWidth(_LIFE_WIDTH_PX)
-        show_tip(self.life, _("A Helios gateway does not send the token's lifetime. It is 15 minutes by default."))
-        life = _beside(self.life, make_label(_("minutes, if not in the token"), kind="dim"))
+        show_tip(self.life, "A Helios gateway does not send the token's lifetime. It is 15 minutes by default.")
+        life = _beside(self.life, make_label("minutes, if not in the token", kind="dim"))
         self._form.addRow("", self.switch)
         self._first_row = self._form.rowCount()
         for text, name, field, layout in (
-            (_("Token"), _("Token"), self.token, stacked(self.token)),
-            (_("Token lifetime"), _("Token lifetime in minutes"), self.life, life),
-            (_("CA file"), _("CA file"), self.ca_file, stacked(_beside(self.ca_file, self._choose), self.ca_error)),
-            (_("Client"), _("Client certificate"), self.cert_file, _beside(self.cert_file, self.key_file)),
-            (_("TLS name"), _("TLS server name"), self.server_name, stacked(self.server_name, self.name_error)),
-            (_("Group"), _("Group in the list of saved clusters"), self.group, stacked(self.group)),
-            (_("Label"), _("Environment label"), self.label, _beside(self.label, self.colour)),
+            ("Token", "Token", self.token, stacked(self.token)),
+            ("Token lifetime", "Token lifetime in minutes", self.life, life),
+            ("CA file", "CA file", self.ca_file, stacked(_beside(self.ca_file, self._choose), self.ca_error)),
+            ("Client", "Client certificate", self.cert_file, _beside(self.cert_file, self.key_file)),
+            ("TLS name", "TLS server name", self.server_name, stacked(self.server_name, self.name_error)),
+            ("Group", "Group in the list of saved clusters", self.group, stacked(self.group)),
+            ("Label", "Environment label", self.label, _beside(self.label, self.colour)),
         ):
             field.setAccessibleName(name)
             add_row(self._form, text, field, layout)

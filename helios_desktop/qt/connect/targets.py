@@ -7,7 +7,6 @@ from typing import Literal
 
 from helios_desktop.cluster.state import ClusterState
 from helios_desktop.config.saved_clusters import Profile
-from helios_desktop.i18n import _
 from helios_desktop.monitor.cluster_config import (
     CertificateFiles,
     ClusterConfig,
@@ -47,7 +46,7 @@ def make_target(profile: Profile, credentials: Credentials) -> ClusterConfig:
     token = credentials.token
     if not (token.isascii() and token.isprintable() and " " not in token):
         raise TargetError(
-            "token", _("Invalid token: it contains a character that tokens cannot have. Copy it again, as one line.")
+            "token", "Invalid token: it contains a character that tokens cannot have. Copy it again, as one line."
         )
     try:
         tls = trust(addresses, certificates)
@@ -56,7 +55,7 @@ def make_target(profile: Profile, credentials: Credentials) -> ClusterConfig:
     try:
         tls_server_name = parse_server_name(profile.tls_server_name)
     except AddressError:
-        sentence = _("Invalid TLS server name: enter the host name in the gateway's certificate.")
+        sentence = "Invalid TLS server name: enter the host name in the gateway's certificate."
         raise TargetError("tls_server_name", sentence) from None
     return ClusterConfig(
         profile.name or short_name(addresses),
@@ -96,9 +95,7 @@ def unsaved_profile(target: ClusterConfig) -> Profile:
 
 def plain_text_warning(host: str) -> str:
     """Return a warning if the login would be sent without encryption."""
-    return _(
-        "Your password would be sent to {host} unencrypted. Use https://, or allow an unencrypted connection below."
-    ).format(host=host)
+    return f"Your password would be sent to {host} unencrypted. Use https://, or allow an unencrypted connection below."
 
 
 def guess_gateways(address: Address, node: str, state: ClusterState) -> Iterator[Address]:

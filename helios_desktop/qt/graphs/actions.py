@@ -9,7 +9,6 @@ from PySide6.QtGui import QCursor, QGuiApplication, QKeySequence, QPainter, QPix
 from PySide6.QtWidgets import QDoubleSpinBox, QHeaderView, QMenu, QPushButton, QWidget
 
 from helios_desktop.export.events_file import table_line
-from helios_desktop.i18n import _
 from helios_desktop.qt.commands.actions import Action, MenuSection, something_shown
 from helios_desktop.qt.graphs.definitions import LATENCY, METRIC, LatencySource, latency_sources
 from helios_desktop.qt.graphs.graph import GraphRow
@@ -71,7 +70,7 @@ class ValuesModel(QAbstractTableModel):
         if section:
             return self._columns[section - 1]
         latest_ns = round(self._rows[0][0] * NS) if self._rows else 0
-        return _("Time ({zone})").format(zone=zone_label(self._times, latest_ns))
+        return f"Time ({zone_label(self._times, latest_ns)})"
 
     def data(self, index: Index, role: int = Qt.ItemDataRole.DisplayRole) -> Any:
         """Return a value, or a time in the first column."""
@@ -87,11 +86,11 @@ class ValuesDialog(FramedDialog):
     """The values that the graphs showed when it was opened."""
 
     def __init__(self, parent: QWidget, cells: Iterable[Cell], times: TimeStyle) -> None:
-        super().__init__(_("Values"), parent, height=_VALUES_PX)
+        super().__init__("Values", parent, height=_VALUES_PX)
         self.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
-        self.table = DialogTable(ValuesModel(cells, times), _("Visible values, newest first"))
+        self.table = DialogTable(ValuesModel(cells, times), "Visible values, newest first")
         self.table.horizontalHeader().setSectionResizeMode(QHeaderView.ResizeMode.ResizeToContents)
-        close = QPushButton(_("Close"))
+        close = QPushButton("Close")
         close.clicked.connect(self.close)
         self.body.addWidget(self.table)
         self.add_buttons(close)
@@ -103,18 +102,18 @@ class ThresholdDialog(ModalDialog):
     chosen = Signal(float)
 
     def __init__(self, parent: QWidget, graph: GraphRow, value: float) -> None:
-        super().__init__(_("Threshold"), parent, _THRESHOLD_PX)
+        super().__init__("Threshold", parent, _THRESHOLD_PX)
         self.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
         self.value = QDoubleSpinBox(decimals=3, minimum=0.0, maximum=_MAX_THRESHOLD)
         self.value.setValue(float(f"{value:.3g}"))
         self.value.setSuffix(f" {graph.definition.quantity.unit}".rstrip())
         self.value.selectAll()
-        cancel, save = QPushButton(_("Cancel")), QPushButton(_("Set threshold"))
+        cancel, save = QPushButton("Cancel"), QPushButton("Set threshold")
         cancel.clicked.connect(self.reject)
         save.clicked.connect(self.accept)
         self.accepted.connect(lambda: self.chosen.emit(self.value.value()))
         form = make_form()
-        add_row(form, _("Warn above"), self.value)
+        add_row(form, "Warn above", self.value)
         self.body.addWidget(make_note(graph.definition.title))
         self.body.addLayout(form)
         self.add_buttons(cancel, save)
@@ -137,12 +136,12 @@ class GraphActions:
         for key, title in selection.titles.items():
             is_on = partial(self._is_shown, key)
             yield Action(f"graph.{key}", title, partial(self.toggle, key), MenuSection.GRAPHS, is_on=is_on)
-        which = _("The graph under the pointer, or the first one")
+        which = "The graph under the pointer, or the first one"
         offered: tuple[tuple[str, str, Callable[[], None], str, str], ...] = (
-            ("copy", _("Copy a graph as &data"), self._copy_data, "", which),
-            ("picture", _("Copy a graph as &picture"), self._copy_picture, "Ctrl+Shift+C", which),
-            ("table", _("Show the values as a &table"), self.show_table, "", ""),
-            ("range", _("Time range from … to …"), self.ask_range, "", ""),
+            ("copy", "Copy a graph as &data", self._copy_data, "", which),
+            ("picture", "Copy a graph as &picture", self._copy_picture, "Ctrl+Shift+C", which),
+            ("table", "Show the values as a &table", self.show_table, "", ""),
+            ("range", "Time range from … to …", self.ask_range, "", ""),
         )
         for name, title, run, keys, tip in offered:
             yield Action(f"graphs.{name}", title, run, MenuSection.GRAPHS, keys, tip, something_shown)
@@ -162,12 +161,12 @@ class GraphActions:
         menu.addSeparator()
         if graph is not None:
             self._add_graph(menu, graph, at)
-        menu.addAction(_("Show the values as a table"), self.show_table)
-        menu.addAction(_("Time range from … to …"), self.ask_range)
+        menu.addAction("Show the values as a table", self.show_table)
+        menu.addAction("Time range from … to …", self.ask_range)
         return menu
 
     def _add_choice(self, menu: QMenu) -> None:
-        metrics = QMenu(_("Custom metrics"), menu)
+        metrics = QMenu("Custom metrics", menu)
         for key, title in self._panel.selection.titles.items():
             action = (metrics if key.startswith(METRIC) else menu).addAction(title.replace("&", "&&"))
             action.setCheckable(True)
@@ -179,24 +178,24 @@ class GraphActions:
         panel, key = self._panel, graph.definition.key
         shown = self._shown_keys
         if key == LATENCY and panel.view.source is not None:
-            self._add_sources(menu.addMenu(_("Latency of")))
+            self._add_sources(menu.addMenu("Latency of"))
         if key in shown:  # an open node has graphs of its own
-            menu.addAction(_("Move up"), partial(self._move, key, -1)).setEnabled(key != shown[0])
-            menu.addAction(_("Move down"), partial(self._move, key, 1)).setEnabled(key != shown[-1])
+            menu.addAction("Move up", partial(self._move, key, -1)).setEnabled(key != shown[0])
+            menu.addAction("Move down", partial(self._move, key, 1)).setEnabled(key != shown[-1])
             menu.addSeparator()
         area = panel.area_of(graph)
         value = graph.value_at((area.bottom() - at.y()) / area.height())
-        menu.addAction(_("Set threshold…"), partial(self.ask_threshold, graph, value))
+        menu.addAction("Set threshold…", partial(self.ask_threshold, graph, value))
         if graph.threshold is not None:
-            menu.addAction(_("Remove threshold"), partial(self._set_threshold, graph, None))
+            menu.addAction("Remove threshold", partial(self._set_threshold, graph, None))
         if graph.definition.can_be_log:
-            log = menu.addAction(_("Logarithmic scale"))
+            log = menu.addAction("Logarithmic scale")
             log.setCheckable(True)
             log.setChecked(graph.is_log)
             log.triggered.connect(partial(self._set_log, graph, not graph.is_log))
         menu.addSeparator()
-        menu.addAction(_("Copy as data"), partial(self.copy_data, graph))
-        menu.addAction(_("Copy as picture"), partial(self.copy_picture, graph))
+        menu.addAction("Copy as data", partial(self.copy_data, graph))
+        menu.addAction("Copy as picture", partial(self.copy_picture, graph))
 
     def _add_sources(self, menu: QMenu) -> None:
         source = self._panel.view.source
@@ -291,7 +290,7 @@ class GraphActions:
         unit = f" ({graph.definition.quantity.unit})" if graph.definition.quantity.unit else ""
         table = table_of((at_s, name + unit, repr(value)) for at_s, name, value in graph.values())
         zone = zone_label(times, self._panel.visible_ns()[1])
-        lines = [table_line((_("Time ({zone})").format(zone=zone), *table.columns), "\t")]
+        lines = [table_line((f"Time ({zone})", *table.columns), "\t")]
         for at_s, texts in table.rows:
             at_ns = round(at_s * NS)
             lines.append(table_line((f"{date_text(at_ns, times)} {time_text(at_ns, times)}", *texts), "\t"))

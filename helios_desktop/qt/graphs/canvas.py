@@ -13,7 +13,6 @@ from PySide6.QtWidgets import QWidget
 from helios_desktop.cluster.series import SeriesKey
 from helios_desktop.cluster.state import Role
 from helios_desktop.events.event import PROBLEMS, IncidentCause
-from helios_desktop.i18n import _
 from helios_desktop.monitor.cluster_source import ClusterSource
 from helios_desktop.qt.graphs.definitions import (
     COMMIT_RATE,
@@ -170,7 +169,7 @@ class GraphCanvas(QWidget):
         self._drawn_ns = 0
         self._follower: str | None = None
         self._has_pyqtgraph = False
-        self.setAccessibleName(_("Graphs"))
+        self.setAccessibleName("Graphs")
         view.source_changed.connect(self._show_source)
         view.look_changed.connect(self.redraw)
         view.node_changed.connect(self._show_node)
@@ -325,7 +324,7 @@ class GraphCanvas(QWidget):
         for graph in self.graphs:
             graph.update(data)
             if graph.absence and graph.absence in explained:
-                graph.absence = _("No data")
+                graph.absence = "No data"
             explained.add(graph.absence)
         text = "; ".join(graph.text for graph in self.graphs)
         if text != self.accessibleDescription():
@@ -397,7 +396,7 @@ class GraphCanvas(QWidget):
         for number, lane in enumerate(self.lane_rows):
             middle = (number + 0.5) * measures.lane
             if lane is None:
-                draw_text(painter, 0, middle, _("Leader"), theme.text_secondary, measures.body)
+                draw_text(painter, 0, middle, "Leader", theme.text_secondary, measures.body)
             else:
                 self.lanes.paint_name(painter, theme, measures, lane, middle, is_past=is_past)
             painter.save()
@@ -436,7 +435,7 @@ class GraphCanvas(QWidget):
             covered.append(self._paint_flag(painter, self.pointed_ns, theme.surface, theme.text))
         labels: list[tuple[float, str, QColor]] = []
         if self.range.selected is None and not view.is_replay:
-            now = self._clock(view.now_ns) if view.is_paused else _("now")
+            now = self._clock(view.now_ns) if view.is_paused else "now"
             labels.append((area.right() - text_width(now, px), now, theme.text))
         ticks = time_ticks(scale.since_ns / NS, scale.until_ns / NS, scale.width_px, view.times, now_s)
         for at_s in ticks.at_s:

@@ -22,7 +22,6 @@ from helios_desktop.cluster.series import (
 from helios_desktop.cluster.state import ClusterState
 from helios_desktop.events.event import Condition
 from helios_desktop.events.event_types import Severity
-from helios_desktop.i18n import _
 from helios_desktop.monitor.cluster_source import ClusterSource
 from helios_desktop.qt.graphs.samples import FRESH_S, growth, value_at
 from helios_desktop.qt.wording.absences import (
@@ -103,7 +102,7 @@ def _no_note(_samples: Sampled, _at_s: float) -> str:
 class GraphDefinition:
     """A graph.
 
-    key:        never translated, because settings contain it
+    key:        never changed, because settings contain it
     lines:      of the known series, the most important one first
     absence:    why there is no data, at a time in epoch nanoseconds
     is_ranked:  the highest line is the most important one at any time
@@ -143,12 +142,12 @@ class LatencySource(Struct, frozen=True, order=True):
     @property
     def title(self) -> str:
         """The name in the menu."""
-        what = self.name if self.kind == "rpc" else _("to {peer}").format(peer=self.name)
+        what = self.name if self.kind == "rpc" else f"to {self.name}"
         if self.rpc:
-            what = _("{to_peer}, {rpc}").format(to_peer=what, rpc=self.rpc)
+            what = f"{what}, {self.rpc}"
         if not self.observer:
             return what
-        return _("{what}, reported by {observer}").format(what=what, observer=self.observer)
+        return f"{what}, reported by {self.observer}"
 
 
 def latency_sources(keys: Iterable[SeriesKey]) -> list[LatencySource]:
@@ -193,8 +192,8 @@ class LatencySelection:
         """Return the title of the graph, which names the source unless it is the heartbeats."""
         source = self.shown(keys)
         if source is None or _is_heartbeat(source):
-            return _("p99 latency")
-        return _("p99 {source}").format(source=source.title)
+            return "p99 latency"
+        return f"p99 {source.title}"
 
 
 def _is_heartbeat(source: LatencySource) -> bool:
@@ -208,9 +207,7 @@ def latency(source: Callable[[Collection[SeriesKey]], LatencySource | None]) -> 
         found = source(keys)
         return [] if found is None else [GraphLine(stat, found.key(stat)) for stat in ("p99", "p50")]
 
-    return GraphDefinition(
-        LATENCY, _("p99 latency"), LATENCIES, lines, latency_absence, is_ranked=False, can_be_log=True
-    )
+    return GraphDefinition(LATENCY, "p99 latency", LATENCIES, lines, latency_absence, is_ranked=False, can_be_log=True)
 
 
 def _peer_latency() -> GraphDefinition:
@@ -218,9 +215,9 @@ def _peer_latency() -> GraphDefinition:
         found = [key for key in _keys(keys, "peer") if key.stat == "p99" and not key.rpc]
         return [GraphLine(key.name, key) for key in found if key.observer == found[0].observer]
 
-    explanation = _("p99 latency of the RPCs to each node, measured by the leader.")
+    explanation = "p99 latency of the RPCs to each node, measured by the leader."
     return GraphDefinition(
-        PEER_LATENCY, _("Node latency"), LATENCIES, lines, latency_absence, explanation, can_be_log=True
+        PEER_LATENCY, "Node latency", LATENCIES, lines, latency_absence, explanation, can_be_log=True
     )
 
 
@@ -229,20 +226,20 @@ def _peer_latency() -> GraphDefinition:
 
 def _commit_rate() -> GraphDefinition:
     def lines(keys: Collection[SeriesKey], _state: ClusterState) -> list[GraphLine]:
-        return [GraphLine(_("entries"), key) for key in _keys(keys, "commit_rate")[:1]]
+        return [GraphLine("entries", key) for key in _keys(keys, "commit_rate")[:1]]
 
-    return GraphDefinition(COMMIT_RATE, _("Commits"), RATES, lines, commit_absence)
+    return GraphDefinition(COMMIT_RATE, "Commits", RATES, lines, commit_absence)
 
 
 def _lag() -> GraphDefinition:
     def lines(keys: Collection[SeriesKey], _state: ClusterState) -> list[GraphLine]:
         return [GraphLine(key.name, key) for key in _keys(keys, "lag")]
 
-    explanation = _(
-        "Entries that the leader has committed and the follower has not. ≈ estimates when the follower will have "
-        "caught up, from how fast the lag shrank in the last 30 s."
+    explanation = (
+        "Entries that the leader has committed and the follower has not. "
+        "≈ estimates when the follower will have caught up, from how fast the lag shrank in the last 30 s."
     )
-    return GraphDefinition(LAG, _("Entries behind"), COUNTS, lines, lag_absence, explanation, note=_catch_up_text)
+    return GraphDefinition(LAG, "Entries behind", COUNTS, lines, lag_absence, explanation, note=_catch_up_text)
 
 
 def _catch_up_text(lag: Sampled, at_s: float) -> str:
@@ -254,16 +251,16 @@ def _catch_up_text(lag: Sampled, at_s: float) -> str:
 
 def _term() -> GraphDefinition:
     def lines(_keys: Collection[SeriesKey], _state: ClusterState) -> list[GraphLine]:
-        return [GraphLine(_("term"), SeriesKey("term", "", "value"))]
+        return [GraphLine("term", SeriesKey("term", "", "value"))]
 
-    explanation = _("Highest reported term. Each step is the start of an election.")
-    return GraphDefinition(TERM, _("Term"), COUNTS, lines, beat_absence, explanation, is_stepped=True)
+    explanation = "Highest reported term. Each step is the start of an election."
+    return GraphDefinition(TERM, "Term", COUNTS, lines, beat_absence, explanation, is_stepped=True)
 
 
 def _messages() -> GraphDefinition:
-    explanation = _("Status messages per second from each gateway, averaged over 10 seconds.")
+    explanation = "Status messages per second from each gateway, averaged over 10 seconds."
     lines = partial(_by_gateway, "messages", "")
-    return GraphDefinition("messages", _("Messages"), RATES, lines, beat_absence, explanation)
+    return GraphDefinition("messages", "Messages", RATES, lines, beat_absence, explanation)
 
 
 def standard_graphs() -> list[GraphDefinition]:
@@ -277,20 +274,18 @@ def disk_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
     found = []
     for name in dict.fromkeys(key.name for key in _keys(keys, "disk")):
         title = name[:1].upper() + name[1:]
-        explanation = _("How long the disk of each member takes to write, 99th percentile.")
+        explanation = "How long the disk of each member takes to write, 99th percentile."
         lines = partial(_by_gateway, "disk", name)
         graph = GraphDefinition(DISK + name, title, LATENCIES, lines, beat_absence, explanation, can_be_log=True)
         found.append(replace(graph, high=_SLOW_WRITES_MS))
     if "late_heartbeats" in kinds:
         lines = partial(_by_gateway, "late_heartbeats", "")
-        explanation = _("Heartbeats that a leader sent late, mostly because its disk is slow.")
-        found.append(
-            GraphDefinition(DISK + "heartbeats", _("Late heartbeats"), RATES, lines, beat_absence, explanation)
-        )
+        explanation = "Heartbeats that a leader sent late, mostly because its disk is slow."
+        found.append(GraphDefinition(DISK + "heartbeats", "Late heartbeats", RATES, lines, beat_absence, explanation))
     if "quota" in kinds:
         lines = partial(_by_gateway, "quota", "")
-        explanation = _("How much of its quota the database of each member uses. At 100 %, writes are refused.")
-        graph = GraphDefinition(DISK + "quota", _("Database"), SHARES, lines, beat_absence, explanation)
+        explanation = "How much of its quota the database of each member uses. At 100 %, writes are refused."
+        graph = GraphDefinition(DISK + "quota", "Database", SHARES, lines, beat_absence, explanation)
         found.append(replace(graph, high=100 * NEARLY_FULL))
     return found
 
@@ -306,7 +301,7 @@ def _metric(key: str, kind: SeriesKind, name: str) -> GraphDefinition:
     lines = partial(_by_gateway, kind, name)
     if kind == "gauge":
         return GraphDefinition(key, name, COUNTS, lines, metric_absence)
-    explanation = _("Counter: shown as its increase per second.")
+    explanation = "Counter: shown as its increase per second."
     return GraphDefinition(key, name, RATES, lines, metric_absence, explanation)
 
 
@@ -329,9 +324,7 @@ def crossed(source: ClusterSource, thresholds: Mapping[str, float]) -> list[Cond
             samples = growth(series) if series is not None and line.key.kind == "counter" else series
             since_s = _exceeded_since_s(samples, threshold, now_s)
             if since_s is not None:
-                text = _("{graph}, {curve}: above {threshold}.").format(
-                    graph=graph.title, curve=line.name, threshold=graph.quantity.text(threshold)
-                )
+                text = f"{graph.title}, {line.name}: above {graph.quantity.text(threshold)}."
                 name = f"{key}/{line.name}"
                 found.append(Condition("threshold", name, text, Severity.WARNING, round(since_s * NS)))
     return found

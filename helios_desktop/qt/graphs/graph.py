@@ -11,7 +11,6 @@ from PySide6.QtGui import QColor, QFont, QPainter
 from helios_desktop.cluster.health import age_text
 from helios_desktop.cluster.series import Sampled
 from helios_desktop.cluster.state import ClusterState
-from helios_desktop.i18n import _
 from helios_desktop.qt.graphs.definitions import COMMIT_RATE, GraphDefinition, GraphLine
 from helios_desktop.qt.graphs.history import Outage, Period
 from helios_desktop.qt.graphs.painting import (
@@ -124,7 +123,7 @@ class GraphRow:
                 self._lines.append((line, samples, stepped(points) if self.definition.is_stepped else points))
         self.absence = "" if self._lines else self.definition.absence(data.state, data.now_ns)
         if self.absence and data.node is not None:
-            self.absence = _("No data about {node}").format(node=data.node)
+            self.absence = f"No data about {data.node}"
         self.axis = self._fit_axis(start_s, end_s, data.now_ns / NS)
         self.read(data.pointed_ns)
 
@@ -144,15 +143,15 @@ class GraphRow:
         if self.definition.is_ranked:
             found.sort(key=lambda one: (at_s - one[2][0] > FRESH_S, -one[2][1]))
         if self.definition.key == COMMIT_RATE and pointed_ns is None and self._data.has_leader is False:
-            self.reading = Reading(text(0.0), _("no leader"), is_critical=True)
+            self.reading = Reading(text(0.0), "no leader", is_critical=True)
             return
         if not found:
-            self.reading = Reading(detail=_("no data") if self._lines else "")
+            self.reading = Reading(detail="no data" if self._lines else "")
             return
         name, samples, (sample_s, current) = found[0]
         is_high = current > (self.definition.high if self.threshold is None else self.threshold)
         if pointed_ns is None and (now_s - sample_s > FRESH_S or self._data.blind_ns is not None):
-            detail = _("{time} ago").format(time=age_text(round((self._data.now_ns / NS - sample_s) * NS)))
+            detail = f"{age_text(round((self._data.now_ns / NS - sample_s) * NS))} ago"
             self.reading = Reading(text(current), detail, name, is_old=True)
             return
         detail = ""
@@ -160,7 +159,7 @@ class GraphRow:
             values = [value for _at_s, line, value in self.values() if line == name]
             if values:
                 low, high = text(min(values)), text(max(values))
-                detail = _("{low} to {high}").format(low=_without_unit(low, high), high=high)
+                detail = f"{_without_unit(low, high)} to {high}"
         elif self.definition.is_ranked:
             detail = f"{name} {self.definition.note(samples, sample_s)}".rstrip() if len(self._lines) > 1 else ""
         elif len(found) > 1:
@@ -327,7 +326,7 @@ class GraphRow:
             fill, core = (theme.no_leader, theme.no_leader_certain) if is_cause else (theme.surface, theme.surface)
             painter.fillRect(QRectF(area.left() + left, area.top(), right - left, area.height()), fill)
             painter.fillRect(QRectF(area.left() + first, area.top(), last - first, area.height()), core)
-            text = _("no leader for {time}").format(time=_length_text(outage))
+            text = f"no leader for {_length_text(outage)}"
             width = text_width(text, measures.axis) + 16
             if not is_cause:
                 continue
@@ -396,7 +395,7 @@ def _length_text(outage: Outage) -> str:
         return age_text(outage.until_ns - outage.since_ns)
     least, most = f"{least_s:.1f}", f"{most_s:.1f}"
     if least == most:
-        return _("{n} s").format(n=most)
+        return f"{most} s"
     if least == "0.0":
-        return _("up to {n} s").format(n=most)
-    return _("{first} to {last} s").format(first=least, last=most)
+        return f"up to {most} s"
+    return f"{least} to {most} s"

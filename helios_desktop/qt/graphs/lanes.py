@@ -15,7 +15,6 @@ from helios_desktop.cluster.health import LOST, ClusterHealth
 from helios_desktop.cluster.role_history import LeadershipInterval, RoleStretch, leads, stretches
 from helios_desktop.cluster.state import ClusterState, Role
 from helios_desktop.events.event import LOSSES
-from helios_desktop.i18n import _
 from helios_desktop.observation import STATUS_PERIOD_NS
 from helios_desktop.qt.graphs.history import Period
 from helios_desktop.qt.graphs.painting import draw_dashes, draw_hatch, draw_level, draw_text, text_width
@@ -126,7 +125,7 @@ class Lanes:
             left, width = box.left, box.right - box.left
             match box.stretch.role:
                 case Role.LEADER:
-                    words = _with_term(_("leader"), box.stretch.term) if has_words else ""
+                    words = _with_term("leader", box.stretch.term) if has_words else ""
                     left = _write(painter, theme, measures, words, left, width)
                     line = theme.text_tertiary if is_past else theme.accent
                     draw_level(painter, left, 0, box.right - left, line, 3)
@@ -275,12 +274,12 @@ def _leads_of(period: Period, scale: TimeScale) -> Iterator[LeadershipInterval]:
 
 
 def _with_term(text: str, term: int | None) -> str:
-    return text if term is None else _("{role}, term {term}").format(role=text, term=count_text(term))
+    return text if term is None else f"{text}, term {count_text(term)}"
 
 
 def _range_text(since_ns: int, until_ns: int, times: TimeStyle) -> str:
     since, until = full_text(since_ns, times), full_text(until_ns, times)
-    return _("{since} to {until}, {time}").format(since=since, until=until, time=length_text(until_ns - since_ns))
+    return f"{since} to {until}, {length_text(until_ns - since_ns)}"
 
 
 def _write(painter: QPainter, theme: Theme, measures: Measures, text: str, left: float, width: float) -> float:

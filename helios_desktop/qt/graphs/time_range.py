@@ -8,7 +8,7 @@ from typing import Final
 from PySide6.QtCore import QObject, QSettings, Qt, Signal
 from PySide6.QtWidgets import QLineEdit, QMenu, QPushButton, QWidget
 
-from helios_desktop.i18n import _, ngettext
+from helios_desktop.i18n import plural
 from helios_desktop.monitor.time_arguments import InstantError, parse_instant, resolve
 from helios_desktop.qt.commands.actions import Action, MenuSection, something_shown
 from helios_desktop.qt.graphs.samples import Span
@@ -87,9 +87,7 @@ class VisibleRange(QObject):
     def offers(self) -> Iterator[Action]:
         """Return the actions of the window."""
         for length_s in LENGTHS_S:
-            title = (
-                length_text(length_s) if length_s == EVERYTHING else _("Last {time}").format(time=length_text(length_s))
-            )
+            title = length_text(length_s) if length_s == EVERYTHING else f"Last {length_text(length_s)}"
             yield Action(
                 f"range.{length_s}",
                 title,
@@ -106,9 +104,9 @@ class VisibleRange(QObject):
 def length_text(length_s: int) -> str:
     """Return `5 min`, `1 hour`, or `Everything`."""
     if length_s == EVERYTHING:
-        return _("Everything")
+        return "Everything"
     hours, minutes = length_s // 3_600, length_s // 60
-    return ngettext("{n} hour", "{n} hours", hours).format(n=hours) if hours else _("{n} min").format(n=minutes)
+    return plural(hours, "hour") if hours else f"{minutes} min"
 
 
 def range_after_key(key: int, view: Span) -> Span | None:
@@ -138,7 +136,7 @@ class RangeMenu(QMenu):
             action.setCheckable(True)
             action.setData(length_s)
         self.addSeparator()
-        self.addAction(_("From … to …"), ask)
+        self.addAction("From … to …", ask)
         self.aboutToShow.connect(self._check)
         button.clicked.connect(self._open)
 
@@ -147,7 +145,7 @@ class RangeMenu(QMenu):
         text = self._range.text(times)
         if text != self._button.text():
             self._button.show_parts(text, "")
-            self._button.setAccessibleName(_("Time range: {range}").format(range=text))
+            self._button.setAccessibleName(f"Time range: {text}")
 
     def _check(self) -> None:
         for action in self.actions():
@@ -162,7 +160,7 @@ class RangeDialog(ModalDialog):
     """Asks for the start and the end of a time range."""
 
     def __init__(self, parent: QWidget, time_range: VisibleRange, view: Span, known: Span, times: TimeStyle) -> None:
-        super().__init__(_("Time range"), parent, _WIDTH_PX)
+        super().__init__("Time range", parent, _WIDTH_PX)
         self.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
         self._range, self._known, self._times = time_range, known, clock_style(times)
         self.start, self.end = (QLineEdit(second_text(round(at_s * NS), self._times)) for at_s in view)
@@ -170,9 +168,9 @@ class RangeDialog(ModalDialog):
         self.problem.hide()
         form = make_form()
         zone = zone_label(self._times, round(view[1] * NS))
-        add_row(form, _("From ({zone})").format(zone=zone), self.start)
-        add_row(form, _("To ({zone})").format(zone=zone), self.end)
-        cancel, show = QPushButton(_("Cancel")), QPushButton(_("Show"))
+        add_row(form, f"From ({zone})", self.start)
+        add_row(form, f"To ({zone})", self.end)
+        cancel, show = QPushButton("Cancel"), QPushButton("Show")
         cancel.clicked.connect(self.reject)
         show.clicked.connect(self.accept)
         self.body.addLayout(form)
@@ -187,7 +185,7 @@ class RangeDialog(ModalDialog):
             self._show_problem(str(error))
             return
         if start_ns >= end_ns:
-            self._show_problem(_("The end must be after the start."))
+            self._show_problem("The end must be after the start.")
             return
         self._range.select(start_ns / NS, end_ns / NS)
         super().accept()

@@ -12,7 +12,6 @@ from helios_desktop.cluster.state import ClusterState
 from helios_desktop.events.event_types import Severity
 from helios_desktop.export.changes import ChangeRow, change_lines, change_rows, closing_sentences, missing_data_warning
 from helios_desktop.export.formatting import Clock
-from helios_desktop.i18n import _
 from helios_desktop.monitor.state_at import Comparison
 from helios_desktop.qt.style.style_sheet import PAD, SPACE
 from helios_desktop.qt.style.theme import LEVEL_GLYPHS, Theme
@@ -78,7 +77,7 @@ class ChangesModel(QAbstractTableModel):
             return Qt.AlignmentFlag.AlignLeft | Qt.AlignmentFlag.AlignVCenter
         if orientation is not Qt.Orientation.Horizontal or role != Qt.ItemDataRole.DisplayRole:
             return None
-        return ("", _("Change"), _("Node"), _("Before"), _("After"), _("Difference"))[section]
+        return ("", "Change", "Node", "Before", "After", "Difference")[section]
 
     def data(self, index: Index, role: int = Qt.ItemDataRole.DisplayRole) -> Any:
         """Return what a cell shows."""
@@ -118,16 +117,16 @@ class ChangesDialog(FramedDialog):
     """A row was opened with Enter or a double click; carries its `Change`."""
 
     def __init__(self, theme: Theme, parent: QWidget | None = None) -> None:
-        super().__init__(_("What changed?"), parent, height=_HEIGHT_PX)
+        super().__init__("What changed?", parent, height=_HEIGHT_PX)
         self._style = TimeStyle.UTC
         self._shown: Comparison | None = None
-        self.first = InstantField(_("Earlier time"))
-        self.last = InstantField(_("Later time"))
+        self.first = InstantField("Earlier time")
+        self.last = InstantField("Later time")
         self.model = ChangesModel(theme)
-        self.table = DialogTable(self.model, _("Changes, most severe first"))
+        self.table = DialogTable(self.model, "Changes, most severe first")
         self.said = make_note()
-        self.copy = QPushButton(_("Copy as text"))
-        self.go = QPushButton(_("Show on timeline"))
+        self.copy = QPushButton("Copy as text")
+        self.go = QPushButton("Show on timeline")
         self.sides = make_note(kind=""), make_note(kind="")
         self._build()
 
@@ -188,7 +187,7 @@ class ChangesDialog(FramedDialog):
         choice.setHorizontalSpacing(PAD)
         choice.setVerticalSpacing(SPACE)
         for column, (title, field, side) in enumerate(
-            ((_("Before"), self.first, self.sides[0]), (_("After"), self.last, self.sides[1]))
+            (("Before", self.first, self.sides[0]), ("After", self.last, self.sides[1]))
         ):
             label = make_label(title, kind="dim")
             label.setBuddy(field)
@@ -200,8 +199,8 @@ class ChangesDialog(FramedDialog):
         header = self.table.horizontalHeader()
         header.setSectionResizeMode(QHeaderView.ResizeMode.ResizeToContents)
         header.setSectionResizeMode(Column.HOW, QHeaderView.ResizeMode.Stretch)
-        close = QPushButton(_("Close"))
-        again = QPushButton(_("Compare again"))
+        close = QPushButton("Close")
+        again = QPushButton("Compare again")
         self.body.setSpacing(PAD)
         self.body.addLayout(choice)
         self.body.addWidget(self.table, 1)

@@ -12,7 +12,7 @@ from PySide6.QtWidgets import QWidget
 from helios_desktop.cluster.diff import FactChange
 from helios_desktop.cluster.state import ClusterState
 from helios_desktop.events.event import Event
-from helios_desktop.i18n import _, ngettext
+from helios_desktop.i18n import plural
 from helios_desktop.journal.database import FAILURES, in_thread
 from helios_desktop.journal.notes import Note
 from helios_desktop.journal.reader import JournalReader
@@ -152,16 +152,16 @@ class ComparisonController(QObject):
     def _event_texts(self, event: Event) -> tuple[str, str]:
         at = watch_text(event.at_ns, self._style)
         return (
-            _("Before {event}, {at}").format(event=event.type, at=at),
-            _("After {event}, {at}").format(event=event.type, at=at),
+            f"Before {event.type}, {at}",
+            f"After {event.type}, {at}",
         )
 
     def _span_texts(self, span_ns: tuple[int, int]) -> tuple[str, str]:
         first, last = (watch_text(at_ns, self._style) for at_ns in span_ns)
-        return _("Earlier cursor, {at}").format(at=first), _("Later cursor, {at}").format(at=last)
+        return f"Earlier cursor, {first}", f"Later cursor, {last}"
 
     def _note_text(self, note: Note) -> str:
-        words = " ".join(note.text.split()) or _("bookmark")
+        words = " ".join(note.text.split()) or "bookmark"
         words = words if len(words) <= _LONGEST else words[: _LONGEST - 1] + "…"
         return f"{second_text(note.at_ns, self._style)}  {words}"
 
@@ -199,7 +199,7 @@ class ComparisonController(QObject):
         watched = self._watched
         path = None if watched is None else watched.history
         if watched is None or path is None:
-            self.dialog.show_problem(_("Cannot compare: nothing is recorded for this cluster."))
+            self.dialog.show_problem("Cannot compare: nothing is recorded for this cluster.")
             return
         try:
             read = partial(_read, path, self._instants(), watched.now_ns(), watched.state, zone_of(self._style))
@@ -207,7 +207,7 @@ class ComparisonController(QObject):
         except InstantError as error:
             self.dialog.show_problem(str(error))
         except EmptyError:
-            self.dialog.show_problem(_("Cannot compare: nothing is recorded yet."))
+            self.dialog.show_problem("Cannot compare: nothing is recorded yet.")
         except FAILURES as error:
             self.dialog.show_problem(str(unreadable(path, error)))
         else:
@@ -237,19 +237,19 @@ class ComparisonController(QObject):
 
 
 def _start_text() -> str:
-    return _("Start of the recording")
+    return "Start of the recording"
 
 
 def _end_text() -> str:
-    return _("End of the recording")
+    return "End of the recording"
 
 
 def _now_text() -> str:
-    return _("Now")
+    return "Now"
 
 
 def _ago_text(minutes: int) -> str:
-    return ngettext("{n} minute ago", "{n} minutes ago", minutes).format(n=minutes)
+    return f"{plural(minutes, 'minute')} ago"
 
 
 def _read(

@@ -17,7 +17,6 @@ from PySide6.QtGui import (
 )
 from PySide6.QtWidgets import QMenu, QToolTip, QWidget
 
-from helios_desktop.i18n import _
 from helios_desktop.journal.notes import Note
 from helios_desktop.monitor.cluster_source import ClusterSource
 from helios_desktop.monitor.recording_overview import Survey
@@ -316,8 +315,8 @@ class HistoryBar(QWidget):
         """Offer the same as a table, and the whole recording."""
         menu = QMenu(self)
         menu.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
-        menu.addAction(_("Show as table…"), self.show_table)
-        menu.addAction(_("Show everything recorded"), lambda: self._set_scale(TimeScale(*self.whole, self.width())))
+        menu.addAction("Show as table…", self.show_table)
+        menu.addAction("Show everything recorded", lambda: self._set_scale(TimeScale(*self.whole, self.width())))
         menu.popup(event.globalPos())
 
     def show_table(self) -> None:
@@ -369,7 +368,7 @@ class HistoryBar(QWidget):
         self.setFixedHeight(HISTORY)
         self.setFocusPolicy(Qt.FocusPolicy.StrongFocus)
         self.setCursor(Qt.CursorShape.PointingHandCursor)
-        self.setAccessibleName(_("History"))
+        self.setAccessibleName("History")
         self.controls.setParent(self)
         self._overview.loaded.connect(self._take)
         self.table.sought.connect(self.sought)

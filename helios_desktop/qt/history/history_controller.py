@@ -6,7 +6,6 @@ from pathlib import Path
 from PySide6.QtWidgets import QWidget
 
 from helios_desktop.events.event import Event
-from helios_desktop.i18n import _
 from helios_desktop.journal.notes import Note
 from helios_desktop.monitor.cluster_source import ClusterSource
 from helios_desktop.monitor.replay import Replay
@@ -81,10 +80,10 @@ class HistoryController:
 
     def offers(self) -> tuple[Action, ...]:
         """Return the actions for recordings, replays and bookmarks."""
-        open_, save, report = _("&Open a recording…"), _("Sa&ve a recording…"), _("&Incident report…")
-        following, before = _("N&ext event of the replay"), _("P&revious event of the replay")
-        mark, marks, changed = _("&Bookmark this…"), _("Book&marks and notes…"), _("&What changed?…")
-        compare = _("Compare the cluster at two points in time")
+        open_, save, report = "&Open a recording…", "Sa&ve a recording…", "&Incident report…"
+        following, before = "N&ext event of the replay", "P&revious event of the replay"
+        mark, marks, changed = "&Bookmark this…", "Book&marks and notes…", "&What changed?…"
+        compare = "Compare the cluster at two points in time"
         return (
             Action(
                 "recording.open",
@@ -92,7 +91,7 @@ class HistoryController:
                 self.replaying.ask,
                 MenuSection.RECORDINGS,
                 "Ctrl+O",
-                synonyms=_("replay load history"),
+                synonyms="replay load history",
             ),
             Action(
                 "recording.save",
@@ -101,7 +100,7 @@ class HistoryController:
                 MenuSection.RECORDINGS,
                 "Ctrl+S",
                 needs=a_history,
-                synonyms=_("export"),
+                synonyms="export",
             ),
             Action(
                 "recording.report",
@@ -109,11 +108,11 @@ class HistoryController:
                 self._report,
                 MenuSection.RECORDINGS,
                 needs=a_history,
-                synonyms=_("postmortem html export"),
+                synonyms="postmortem html export",
             ),
             Action(
                 "history.table",
-                _("Show the &history as a table"),
+                "Show the &history as a table",
                 self.history.show_table,
                 MenuSection.RECORDINGS,
                 needs=a_history,
@@ -137,7 +136,7 @@ class HistoryController:
                 "Ctrl+E",
                 compare,
                 needs=a_history,
-                synonyms=_("diff difference"),
+                synonyms="diff difference",
             ),
             Action(
                 "notes.bookmark",
@@ -146,7 +145,7 @@ class HistoryController:
                 MenuSection.NOTES,
                 "B",
                 needs=something_shown,
-                synonyms=_("note annotate mark"),
+                synonyms="note annotate mark",
             ),
             Action("notes.list", marks, self.noting.show_list, MenuSection.NOTES, "Ctrl+B", needs=a_history),
         )

@@ -7,7 +7,6 @@ import numpy as np
 from PySide6.QtCore import QLineF, QPointF, QRectF, Qt
 from PySide6.QtGui import QBrush, QColor, QFontMetricsF, QPainter, QPen
 
-from helios_desktop.i18n import _
 from helios_desktop.journal.notes import Note
 from helios_desktop.monitor.recording_overview import Survey
 from helios_desktop.observation import STATUS_PERIOD_NS
@@ -132,7 +131,7 @@ def _paint_axis(painter: QPainter, look: HistoryLook) -> None:
     painter.setFont(font)
     painter.setPen(view.theme.text_tertiary)
     start_s, end_s = scale.since_ns / NS, scale.until_ns / NS
-    now = "" if view.is_replay else _("now")
+    now = "" if view.is_replay else "now"
     right = scale.width_px - metrics.horizontalAdvance(now)
     ticks = time_ticks(start_s, end_s, scale.width_px / 2, view.times, end_s)
     for at_s in ticks.at_s:

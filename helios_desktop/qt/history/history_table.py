@@ -8,7 +8,6 @@ import numpy as np
 from PySide6.QtCore import QAbstractTableModel, QModelIndex, Qt, Signal
 from PySide6.QtWidgets import QHeaderView, QPushButton, QWidget
 
-from helios_desktop.i18n import _, ngettext
 from helios_desktop.journal.notes import Note
 from helios_desktop.monitor.recording_overview import Blind, Missing, Survey
 from helios_desktop.qt.graphs.time_axis import TimeScale
@@ -67,7 +66,9 @@ def time_words(at_ns: int, survey: Survey | None, notes: Sequence[Note], scale: 
     problems = len(critical_in_view(survey, near))
     if problems:
         lines.append(
-            ngettext("{n} critical event here", "{n} critical events here", problems).format(n=count_text(problems))
+            f"{count_text(problems)} critical event here"
+            if problems == 1
+            else f"{count_text(problems)} critical events here"
         )
     lines += [note_words(note) for note in notes if _touches(note, near)]
     return "\n".join(lines)
@@ -76,7 +77,7 @@ def time_words(at_ns: int, survey: Survey | None, notes: Sequence[Note], scale: 
 def note_words(note: Note) -> str:
     """A note in one line."""
     first, _newline, _rest = note.text.partition("\n")
-    return _("Note: {text}").format(text=first) if first else _("Bookmark")
+    return f"Note: {first}" if first else "Bookmark"
 
 
 def blind_words(blind: Blind) -> str:
@@ -84,11 +85,11 @@ def blind_words(blind: Blind) -> str:
     match blind.why:
         case Missing.NOT_RECORDED:
             reason = blind.reason
-            return _("Not recorded: {reason}").format(reason=reason) if reason else _("Not recorded")
+            return f"Not recorded: {reason}" if reason else "Not recorded"
         case Missing.NOT_RUNNING:
-            return _("Not recorded: Helios Desktop was not running")
+            return "Not recorded: Helios Desktop was not running"
         case Missing.NO_DATA:
-            return _("No data: not connected")
+            return "No data: not connected"
 
 
 def _problems_within(survey: Survey, since_ns: int, until_ns: int) -> int:
@@ -187,15 +188,15 @@ class HistoryModel(QAbstractTableModel):
         match column:
             case HistoryColumn.SINCE:
                 zone = zone_label(self._style, self.rows[0].since_ns) if self.rows else ""
-                return f"{_('From')} {zone}".rstrip()
+                return f"{'From'} {zone}".rstrip()
             case HistoryColumn.UNTIL:
-                return _("To")
+                return "To"
             case HistoryColumn.LENGTH:
-                return _("Duration")
+                return "Duration"
             case HistoryColumn.WHAT:
-                return _("Description")
+                return "Description"
             case HistoryColumn.PROBLEMS:
-                return _("Critical")
+                return "Critical"
 
     def _text(self, row: HistoryRow, column: HistoryColumn) -> str:
         match column:
@@ -218,11 +219,11 @@ class HistoryTable(FramedDialog):
     """A row was opened with Enter or a double click; carries its start (ns)."""
 
     def __init__(self, parent: QWidget | None = None) -> None:
-        super().__init__(_("Recorded history"), parent, height=_HEIGHT_PX)
+        super().__init__("Recorded history", parent, height=_HEIGHT_PX)
         self._survey: Survey | None = None
         self._style = TimeStyle.UTC
         self.model = HistoryModel()
-        self.table = DialogTable(self.model, _("Leaders and gaps, newest first"))
+        self.table = DialogTable(self.model, "Leaders and gaps, newest first")
         self._build()
 
     def set_time_style(self, style: TimeStyle) -> None:
@@ -259,10 +260,10 @@ class HistoryTable(FramedDialog):
         header.setSectionResizeMode(QHeaderView.ResizeMode.ResizeToContents)
         header.setSectionResizeMode(HistoryColumn.WHAT, QHeaderView.ResizeMode.Stretch)
         self.table.activated.connect(self._seek)
-        close = QPushButton(_("Close"))
+        close = QPushButton("Close")
         close.clicked.connect(self.reject)
         self.body.addWidget(self.table, 1)
-        said = make_label(_("Press Enter to replay from the start of the selected row."), kind="dim")
+        said = make_label("Press Enter to replay from the start of the selected row.", kind="dim")
         self.add_buttons(close, left=(said,))
 
 

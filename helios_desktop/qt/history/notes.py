@@ -13,7 +13,6 @@ from PySide6.QtGui import QKeyEvent
 from PySide6.QtWidgets import QDialog, QPlainTextEdit, QPushButton, QWidget
 
 from helios_desktop.events.event import summary
-from helios_desktop.i18n import _
 from helios_desktop.journal.database import FAILURES, in_thread
 from helios_desktop.journal.notes import MAX_CHARACTERS, Note, new_note, tidy_text
 from helios_desktop.journal.reader import JournalReader
@@ -57,11 +56,11 @@ class NoteDialog(ModalDialog):
         self.edit.setProperty("kind", "field")
         self.edit.setTabChangesFocus(True)
         self.edit.setFixedHeight(_TEXT_PX)
-        self.edit.setAccessibleName(_("Note"))
-        self.edit.setPlaceholderText(_("Optional note. Enter saves, Shift+Enter starts a new line."))
+        self.edit.setAccessibleName("Note")
+        self.edit.setPlaceholderText("Optional note. Enter saves, Shift+Enter starts a new line.")
         self.edit.selectAll()
         self.on = make_note(on)
-        self.save, cancel = QPushButton(_("Save")), QPushButton(_("Cancel"))
+        self.save, cancel = QPushButton("Save"), QPushButton("Cancel")
         self.save.clicked.connect(self.accept)
         cancel.clicked.connect(self.reject)
         self.body.setSpacing(PAD)
@@ -69,7 +68,7 @@ class NoteDialog(ModalDialog):
             self.body.addWidget(make_note(problem, kind="problem"))
         self.body.addWidget(self.on)
         self.body.addWidget(self.edit)
-        most = make_label(_("Maximum {n} characters").format(n=count_text(MAX_CHARACTERS)), kind="faint")
+        most = make_label(f"Maximum {count_text(MAX_CHARACTERS)} characters", kind="faint")
         self.add_buttons(cancel, self.save, left=(most,))
         self.edit.setFocus()
 
@@ -83,11 +82,11 @@ def instant_about(at_ns: int, until_ns: int | None, summary: str, style: TimeSty
     """Return what a new bookmark refers to, as a line for its dialog."""
     at = instant_text(at_ns, style)
     if summary:
-        return _("Event at {at}: {summary}").format(at=at, summary=summary)
+        return f"Event at {at}: {summary}"
     if until_ns is not None:
         until = instant_text(until_ns, style)
-        return _("From {at} to {until}").format(at=at, until=until)
-    return _("At {at}").format(at=at)
+        return f"From {at} to {until}"
+    return f"At {at}"
 
 
 _POLL_INTERVAL_S: Final = 0.1
@@ -157,7 +156,7 @@ class NotesController:
         """List all of them."""
         path = None if self._watched is None else self._watched.history
         if path is None:
-            self._say(_("Bookmarks need a recording, and nothing is recorded for this cluster."))
+            self._say("Bookmarks need a recording, and nothing is recorded for this cluster.")
             return
         bring_up(self.list)
         self._tasks.start(self._load(path))
@@ -180,7 +179,7 @@ class NotesController:
         watched = self._watched
         path = None if watched is None else watched.history
         if watched is None or path is None:
-            self._say(_("Bookmarks need a recording, and nothing is recorded for this cluster."))
+            self._say("Bookmarks need a recording, and nothing is recorded for this cluster.")
             return
         at_ns, until_ns = (watched.now_ns(), None) if span is None else span
         summary_text = ""
@@ -194,7 +193,7 @@ class NotesController:
         async def keep(text: str) -> None:
             await self._put(path, new_note(text, time.time_ns(), at_ns, until_ns=until_ns, event=number))
 
-        await self._ask(_("Bookmark this"), instant_about(at_ns, until_ns, summary_text, self._style), "", keep)
+        await self._ask("Bookmark this", instant_about(at_ns, until_ns, summary_text, self._style), "", keep)
 
     async def _edit(self, note: Note) -> None:
         path = None if self._watched is None else self._watched.history
@@ -205,7 +204,7 @@ class NotesController:
         async def keep(text: str) -> None:
             await self._put(path, replace(note, text=tidy_text(text), written_ns=time.time_ns()))
 
-        await self._ask(_("Edit note"), about, note.text, keep)
+        await self._ask("Edit note", about, note.text, keep)
 
     async def _remove(self, note: Note) -> None:
         path = None if self._watched is None else self._watched.history
@@ -225,9 +224,7 @@ class NotesController:
         else:
             await in_thread(partial(add_note, path, note))
         if not await self._wait_until_saved(path, lambda notes: note in notes):
-            self._say(
-                _("Bookmark not saved yet: cannot write {path}. Helios Desktop will try again.").format(path=path)
-            )
+            self._say(f"Bookmark not saved yet: cannot write {path}. Helios Desktop will try again.")
 
     async def _ask(self, title: str, on: str, text: str, keep: Callable[[str], Awaitable[None]]) -> None:
         """Ask for the words until they are kept, or the user lets go of them: what was typed is not lost."""

@@ -8,7 +8,6 @@ from PySide6.QtCore import QAbstractTableModel, QModelIndex, Qt, Signal
 from PySide6.QtGui import QKeySequence, QShortcut
 from PySide6.QtWidgets import QHeaderView, QPushButton, QWidget
 
-from helios_desktop.i18n import _
 from helios_desktop.journal.notes import Note
 from helios_desktop.qt.style.style_sheet import PAD
 from helios_desktop.qt.widgets.dialogs import DialogTable, FramedDialog, Index
@@ -59,7 +58,7 @@ class NotesModel(QAbstractTableModel):
         if orientation is not Qt.Orientation.Horizontal or role != Qt.ItemDataRole.DisplayRole:
             return None
         zone = zone_label(self._style, self.notes[0].at_ns) if self.notes else ""
-        return (f"{_('Time')} {zone}".rstrip(), _("Note"), _("Subject"))[section]
+        return (f"{'Time'} {zone}".rstrip(), "Note", "Subject")[section]
 
     def data(self, index: Index, role: int = Qt.ItemDataRole.DisplayRole) -> Any:
         """Return what a cell shows."""
@@ -83,7 +82,7 @@ class NotesModel(QAbstractTableModel):
             case NoteColumn.TIME:
                 return second_text(note.at_ns, self._style)
             case NoteColumn.TEXT:
-                return note.text.replace("\n", " ⏎ ") or _("(bookmark)")
+                return note.text.replace("\n", " ⏎ ") or "(bookmark)"
             case NoteColumn.WHAT:
                 return note_about(note, self._summaries, self._style)
 
@@ -99,15 +98,15 @@ class NotesDialog(FramedDialog):
     """This `Note` is to be removed."""
 
     def __init__(self, parent: QWidget | None = None) -> None:
-        super().__init__(_("Bookmarks and notes"), parent, height=_HEIGHT_PX)
+        super().__init__("Bookmarks and notes", parent, height=_HEIGHT_PX)
         self._style = TimeStyle.UTC
         self.summaries: dict[int, str] = {}
         self.model = NotesModel()
-        self.table = DialogTable(self.model, _("Bookmarks and notes by time"))
+        self.table = DialogTable(self.model, "Bookmarks and notes by time")
         self.whole = make_note()
-        self.go = QPushButton(_("Show on timeline"))
-        self.edit = QPushButton(_("Edit…"))
-        self.remove = QPushButton(_("Remove"))
+        self.go = QPushButton("Show on timeline")
+        self.edit = QPushButton("Edit…")
+        self.remove = QPushButton("Remove")
         self._build()
 
     def set_time_style(self, style: TimeStyle) -> None:
@@ -137,9 +136,9 @@ class NotesDialog(FramedDialog):
         if note is not None:
             show_text(self.whole, f"{full_text(note.at_ns, self._style)}\n{note.text}".strip())
         elif self.model.notes:
-            show_text(self.whole, _("Press Enter to show the selected one on the timeline."))
+            show_text(self.whole, "Press Enter to show the selected one on the timeline.")
         else:
-            show_text(self.whole, _("No bookmarks yet. Press B to bookmark the selected event or time."))
+            show_text(self.whole, "No bookmarks yet. Press B to bookmark the selected event or time.")
 
     def _emit_selected(self, signal: Any) -> None:
         note = self._note()
@@ -151,7 +150,7 @@ class NotesDialog(FramedDialog):
         header.setSectionResizeMode(QHeaderView.ResizeMode.ResizeToContents)
         for column in (NoteColumn.TEXT, NoteColumn.WHAT):
             header.setSectionResizeMode(column, QHeaderView.ResizeMode.Stretch)
-        close = QPushButton(_("Close"))
+        close = QPushButton("Close")
         self.body.setSpacing(PAD)
         self.body.addWidget(self.table, 1)
         self.body.addWidget(self.whole)
@@ -171,8 +170,8 @@ class NotesDialog(FramedDialog):
 def note_about(note: Note, summaries: Mapping[int, str], style: TimeStyle) -> str:
     """Return the summary of its event, or the length of its range."""
     if note.event is not None:
-        return summaries.get(note.event) or _("an event deleted by retention")
+        return summaries.get(note.event) or "an event deleted by retention"
     if note.until_ns is not None:
         until = second_text(note.until_ns, clock_style(style))
-        return _("{span}, until {until}").format(span=span_text(note.until_ns - note.at_ns), until=until)
-    return _("this time")
+        return f"{span_text(note.until_ns - note.at_ns)}, until {until}"
+    return "this time"

@@ -9,7 +9,6 @@ from typing import NamedTuple
 from PySide6.QtCore import QObject, Signal
 
 from helios_desktop.cluster.state import ClusterState
-from helios_desktop.i18n import _
 from helios_desktop.journal.database import DamagedError, inode_of, reason_of
 from helios_desktop.journal.notes import Note
 from helios_desktop.journal.schema import SchemaError
@@ -88,14 +87,14 @@ class OverviewLoader(QObject):
             survey = self._surveyor.read(request.view, request.state)
             return OverviewResult(request, survey, self._surveyor.notes())
         except EmptyError:
-            return OverviewResult(request, None, reason=_("Nothing is recorded yet."))
+            return OverviewResult(request, None, reason="Nothing is recorded yet.")
         except FileNotFoundError:
             self._close_file()
-            return OverviewResult(request, None, reason=_("Nothing is recorded yet."))
+            return OverviewResult(request, None, reason="Nothing is recorded yet.")
         except (sqlite3.Error, OSError, SchemaError, DamagedError) as error:
             self._close_file()
-            why = _("Cannot show the history of {path}: {reason}.")
-            return OverviewResult(request, None, reason=why.format(path=request.path.name, reason=reason_of(error)))
+            why = f"Cannot show the history of {request.path.name}: {reason_of(error)}."
+            return OverviewResult(request, None, reason=why)
 
     def _close_file(self) -> None:
         """Close the file. The next request opens it again, since it may have been replaced."""

@@ -10,7 +10,6 @@ from PySide6.QtCore import QMimeData
 from PySide6.QtWidgets import QDialog, QWidget
 
 from helios_desktop.events.event_filter import EventFilter
-from helios_desktop.i18n import _
 from helios_desktop.journal.database import FAILURES, RECORDING_SUFFIX, SUFFIX
 from helios_desktop.journal.recording import unreadable
 from helios_desktop.monitor.cluster_source import ClusterSource
@@ -170,7 +169,7 @@ class ReplayController:
             return
         try:
             if not await replay.seek_event(number):
-                self._say(_("This event is no longer in the recording: it was deleted by retention."))
+                self._say("This event is no longer in the recording: it was deleted by retention.")
             elif replay is self._replay:
                 self._event_reached(number)
         except FAILURES as error:
@@ -203,7 +202,7 @@ class ReplayController:
         if path is None or of is not (self._replay or self._live):
             return  # it is not shown any more
         if isinstance(error, EmptyError):
-            self._say(_("Cannot replay: nothing is recorded yet."))
+            self._say("Cannot replay: nothing is recorded yet.")
         elif isinstance(error, FAILURES):
             self._say(str(unreadable(path, error)))
 
@@ -222,10 +221,10 @@ class ReplayController:
     async def _ask(self) -> None:
         dialog = file_to_open(
             self._window,
-            _("Open a recording"),
-            _("Recordings (*{suffix})").format(suffix=RECORDING_SUFFIX),
-            _("Recordings and local history (*{one} *{other})").format(one=RECORDING_SUFFIX, other=SUFFIX),
-            _("All files (*)"),
+            "Open a recording",
+            f"Recordings (*{RECORDING_SUFFIX})",
+            f"Recordings and local history (*{RECORDING_SUFFIX} *{SUFFIX})",
+            "All files (*)",
         )
         self._is_opening = True
         try:

@@ -5,7 +5,6 @@ from functools import partial
 from PySide6.QtCore import QPoint, Qt, Signal
 from PySide6.QtWidgets import QHBoxLayout, QMenu, QWidget
 
-from helios_desktop.i18n import _
 from helios_desktop.monitor.replay import SPEEDS, Replay
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import FlatButton
@@ -30,10 +29,10 @@ class ReplayControls(QWidget):
         row.setContentsMargins(0, 0, 0, 0)
         row.setSpacing(0)
         for button, name in (
-            (self.previous, _("Previous event")),
-            (self.play, _("Play or pause the replay")),
-            (self.next_, _("Next event")),
-            (self.speed, _("Replay speed")),
+            (self.previous, "Previous event"),
+            (self.play, "Play or pause the replay"),
+            (self.next_, "Next event"),
+            (self.speed, "Replay speed"),
         ):
             button.setAccessibleName(name)
             button.setToolTip(name)
@@ -73,4 +72,4 @@ class ReplayControls(QWidget):
 
 
 def _speed_text(speed: float) -> str:
-    return _("{speed}×").format(speed=f"{speed:g}")
+    return f"{speed:g}×"

@@ -19,7 +19,7 @@ from helios_desktop.export.atomic_file import (
     Progress,
     in_background,
 )
-from helios_desktop.i18n import _, ngettext
+from helios_desktop.i18n import plural
 from helios_desktop.journal.database import RECORDING_SUFFIX
 from helios_desktop.journal.recording import CancelledError, Manifest, RecordingError
 from helios_desktop.monitor.cluster_source import ClusterSource
@@ -94,7 +94,7 @@ class SaveDialog(WritingDialog):
         self._make = make
         self._spans = choices
         self.spans = QButtonGroup(self)
-        self.disguise = QCheckBox(_("Replace host names and addresses"))
+        self.disguise = QCheckBox("Replace host names and addresses")
         self._build()
 
     def _write_chosen(self) -> Write:
@@ -103,7 +103,7 @@ class SaveDialog(WritingDialog):
 
     def _build(self) -> None:
         self.disguise.setToolTip(
-            _("Replaces each name and address with the same made-up one throughout, so that you can share the file")
+            "Replaces each name and address with the same made-up one throughout, so that you can share the file"
         )
         rows = []
         for row, choice in enumerate(self._spans):
@@ -116,9 +116,9 @@ class SaveDialog(WritingDialog):
             rows.append((span, make_label(choice.detail, kind="faint")))
         self.body.addWidget(make_note(self._product.explanation))
         form = make_form()
-        add_row(form, _("Time range"), self.spans.button(0), radio_rows(rows))
+        add_row(form, "Time range", self.spans.button(0), radio_rows(rows))
         if self._product.can_disguise:
-            add_row(form, _("Options"), self.disguise)
+            add_row(form, "Options", self.disguise)
         self.lay_out(form, choices=(*self.spans.buttons(), self.disguise))
 
 
@@ -155,8 +155,8 @@ class SaveController:
     def save_recording(self, chosen: Range | None, view: Range | None) -> SaveDialog | None:
         """Open the dialog for a recording; return None if nothing is recorded."""
         product = Product(
-            _("Save a recording"),
-            _("One file with all recorded data, bookmarks and notes. It never contains passwords or tokens."),
+            "Save a recording",
+            "One file with all recorded data, bookmarks and notes. It never contains passwords or tokens.",
             RECORDING_SUFFIX,
             can_disguise=True,
         )
@@ -165,8 +165,8 @@ class SaveController:
     def write_report(self, chosen: Range | None, view: Range | None) -> SaveDialog | None:
         """Open the dialog for a report; return None if nothing is recorded."""
         product = Product(
-            _("Incident report"),
-            _("One HTML page with a summary, leaders, graphs, gaps and notes. It opens and prints in any browser."),
+            "Incident report",
+            "One HTML page with a summary, leaders, graphs, gaps and notes. It opens and prints in any browser.",
             REPORT_SUFFIX,
             can_disguise=False,
         )
@@ -183,7 +183,7 @@ class SaveController:
         watched = self._watched
         history = None if watched is None else watched.history
         if watched is None or history is None:
-            self._say(_("Nothing to save: nothing is recorded for this cluster."))
+            self._say("Nothing to save: nothing is recorded for this cluster.")
             return None
         opened = opened_recording(watched, self._live)
         end_ns = watched.now_ns() if opened is None else opened.last_ns
@@ -207,22 +207,22 @@ def choices_of(
     usual_minutes = 0 if chosen is not None or is_opened else 30
     found = []
     if chosen is not None:
-        found.append(TimeSpanOption(_("Selected range"), chosen, _span_words(chosen, style), is_first=True))
+        found.append(TimeSpanOption("Selected range", chosen, _span_words(chosen, style), is_first=True))
     for minutes in (5, 30):
-        text = ngettext("Last {n} minute", "Last {n} minutes", minutes).format(n=minutes)
+        text = f"Last {plural(minutes, 'minute')}"
         since_ns = end_ns - minutes * _MINUTE_NS
-        detail = _("until {until}").format(until=instant_text(end_ns, style))
+        detail = f"until {instant_text(end_ns, style)}"
         found.append(TimeSpanOption(text, (since_ns, end_ns + 1), detail, is_first=minutes == usual_minutes))
     if view is not None:
-        found.append(TimeSpanOption(_("Visible range of the history bar"), view, _span_words(view, style)))
-    found.append(TimeSpanOption(_("Everything recorded"), (None, None), is_first=is_opened and chosen is None))
+        found.append(TimeSpanOption("Visible range of the history bar", view, _span_words(view, style)))
+    found.append(TimeSpanOption("Everything recorded", (None, None), is_first=is_opened and chosen is None))
     return tuple(found)
 
 
 async def _save(source: Path, order: Order, path: Path, progress: Progress, is_cancelled: IsCancelled) -> str:
     def work(report_progress: Progress, is_unwanted: IsCancelled) -> tuple[Manifest, int]:
         if path.resolve() == source.resolve():
-            raise WritingError(_("This is the open recording. Choose another name."))
+            raise WritingError("This is the open recording. Choose another name.")
         maker = Maker(program_version(), time.time_ns())
         since_ns, until_ns = order.span
         made = save(
@@ -240,11 +240,14 @@ async def _save(source: Path, order: Order, path: Path, progress: Progress, is_c
     try:
         manifest, size = await in_background(work, progress=progress, is_cancelled=is_cancelled, breath_s=BREATH_S)
     except CancelledError:
-        raise WritingError(_("Cancelled; no file was written."), is_wanted=True) from None
+        raise WritingError("Cancelled; no file was written.", is_wanted=True) from None
     except RecordingError as error:
         raise WritingError(str(error)) from error
-    words = ngettext("Saved {n} event to {path} ({size}).", "Saved {n} events to {path} ({size}).", manifest.events)
-    return words.format(n=count_text(manifest.events), path=path, size=bytes_text(size))
+    return (
+        f"Saved {count_text(manifest.events)} event to {path} ({bytes_text(size)})."
+        if manifest.events == 1
+        else f"Saved {count_text(manifest.events)} events to {path} ({bytes_text(size)})."
+    )
 
 
 async def _report(
@@ -271,9 +274,9 @@ async def _report(
         raise WritingError(str(error), is_wanted=True) from None
     except (ExportError, RecordingError) as error:
         raise WritingError(str(error)) from error
-    return _("Report saved to {path}.").format(path=path)
+    return f"Report saved to {path}."
 
 
 def _span_words(span: Range, style: TimeStyle) -> str:
     since, until = (second_text(at_ns, style) for at_ns in span)
-    return _("{since} to {until} {zone}").format(since=since, until=until, zone=zone_label(style, span[1]))
+    return f"{since} to {until} {zone_label(style, span[1])}"

@@ -9,7 +9,7 @@ from helios_desktop.cluster.health import LAG_WORTH_A_WORD, LOST, ClusterHealth,
 from helios_desktop.cluster.state import ClusterState, ObserverState, find_reporters
 from helios_desktop.events.event import Incident, IncidentCause
 from helios_desktop.events.event_types import explanation
-from helios_desktop.i18n import _, names_text
+from helios_desktop.i18n import names_text
 from helios_desktop.observation import RECEIVING, Cause
 from helios_desktop.qt.inspector.details_page import short_time
 from helios_desktop.qt.wording.times import TimeStyle, clock_style
@@ -32,10 +32,10 @@ def cluster_steps(state: ClusterState, health: ClusterHealth, times: TimeStyle) 
     quorum = len(voters) // 2 + 1
     missing = quorum - (len(voters) - len(lost))
     if 0 < missing < len(lost):
-        text = _("A leader needs {quorum} of {total} votes.").format(quorum=quorum, total=len(voters))
-        which = _("Bring back {nodes}.").format(nodes=_(" or ").join(lost))
+        text = f"A leader needs {quorum} of {len(voters)} votes."
+        which = f"Bring back {' or '.join(lost)}."
         if missing > 1:
-            which = _("Bring back {n} of {nodes}.").format(n=missing, nodes=", ".join(lost))
+            which = f"Bring back {missing} of {', '.join(lost)}."
         steps.append((which, text))
     # A process that stopped is the easiest to bring back.
     incidents = sorted(state.open_incidents.incidents, key=lambda one: one.cause is not IncidentCause.STOPPED)
@@ -61,9 +61,9 @@ def node_steps(node: str, state: ClusterState, times: TimeStyle) -> list[Step]:
 
 def _steps_without_incident(state: ClusterState, health: ClusterHealth) -> Iterator[Step]:
     if state.is_commit_stalled and health.has_leader:
-        yield _("Check the disks of the followers."), _("An entry counts only once a majority has written it.")
+        yield "Check the disks of the followers.", "An entry counts only once a majority has written it."
     elif health.has_leader is False:
-        yield _("Wait a few seconds."), _("An election usually takes little more than an election timeout.")
+        yield "Wait a few seconds.", "An election usually takes little more than an election timeout."
     for conflict in state.disagreements:
         yield "", explanation(conflict.kind.value, conflict.subject).rpartition(". ")[2]
     for node in state.nodes:
@@ -80,14 +80,14 @@ def _connection_steps(state: ClusterState, health: ClusterHealth) -> Iterator[St
         yield step, ", ".join(names)
     missing = sorted(state.members - find_reporters(state.observers.values(), connected_only=True).keys())
     if missing and health.leader is None:
-        what = _("Add the gateways of {nodes} to this connection.").format(nodes=", ".join(missing[:3]))
-        yield what, _("Only the leader's gateway reports who the leader is.")
+        what = f"Add the gateways of {', '.join(missing[:3])} to this connection."
+        yield what, "Only the leader's gateway reports who the leader is."
 
 
 def _lag_steps(state: ClusterState, node: str) -> Iterator[Step]:
     if (state.nodes[node].lag or 0) >= LAG_WORTH_A_WORD:
-        what = _("Check the disk of {node} and its network to the leader.").format(node=node)
-        yield what, _("It is behind, and does not count towards committing new entries until it has caught up.")
+        what = f"Check the disk of {node} and its network to the leader."
+        yield what, "It is behind, and does not count towards committing new entries until it has caught up."
 
 
 def incident_steps(incident: Incident, state: ClusterState, times: TimeStyle) -> Iterator[Step]:
@@ -101,46 +101,45 @@ def incident_steps(incident: Incident, state: ClusterState, times: TimeStyle) ->
     at = short_time(incident.since_ns, state.now_ns, clock_style(times))
     match incident.cause:
         case IncidentCause.STOPPED:
-            yield _("Start {node}.").format(node=node), _stopped_text(own)
-            log = _("Check the last lines of its log before {at},").format(at=at)
-            yield log, _("and the system log for an out-of-memory kill.")
+            yield f"Start {node}.", _stopped_text(own)
+            log = f"Check the last lines of its log before {at},"
+            yield log, "and the system log for an out-of-memory kill."
         case IncidentCause.FROZEN:
-            yield _("Check whether {host} responds,").format(host=host), _("and whether its disk is full or very slow.")
-            yield _("If only the process hangs, restart {node}.").format(node=node), _("Its data is on disk.")
+            yield f"Check whether {host} responds,", "and whether its disk is full or very slow."
+            yield f"If only the process hangs, restart {node}.", "Its data is on disk."
         case IncidentCause.PARTITIONED:
             others = state.open_incidents.incidents
             side = {node, *(one.node for one in others if one.cause is IncidentCause.PARTITIONED)}
             rest = sorted(state.nodes.keys() - side - {one.node for one in others})
-            network = _("Check the network from {side} to {rest},").format(
+            network = "Check the network from {side} to {rest},".format(
                 side=names_text([hosts.get(one, one) for one in sorted(side)]),
-                rest=side_text([hosts.get(one, one) for one in rest]) if rest else _("the other members"),
+                rest=side_text([hosts.get(one, one) for one in rest]) if rest else "the other members",
             )
-            yield network, _("in both directions: firewall rules, routes, a switch.")
-            text = _("Do not restart {node}. Its process runs, and it catches up by itself.")
-            yield "", text.format(node=node)
+            yield network, "in both directions: firewall rules, routes, a switch."
+            yield "", f"Do not restart {node}. Its process runs, and it catches up by itself."
         case IncidentCause.UNREACHABLE:
-            machine = _("its machine") if host == node else host
-            yield _("Check that {node} and {machine} run.").format(node=node, machine=machine), ""
-            yield _("If they do, check the network to the leader,"), _("in both directions.")
+            machine = "its machine" if host == node else host
+            yield f"Check that {node} and {machine} run.", ""
+            yield "If they do, check the network to the leader,", "in both directions."
         case IncidentCause.SLOW:
-            who = host or _("the cluster")
-            yield _("Check the disk and the network of {host}.").format(host=who), _("Heartbeats came too late.")
-            yield "", _("Its latency shows whether it is still slow.")
+            who = host or "the cluster"
+            yield f"Check the disk and the network of {who}.", "Heartbeats came too late."
+            yield "", "Its latency shows whether it is still slow."
         case IncidentCause.NO_LEADER:
-            yield _("Check that the nodes reach each other."), _("A leader needs the votes of a majority.")
-            yield "", _("Look for election timeouts in the log of each node from {at} on.").format(at=at)
+            yield "Check that the nodes reach each other.", "A leader needs the votes of a majority."
+            yield "", f"Look for election timeouts in the log of each node from {at} on."
         case IncidentCause.FLAPPING:
-            yield _("Compare the round trips with the election timeout."), _("Heartbeats must be much faster.")
-            yield _("Check the load and the disk of each node that was leader."), ""
+            yield "Compare the round trips with the election timeout.", "Heartbeats must be much faster."
+            yield "Check the load and the disk of each node that was leader.", ""
         case IncidentCause.SPLIT_BRAIN:
-            yield _("Stop all writes by clients."), _("They may be lost.")
-            yield _("Back up the logs of all nodes"), _("before you restart anything.")
-            yield _("Compare the member lists."), _("Two clusters may share the names of their nodes.")
+            yield "Stop all writes by clients.", "They may be lost."
+            yield "Back up the logs of all nodes", "before you restart anything."
+            yield "Compare the member lists.", "Two clusters may share the names of their nodes."
         case IncidentCause.DUPLICATE_ID:
-            yield _("Find out which processes use the id {node}.").format(node=node), ""
+            yield f"Find out which processes use the id {node}.", ""
             yield (
-                _("Give one of them another id."),
-                _("Until then, reports about {node} are uncertain.").format(node=node),
+                "Give one of them another id.",
+                f"Until then, reports about {node} are uncertain.",
             )
         case IncidentCause.DATA_LOST:
             yield "", explanation("data_lost", node, at)
@@ -158,7 +157,7 @@ def _stopped_text(own: ObserverState | None) -> str:
     if own is None:
         return ""
     if own.phase in RECEIVING:
-        return _("Its gateway still responds, but Raft is not running.")
+        return "Its gateway still responds, but Raft is not running."
     if own.cause is Cause.REFUSED:
-        return _("Nothing is listening on {gateway}.").format(gateway=own.name)
-    return _("Its gateway does not respond either.")
+        return f"Nothing is listening on {own.name}."
+    return "Its gateway does not respond either."

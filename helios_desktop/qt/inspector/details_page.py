@@ -26,7 +26,6 @@ from PySide6.QtWidgets import QFrame, QHBoxLayout, QTextBrowser, QVBoxLayout, QW
 
 from helios_desktop.cluster.health import Health, age_text
 from helios_desktop.cluster.state import ClusterState
-from helios_desktop.i18n import _
 from helios_desktop.qt.style.measures import MARGIN, measures_for
 from helios_desktop.qt.style.theme import Theme, page_style, ui_font
 from helios_desktop.qt.view import ViewContext
@@ -298,8 +297,8 @@ def _emphasized(strong: str, text: str) -> str:
 def message_html(text: str, copy: str, theme: Theme) -> str:
     """Return a raw message with a link that copies it."""
     shown = _JSON_KEY.sub(rf'<span style="color:{theme.text_secondary.name()}">\1</span>', html.escape(pretty(text)))
-    shown = shown or html.escape(_("No message: nothing was received in this second."))
-    link = f'<a href="{copy}">{html.escape(_("Copy message"))}</a>' if text else ""
+    shown = shown or html.escape("No message: nothing was received in this second.")
+    link = f'<a href="{copy}">{html.escape("Copy message")}</a>' if text else ""
     return (
         f'<table width="100%" cellspacing="0" cellpadding="10" bgcolor="{theme.background.name()}"><tr><td>'
         f'<pre>{shown}</pre><p class="copy">{link}</p></td></tr></table>'
@@ -316,7 +315,7 @@ def pretty(text: str) -> str:
                 shown = msgspec.json.format(text, indent=2)
     if len(shown) <= MAX_CHARACTERS:
         return shown
-    return shown[:MAX_CHARACTERS] + "\n" + _("… cut. “Copy message” copies all of it.")
+    return shown[:MAX_CHARACTERS] + "\n" + "… cut. “Copy message” copies all of it."
 
 
 def reporter(observer: str, state: ClusterState) -> str:
@@ -330,7 +329,7 @@ def short_time(at_ns: int | None, now_ns: int, times: TimeStyle, *, tenths: bool
     if at_ns is None:
         return ""
     if times is TimeStyle.RELATIVE:
-        return _("{time} ago").format(time=age_text(now_ns - at_ns))
+        return f"{age_text(now_ns - at_ns)} ago"
     at = moment(at_ns, times)
     if at.date() != moment(now_ns, times).date():
         return row_text(at_ns, now_ns, times).strip()

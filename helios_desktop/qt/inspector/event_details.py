@@ -14,7 +14,7 @@ from helios_desktop.events.event import Event, Incident
 from helios_desktop.events.event_types import explanation
 from helios_desktop.export.changes import change_rows
 from helios_desktop.export.event_json import event_record
-from helios_desktop.i18n import _, as_sentence
+from helios_desktop.i18n import as_sentence
 from helios_desktop.journal.database import FAILURES, in_thread
 from helios_desktop.journal.reader import JournalReader
 from helios_desktop.monitor.state_at import EventContext, event_context
@@ -63,7 +63,7 @@ class EventDetails(DetailsPage):
     def __init__(
         self, view: ViewContext, tasks: Tasks, find_older: Callable[[int], Event | None] = lambda _number: None
     ) -> None:
-        super().__init__(view, _("Event"))
+        super().__init__(view, "Event")
         self._tasks = tasks
         self._find_older = find_older
         self._number: int | None = None
@@ -122,8 +122,8 @@ class EventDetails(DetailsPage):
         """Return the sections."""
         event = self._event = self._kept() or self._event  # a later report can complete it
         if event is None:
-            self.title = _("Event")
-            return paragraph("", _("Select an event in the timeline or a marker on a graph to see its details."))
+            self.title = "Event"
+            return paragraph("", "Select an event in the timeline or a marker on a graph to see its details.")
         view = self._view
         strong, rest = sentence_of(row_of(0, event), {})
         self.title = strong.rstrip(",.:;")
@@ -132,14 +132,14 @@ class EventDetails(DetailsPage):
             (
                 paragraph(as_sentence(rest, name) if rest else "", clock_text(event.at_ns, view.times)),
                 section(
-                    _("What it means"),
+                    "What it means",
                     paragraph("", explanation(event.type, event.node, watch_text(event.at_ns, view.times))),
                 ),
-                section(_("What to do"), steps(self._advice(event))),
-                section(_("Before and after"), self._changes(event)),
-                section(_("Related events"), self._related(event)),
-                section(_("Evidence"), *self._evidence(event)),
-                section(_("Time and source"), self._facts(event)),
+                section("What to do", steps(self._advice(event))),
+                section("Before and after", self._changes(event)),
+                section("Related events", self._related(event)),
+                section("Evidence", *self._evidence(event)),
+                section("Time and source", self._facts(event)),
             )
         )
 
@@ -155,15 +155,15 @@ class EventDetails(DetailsPage):
         source, context = self._view.source, self._context
         if context is None:
             is_loading = self._loading is not None
-            text = "" if is_loading else _("Unknown: the state before this event is not recorded.")
-            return paragraph("", text or _("Loading…"))
+            text = "" if is_loading else "Unknown: the state before this event is not recorded."
+            return paragraph("", text or "Loading…")
         rows = []
         for row in change_rows(context.changed)[:MAX_CHANGES]:
             subject = "" if row.subject == event.node else row.subject
             rows.append((f"{row.what} {subject}".rstrip(), row.before, row.after))
-        found = table((_("Before"), _("After")), rows) if rows else ""
-        link = "" if source is None else lines([DetailLine("", _("What changed since?"), link=_CHANGES)], 0)
-        return (found or paragraph("", _("No change to the state of the cluster."))) + link
+        found = table(("Before", "After"), rows) if rows else ""
+        link = "" if source is None else lines([DetailLine("", "What changed since?", link=_CHANGES)], 0)
+        return (found or paragraph("", "No change to the state of the cluster.")) + link
 
     def _related(self, event: Event) -> str:
         found: Sequence[Neighbour] = () if self._context is None else self._context.neighbours
@@ -172,7 +172,7 @@ class EventDetails(DetailsPage):
         if self._number is not None and self._kept() is not None and source is not None and not self._view.is_replay:
             found = near_in(source.log, self._number) if is_recent or not found else found
         if not found:
-            return paragraph("", _("No other notable events within 10 s."))
+            return paragraph("", "No other notable events within 10 s.")
         return lines([_related_line(event, one) for one in found], 64)
 
     def _evidence(self, event: Event) -> list[str]:
@@ -189,19 +189,19 @@ class EventDetails(DetailsPage):
             at = watch_text(observation.received_ns, view.times).partition(" ")[0]
             found.append(DetailLine(who, evidence_text(observation, ""), "", at, link, below))
         link, below = self.message("json", msgspec.json.encode(event_record(event)).decode())
-        found.append(DetailLine("JSON", _("The event as in exports"), "", "", link, below))
+        found.append(DetailLine("JSON", "The event as in exports", "", "", link, below))
         return [paragraph("", sentences) if sentences else "", lines(found, 80)]
 
     def _facts(self, event: Event) -> str:
         observer = title_of(event.observer, self._view.state)
         facts = (
-            (_("Type"), event.type),
-            (_("Severity"), severity_name(event.severity)),
-            (_("Received"), full_text(event.at_ns, TimeStyle.UTC)),
-            (_("Local time"), exact_text(event.at_ns, TimeStyle.LOCAL)),
-            (_("Server time"), event.timestamp),
-            (_("Node"), event.node),
-            (_("Source"), observer),
+            ("Type", event.type),
+            ("Severity", severity_name(event.severity)),
+            ("Received", full_text(event.at_ns, TimeStyle.UTC)),
+            ("Local time", exact_text(event.at_ns, TimeStyle.LOCAL)),
+            ("Server time", event.timestamp),
+            ("Node", event.node),
+            ("Source", observer),
         )
         return lines([DetailLine(name, "", value or UNKNOWN) for name, value in facts], 96)
 
@@ -231,10 +231,10 @@ def _related_line(event: Event, one: Neighbour) -> DetailLine:
 
 
 RELATIONS: Final = {
-    Relation.BASIS: _("(cause)"),
-    Relation.CONSEQUENCE: _("(consequence)"),
-    Relation.TOGETHER: _("(same message)"),
-    Relation.BEGINNING: _("(start)"),
-    Relation.END: _("(end)"),
+    Relation.BASIS: "(cause)",
+    Relation.CONSEQUENCE: "(consequence)",
+    Relation.TOGETHER: "(same message)",
+    Relation.BEGINNING: "(start)",
+    Relation.END: "(end)",
     Relation.AROUND: "",
 }

@@ -18,7 +18,6 @@ from helios_desktop.cluster.state import ClusterState, Role
 from helios_desktop.events.event_filter import EventFilter
 from helios_desktop.export.incident_story import STORY_TYPES, RecordedPart, compared, read_story
 from helios_desktop.export.incident_story import lines as story_lines
-from helios_desktop.i18n import _
 from helios_desktop.journal.database import FAILURES, in_thread
 from helios_desktop.journal.reader import JournalReader
 from helios_desktop.monitor.cluster_source import ClusterSource
@@ -69,10 +68,10 @@ def find_pairs(state: ClusterState) -> Mapping[tuple[str, str], Link]:
 def connectivity_text(state: ClusterState) -> str:
     """Return the drawing in words."""
     texts = {
-        LinkHealth.BROKEN: _("{source} does not reach {target}."),
-        LinkHealth.UNKNOWN: _("Whether {source} reaches {target} is unknown."),
+        LinkHealth.BROKEN: "{source} does not reach {target}.",
+        LinkHealth.UNKNOWN: "Whether {source} reaches {target} is unknown.",
     }
-    reached = _("{source} reaches {target}.")
+    reached = "{source} reaches {target}."
     links = find_pairs(state).values()
     return " ".join(texts.get(one.health, reached).format(source=one.source, target=one.target) for one in links)
 
@@ -173,7 +172,7 @@ class HealthDetails(DetailsPage):
         view, source = self._view, self._view.source
         state, health, now_ns = view.state, view.health, view.now_ns
         at = short_time(now_ns, now_ns, clock_style(view.times), tenths=True)
-        self.title = _("At {time}").format(time=at) if view.is_replay else health.headline
+        self.title = f"At {at}" if view.is_replay else health.headline
         if source is None:
             return ""
         since_ns = min((one.since_ns for one in state.open_incidents.incidents), default=None)
@@ -182,18 +181,18 @@ class HealthDetails(DetailsPage):
         causes = [one.sentence for one in state.open_incidents.incidents if not one.node or one.node in lost]
         if view.is_replay:
             start = paragraph(f"{health.headline}.", " ".join(causes))
-            start += section(_("What it means"), paragraph("", health.detail))
+            start += section("What it means", paragraph("", health.detail))
         else:
             start = paragraph(" ".join(causes), health.detail)
             if health.level is not Health.HEALTHY:
-                start += section(_("What to do"), steps(cluster_steps(state, health, view.times)))
+                start += section("What to do", steps(cluster_steps(state, health, view.times)))
         return "".join(
             (
                 start,
-                section(_("Connectivity"), self._drawing()),
-                section(_("How it came to this"), lines(self._events(source, since_ns))),
-                section(_("What changed"), self._changes(source, since_ns)),
-                section(_("Evidence"), lines(self._evidence(now_ns))),
+                section("Connectivity", self._drawing()),
+                section("How it came to this", lines(self._events(source, since_ns))),
+                section("What changed", self._changes(source, since_ns)),
+                section("Evidence", lines(self._evidence(now_ns))),
             )
         )
 
@@ -254,8 +253,8 @@ class HealthDetails(DetailsPage):
         view = self._view
         states = [self._before, view.state]
         rows = compared(states, [_commit_rate(source, state.now_ns) for state in states])
-        rows.append((_("Commit index"), [amount_text(state.commit_index) for state in states]))
-        now = short_time(view.now_ns, view.now_ns, view.times) if view.is_replay else _("now")
+        rows.append(("Commit index", [amount_text(state.commit_index) for state in states]))
+        now = short_time(view.now_ns, view.now_ns, view.times) if view.is_replay else "now"
         head = short_time(self._before.now_ns, view.now_ns, view.times), now
         return table(head, [(name, *values) for name, values in rows])
 

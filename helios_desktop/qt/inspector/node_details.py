@@ -13,7 +13,6 @@ from helios_desktop.cluster.problems import forecast_text, size_text
 from helios_desktop.cluster.replication import LinkHealth, find_links
 from helios_desktop.cluster.state import ClusterState, NodeReport, NodeState, ObserverState, Role, find_reporters
 from helios_desktop.events.event import Disagreement
-from helios_desktop.i18n import _
 from helios_desktop.monitor.check import CheckResult, Outcome, check, step_name
 from helios_desktop.monitor.clock import make_clock
 from helios_desktop.monitor.cluster_config import ClusterConfig
@@ -51,9 +50,9 @@ class NodeDetails(DetailsPage):
         self._tasks = tasks
         self._test: asyncio.Task[None] | None = None
         self._results: list[CheckResult] = []
-        self.test = self.add_button(_("Test connection"), self._start_test)
-        self.copy = self.add_button(_("Copy addresses"), self._copy_addresses)
-        self.json = self.add_button(_("JSON"), self._toggle_json)
+        self.test = self.add_button("Test connection", self._start_test)
+        self.copy = self.add_button("Copy addresses", self._copy_addresses)
+        self.json = self.add_button("JSON", self._toggle_json)
         view.node_changed.connect(self._forget)
 
     def _forget(self) -> None:
@@ -70,24 +69,24 @@ class NodeDetails(DetailsPage):
         self.test.setVisible(self._address() is not None and not view.is_replay)
         self.json.setVisible(node is not None and self._status(state) is not None)
         if node is None:
-            return paragraph("", _("{node} is not a member at this time.").format(node=self.title))
+            return paragraph("", f"{self.title} is not a member at this time.")
         member = view.health.members.get(node.id) or MemberHealth(node.id)
         sentence = role_word(node.role) if member.reason is None else member.reason.text
         if cause := loss_cause(member, state):
-            sentence += " " + _("Cause: {cause}.").format(cause=cause)
+            sentence += f" Cause: {cause}."
         conflicts = [paragraph("", disagreement_text(one)) for one in state.disagreements if _is_about(one, node.id)]
         advice = [] if view.is_replay else node_steps(node.id, state, view.times)
         return "".join(
             (
                 paragraph(sentence, "" if member.lost_ns is None else _since(member.lost_ns, now_ns)),
-                section(_("What to do"), steps(advice)),
-                section(_("Connection test"), lines([_test_line(result) for result in self._results], 120)),
-                section(_("Conflicting reports"), *conflicts),
-                section(_("Reports about {node}").format(node=node.id), lines(list(self._reports(node)), 80)),
-                section(_("Addresses"), self._addresses(node)),
+                section("What to do", steps(advice)),
+                section("Connection test", lines([_test_line(result) for result in self._results], 120)),
+                section("Conflicting reports", *conflicts),
+                section(f"Reports about {node.id}", lines(list(self._reports(node)), 80)),
+                section("Addresses", self._addresses(node)),
                 self._comparison(node),
-                section(_("Starts and stops"), lines(list(_history(node, view.times)), 168)),
-                section(_("JSON"), self._raw_status()),
+                section("Starts and stops", lines(list(_history(node, view.times)), 168)),
+                section("JSON", self._raw_status()),
             )
         )
 
@@ -104,23 +103,23 @@ class NodeDetails(DetailsPage):
                 yield DetailLine(name, *_own_report(gateway), at)
             elif name in links:
                 link = links[name]
-                strong = _("No response.") if link.health is LinkHealth.BROKEN else _("It responds.")
+                strong = "No response." if link.health is LinkHealth.BROKEN else "It responds."
                 if link.health is LinkHealth.UNKNOWN:
-                    strong = _("Unknown.")
-                details = [_("Median round trip {time}.").format(time=latency_text(link.latency_ms))]
+                    strong = "Unknown."
+                details = [f"Median round trip {latency_text(link.latency_ms)}."]
                 if link.health is LinkHealth.BROKEN or link.latency_ms is None:
                     details = [f"{link.reason[:1].upper()}{link.reason[1:]}."] if link.reason else []
                 if link.index is not None:
-                    details.append(_("Its log matches up to {index}.").format(index=amount_text(link.index)))
+                    details.append(f"Its log matches up to {amount_text(link.index)}.")
                 yield DetailLine(name, strong, " ".join(details), short_time(link.reported_ns, now_ns, view.times))
             else:
-                yield DetailLine(name, "", _("Nothing: only a leader reports on other nodes."))
+                yield DetailLine(name, "", "Nothing: only a leader reports on other nodes.")
         own = gateways.get(node.id)
         if own is None:
-            yield DetailLine(_("Gateway"), "", _("This connection has no gateway for {node}.").format(node=node.id))
+            yield DetailLine("Gateway", "", f"This connection has no gateway for {node.id}.")
             return
         word = phase_words(own, now_ns)[1]
-        rtt = "" if own.rtt_ns is None else _("Round trip {time}.").format(time=latency_text(own.rtt_ns / 1e6))
+        rtt = "" if own.rtt_ns is None else f"Round trip {latency_text(own.rtt_ns / 1000000.0)}."
         yield DetailLine(own.server.capitalize(), f"{word}.", rtt, short_time(own.last_ns, now_ns, view.times))
 
     def _status(self, state: ClusterState) -> str | None:
@@ -154,9 +153,9 @@ class NodeDetails(DetailsPage):
 
     def _addresses(self, node: NodeState) -> str:
         gateway = self._address()
-        found = [(_("Gateway"), "" if gateway is None else str(gateway)), (_("Raft"), node.address)]
+        found = [("Gateway", "" if gateway is None else str(gateway)), ("Raft", node.address)]
         if member_id := _member_id(self._view.state, node.id):
-            found = [(_("Client URL"), node.address), (_("ID for etcdctl"), member_id)]
+            found = [("Client URL", node.address), ("ID for etcdctl", member_id)]
         return lines([DetailLine(name, address or UNKNOWN) for name, address in found], 120)
 
     def _copy_addresses(self) -> None:
@@ -190,25 +189,25 @@ class NodeDetails(DetailsPage):
             rows = [row for row in rows if set(row[1:]) != {UNKNOWN}]
         old = [column for column, one in enumerate(nodes, 1) if one.is_own_report_stale]
         heads = [one.id + self._age(one) * one.is_own_report_stale for one in nodes]
-        title = _("Compared with the leader") if len(nodes) == 2 else _("Values")
+        title = "Compared with the leader" if len(nodes) == 2 else "Values"
         return section(title, table(heads, rows, old))
 
     def _age(self, node: NodeState) -> str:
         if node.own_report_ns is None:
             return ""
-        return "  " + _("{time} ago").format(time=age_text(self._view.now_ns - node.own_report_ns))
+        return f"  {age_text(self._view.now_ns - node.own_report_ns)} ago"
 
     def _values(self) -> tuple[tuple[str, Callable[[NodeState], str]], ...]:
         return (
-            (_("Role"), lambda node: role_word(node.role)),
-            (_("Term"), lambda node: amount_text(node.term)),
-            (_("Commit index"), lambda node: amount_text(node.commit_index)),
-            (_("Last applied"), lambda node: amount_text(node.last_applied)),
-            (_("Entries behind"), lambda node: amount_text(node.lag)),
-            (_("Round trip"), lambda node: latency_text(_median(node))),
-            (_("Round trip, p99"), lambda node: latency_text(node.latency.p99_value_ms if node.latency else None)),
-            (_("Uptime"), lambda node: UNKNOWN if node.uptime_ns is None else span_text(node.uptime_ns)),
-            (_("Snapshot at"), self._snapshot),
+            ("Role", lambda node: role_word(node.role)),
+            ("Term", lambda node: amount_text(node.term)),
+            ("Commit index", lambda node: amount_text(node.commit_index)),
+            ("Last applied", lambda node: amount_text(node.last_applied)),
+            ("Entries behind", lambda node: amount_text(node.lag)),
+            ("Round trip", lambda node: latency_text(_median(node))),
+            ("Round trip, p99", lambda node: latency_text(node.latency.p99_value_ms if node.latency else None)),
+            ("Uptime", lambda node: UNKNOWN if node.uptime_ns is None else span_text(node.uptime_ns)),
+            ("Snapshot at", self._snapshot),
             *self._storage_values(),
         )
 
@@ -237,13 +236,13 @@ class NodeDetails(DetailsPage):
         for name in dict.fromkeys(writes.name for known in storage for writes in known.writes):
             yield f"{name[:1].upper()}{name[1:]}, p99", partial(writes_text, name)
         if storage:
-            yield _("Database"), size
+            yield "Database", size
         if any(report.certificate for report in reports.values()):
-            yield _("Certificate until"), certificate
+            yield "Certificate until", certificate
 
     def _snapshot(self, node: NodeState) -> str:
         if node.snapshot is None or node.snapshot.value.index is None:
-            return UNKNOWN if node.snapshot is None else _("none")
+            return UNKNOWN if node.snapshot is None else "none"
         size = node.snapshot.value.size_bytes
         index = amount_text(node.snapshot.value.index)
         return index if size is None else f"{index}, {bytes_text(size)}"
@@ -254,24 +253,24 @@ def _is_about(conflict: Disagreement, node: str) -> bool:
 
 
 def _since(lost_ns: int, now_ns: int) -> str:
-    return _("Last response to the leader: {time} ago.").format(time=age_text(now_ns - lost_ns))
+    return f"Last response to the leader: {age_text(now_ns - lost_ns)} ago."
 
 
 def _own_report(gateway: ObserverState) -> tuple[str, str]:
     """Return what a node reports about itself."""
     report = gateway.report
     if report.role is None:
-        return _("No status yet."), ""
+        return "No status yet.", ""
     if report.role.value is Role.UNREACHABLE:
-        return _("Its gateway reports that it is stopped."), ""
+        return "Its gateway reports that it is stopped.", ""
     role = role_word(report.role.value)
-    strong = f"{role}." if report.term is None else _("{role}, term {term}.").format(role=role, term=report.term)
+    strong = f"{role}." if report.term is None else f"{role}, term {report.term}."
     if report.role.value is Role.LEADER or report.status is None:
         return strong, ""
     if leader := report.status.value.leader_id:
-        return strong, _("It follows {node}.").format(node=leader)
+        return strong, f"It follows {leader}."
     # A Go gateway never reports the leader of a follower.
-    return strong, _("It knows no leader.") if report.status.value.leader == "" else ""
+    return strong, "It knows no leader." if report.status.value.leader == "" else ""
 
 
 def _median(node: NodeState) -> float | None:
@@ -289,11 +288,10 @@ def _history(node: NodeState, times: TimeStyle) -> Iterator[DetailLine]:
         return
     if history.stats is not None:
         crashes, restarts = history.stats.total_crashes, history.stats.total_restarts
-        text = _("{restarts} restarts, {crashes} crashes")
-        yield DetailLine(_("In total"), text.format(restarts=amount_text(restarts), crashes=amount_text(crashes)))
+        yield DetailLine("In total", f"{amount_text(restarts)} restarts, {amount_text(crashes)} crashes")
     for event in reversed(history.events[-MAX_HISTORY:]):
         at = UNKNOWN if event.at_ns is None else instant_text(event.at_ns, times)
-        term = _("term {n}").format(n=event.term) if event.term else ""
+        term = f"term {event.term}" if event.term else ""
         yield DetailLine(at, event.type, ", ".join(filter(None, (term, event.reason))))
 
 

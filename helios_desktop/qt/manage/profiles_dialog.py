@@ -35,7 +35,6 @@ from helios_desktop.config.saved_clusters import (
     step,
 )
 from helios_desktop.config.text_file import write_whole
-from helios_desktop.i18n import _, ngettext
 from helios_desktop.monitor.profile_export import Incoming, exported, merged, read_incoming
 from helios_desktop.qt.manage.profiles_model import ProfileColumn, ProfilesModel
 from helios_desktop.qt.style.style_sheet import GAP, PAD, SPACE
@@ -87,21 +86,21 @@ class ProfilesDialog(ModalDialog):
     """The saved clusters are others."""
 
     def __init__(self, shelf: SavedClusters, tasks: Tasks, theme: Theme, parent: QWidget | None = None) -> None:
-        super().__init__(_("Saved clusters"), parent, height=_HEIGHT_PX)
+        super().__init__("Saved clusters", parent, height=_HEIGHT_PX)
         self._shelf = shelf
         self._tasks = tasks
         self.model = ProfilesModel()
         self.table = QTreeView()
         self._delegate = ProfileDelegate(self.model, theme, self.table)
         self.problem = make_note(kind="problem")
-        self.empty = make_note(_("No saved clusters. To save one, choose “Connect to a cluster…” and enter a name."))
-        self.open_ = QPushButton(_("Connect"))
-        self.edit = QPushButton(_("Edit…"))
-        self.copy = QPushButton(_("Duplicate"))
-        self.remove = QPushButton(_("Remove"))
+        self.empty = make_note("No saved clusters. To save one, choose “Connect to a cluster…” and enter a name.")
+        self.open_ = QPushButton("Connect")
+        self.edit = QPushButton("Edit…")
+        self.copy = QPushButton("Duplicate")
+        self.remove = QPushButton("Remove")
         self.undo = QPushButton()
-        self.import_ = QPushButton(_("Import…"))
-        self.export = QPushButton(_("Export…"))
+        self.import_ = QPushButton("Import…")
+        self.export = QPushButton("Export…")
         self._build()
         self.refresh()
 
@@ -131,7 +130,7 @@ class ProfilesDialog(ModalDialog):
         except ProfileError as error:
             self._say(str(error))
         except OSError as error:
-            self._say(_("Cannot write {path}: {reason}.").format(path=path, reason=error.strerror))
+            self._say(f"Cannot write {path}: {error.strerror}.")
 
     # What the user does
 
@@ -160,12 +159,12 @@ class ProfilesDialog(ModalDialog):
     def _arrange(self, at: int, rows: Sequence[Row]) -> None:
         if tuple(rows) != self.model.rows:
             name = self.model.rows[at]
-            what = _("move “{name}”").format(name=name if isinstance(name, str) else name.name)
+            what = f"move “{name if isinstance(name, str) else name.name}”"
             self._bring(profiles_of(rows), what)
 
     def _rename(self, group: str, name: str) -> None:
         rows = [name if row == group else row for row in self.model.rows]
-        self._bring(profiles_of(rows), _("rename “{name}”").format(name=group))
+        self._bring(profiles_of(rows), f"rename “{group}”")
 
     def _duplicate(self) -> None:
         chosen = self._chosen()
@@ -178,14 +177,14 @@ class ProfilesDialog(ModalDialog):
             number += 1
         copy = replace(chosen, id=new_id(name, {profile.id for profile in profiles}), name=name)
         after = profiles.index(chosen) + 1
-        self._bring((*profiles[:after], copy, *profiles[after:]), _("duplicate “{name}”").format(name=chosen.name))
+        self._bring((*profiles[:after], copy, *profiles[after:]), f"duplicate “{chosen.name}”")
         self._choose(copy.id)
 
     def _remove(self) -> None:
         chosen = self._chosen()
         if isinstance(chosen, Profile):
             left = tuple(profile for profile in profiles_of(self.model.rows) if profile.id != chosen.id)
-            self._bring(left, _("remove “{name}”").format(name=chosen.name), (chosen.id,))
+            self._bring(left, f"remove “{chosen.name}”", (chosen.id,))
 
     def _bring(self, wanted: Sequence[Profile], what: str, strangers: Iterable[str] = ()) -> None:
         try:
@@ -229,16 +228,16 @@ class ProfilesDialog(ModalDialog):
         ids = {one.profile.id for one in chosen if one.keeps_secrets} | {profile.id for profile in known}
         strangers = {one.profile.id for one in chosen if not one.keeps_secrets and one.profile.id}
         strangers |= {profile.id for profile in wanted if profile.id not in ids}
-        self._bring(wanted, _("import from {file}").format(file=path.name), strangers)
+        self._bring(wanted, f"import from {path.name}", strangers)
 
     def _ask_import(self) -> None:
-        dialog = file_to_open(self, _("Import clusters"), _FILTER)
+        dialog = file_to_open(self, "Import clusters", _FILTER)
         dialog.fileSelected.connect(lambda path: self.import_file(Path(path)))
         dialog.finished.connect(dialog.deleteLater)
         dialog.open()
 
     def _ask_export(self) -> None:
-        dialog = QFileDialog(self, _("Export clusters, without passwords"), "clusters.toml", _FILTER)
+        dialog = QFileDialog(self, "Export clusters, without passwords", "clusters.toml", _FILTER)
         dialog.setAcceptMode(QFileDialog.AcceptMode.AcceptSave)
         dialog.setDefaultSuffix("toml")
         dialog.fileSelected.connect(lambda path: self.export_file(Path(path)))
@@ -260,7 +259,7 @@ class ProfilesDialog(ModalDialog):
         chosen = chosen or first
         self._choose(chosen.id if isinstance(chosen, Profile) else chosen)
         last = self._shelf.last
-        self.undo.setText(_("Undo: {what}").format(what=last) if last else _("Undo"))
+        self.undo.setText(f"Undo: {last}" if last else "Undo")
         self.undo.setEnabled(bool(last))
         self._offer()
 
@@ -278,7 +277,7 @@ class ProfilesDialog(ModalDialog):
     def _build(self) -> None:
         table = self.table
         table.setModel(self.model)
-        table.setAccessibleName(_("Saved clusters by group"))
+        table.setAccessibleName("Saved clusters by group")
         table.setProperty("kind", "ledger")
         table.setRootIsDecorated(False)
         table.setItemDelegate(self._delegate)
@@ -292,14 +291,14 @@ class ProfilesDialog(ModalDialog):
         for column, width in _WIDTHS_PX.items():
             table.setColumnWidth(column, width)
         hint = ElidedLabel("faint")
-        hint.show_line(_("Drag a cluster to move it, or press Alt+↑ and Alt+↓. Press F2 to rename a group."))
+        hint.show_line("Drag a cluster to move it, or press Alt+↑ and Alt+↓. Press F2 to rename a group.")
         self._connect_signals()
         row = QHBoxLayout()
         row.setSpacing(GAP)
         for button in (self.edit, self.copy, self.remove, self.undo):
             row.addWidget(button)
         row.addWidget(hint, 1)
-        close = QPushButton(_("Close"))
+        close = QPushButton("Close")
         close.clicked.connect(self.reject)
         self.body.setSpacing(PAD)
         for part in (self.problem, self.empty):
@@ -335,9 +334,9 @@ class ImportDialog(ModalDialog):
     """Open it with `show_dialog`. If accepted, `chosen` are the selected clusters. Identical ones are not listed."""
 
     def __init__(self, incoming: Sequence[Incoming], parent: QWidget) -> None:
-        super().__init__(_("Import clusters"), parent, *_IMPORT_PX)
+        super().__init__("Import clusters", parent, *_IMPORT_PX)
         self.list = QListWidget()
-        self.list.setAccessibleName(_("Clusters in the file"))
+        self.list.setAccessibleName("Clusters in the file")
         self.list.setWordWrap(True)
         self.list.setProperty("kind", "bare")
         self.list.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
@@ -348,11 +347,13 @@ class ImportDialog(ModalDialog):
             item.setFlags(Qt.ItemFlag.ItemIsEnabled | Qt.ItemFlag.ItemIsUserCheckable | Qt.ItemFlag.ItemIsSelectable)
             item.setCheckState(Qt.CheckState.Checked)
         same = len(incoming) - len(offered)
-        left = ngettext(
-            "{n} is already saved, with the same values.", "{n} are already saved, with the same values.", same
-        ).format(n=same)
-        head = _("Nothing is saved until you click Import.") if offered else _("This file contains no new clusters.")
-        cancel, self.accept_button = QPushButton(_("Cancel")), QPushButton(_("Import"))
+        left = (
+            f"{same} is already saved, with the same values."
+            if same == 1
+            else f"{same} are already saved, with the same values."
+        )
+        head = "Nothing is saved until you click Import." if offered else "This file contains no new clusters."
+        cancel, self.accept_button = QPushButton("Cancel"), QPushButton("Import")
         self.accept_button.setEnabled(bool(offered))
         self.accept_button.clicked.connect(self.accept)
         cancel.clicked.connect(self.reject)
@@ -372,29 +373,29 @@ def incoming_text(one: Incoming) -> str:
     """Return what importing would do to a cluster."""
     name, where = one.profile.name, gateways_text(one.profile)
     if one.before is None:
-        return _("New: {name} ({where})").format(name=name, where=where)
+        return f"New: {name} ({where})"
     keys = ", ".join(key_names().get(key, key) for key in one.differing)
-    text = _("Replaces {name}. Different: {keys}.").format(name=one.before.name, keys=keys)
+    text = f"Replaces {one.before.name}. Different: {keys}."
     if one.keeps_secrets:
         return text
-    return text + " " + _("Its address changes to {where}, so the saved password is deleted.").format(where=where)
+    return text + f" Its address changes to {where}, so the saved password is deleted."
 
 
 def key_names() -> dict[str, str]:
     """The keys of a profile as people call them."""
     return {
-        "name": _("name"),
-        "addresses": _("addresses"),
-        "username": _("user"),
-        "group": _("group"),
-        "environment": _("environment"),
-        "colour": _("colour"),
-        "ca_file": _("CA file"),
-        "cert_file": _("Client certificate"),
-        "key_file": _("Private key"),
-        "tls_server_name": _("TLS server name"),
-        "allows_plain_text": _("unencrypted connection"),
-        "topics": _("subscriptions"),
-        "opaque_token_life_s": _("token lifetime"),
-        "login_path": _("login path"),
+        "name": "name",
+        "addresses": "addresses",
+        "username": "user",
+        "group": "group",
+        "environment": "environment",
+        "colour": "colour",
+        "ca_file": "CA file",
+        "cert_file": "Client certificate",
+        "key_file": "Private key",
+        "tls_server_name": "TLS server name",
+        "allows_plain_text": "unencrypted connection",
+        "topics": "subscriptions",
+        "opaque_token_life_s": "token lifetime",
+        "login_path": "login path",
     }

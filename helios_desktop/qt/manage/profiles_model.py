@@ -8,7 +8,6 @@ from PySide6.QtCore import QAbstractTableModel, QMimeData, QModelIndex, QSize, Q
 from PySide6.QtGui import QFont
 
 from helios_desktop.config.saved_clusters import Profile, Row
-from helios_desktop.i18n import _
 from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.widgets.dialogs import Index
 from helios_desktop.qt.widgets.labels import plain_tip
@@ -62,7 +61,7 @@ class ProfilesModel(QAbstractTableModel):
             return Qt.AlignmentFlag.AlignLeft | Qt.AlignmentFlag.AlignVCenter
         if orientation is not Qt.Orientation.Horizontal or role != Qt.ItemDataRole.DisplayRole:
             return None
-        return (_("Name"), _("Environment"), _("Gateways"), _("User"))[section]
+        return ("Name", "Environment", "Gateways", "User")[section]
 
     def data(self, index: Index, role: int = Qt.ItemDataRole.DisplayRole) -> Any:
         """Return what a cell shows."""
@@ -81,7 +80,7 @@ class ProfilesModel(QAbstractTableModel):
             case Qt.ItemDataRole.FontRole if isinstance(row, str):
                 return ui_font(weight=QFont.Weight.DemiBold)
             case Qt.ItemDataRole.AccessibleTextRole if isinstance(row, str):
-                return _("Group {name}").format(name=row)
+                return f"Group {row}"
             case _:
                 return None
 

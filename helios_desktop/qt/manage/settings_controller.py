@@ -6,7 +6,6 @@ from typing import TYPE_CHECKING
 from PySide6.QtWidgets import QWidget
 
 from helios_desktop.config.settings_file import SettingsError
-from helios_desktop.i18n import _
 from helios_desktop.qt.commands.actions import Action, MenuSection
 from helios_desktop.qt.connect.connect_controller import ConnectController
 from helios_desktop.qt.host import AppInterface
@@ -59,7 +58,7 @@ class SettingsController:
 
     def offers(self) -> tuple[Action, ...]:
         """To open them."""
-        clusters, settings = _("&Manage saved clusters…"), _("Se&ttings…")
+        clusters, settings = "&Manage saved clusters…", "Se&ttings…"
         return (
             Action("clusters.manage", clusters, self.show_profiles, MenuSection.SAVED, "Ctrl+Shift+S"),
             Action(
@@ -68,7 +67,7 @@ class SettingsController:
                 self.show_settings,
                 MenuSection.PROGRAM,
                 "Ctrl+,",
-                synonyms=_("preferences options configuration"),
+                synonyms="preferences options configuration",
             ),
         )
 

@@ -22,7 +22,6 @@ from PySide6.QtWidgets import (
 )
 
 from helios_desktop.config.setting_schema import Setting, bare, first_value
-from helios_desktop.i18n import _
 from helios_desktop.qt.style.style_sheet import GAP, SPACE
 from helios_desktop.qt.widgets.fields import Segments, Switch
 from helios_desktop.qt.widgets.labels import make_label
@@ -53,10 +52,10 @@ def control_for(setting: Setting, chosen: Chosen, names: Mapping[str, str]) -> C
 
 def opener(setting: Setting, edit: Callable[[], None]) -> Control:
     """A button that opens the dialog which this setting has of its own."""
-    button = QPushButton(_("Change…"))
+    button = QPushButton("Change…")
     button.setFixedWidth(_WIDTH_PX)
     button.setAutoDefault(False)
-    button.setAccessibleName(_("Change: {title}").format(title=setting.title))
+    button.setAccessibleName(f"Change: {setting.title}")
     button.setAccessibleDescription(setting.about)
     button.clicked.connect(edit)
     return Control(button, lambda _value: None)
@@ -192,7 +191,7 @@ class _Names(QWidget):
         self._rows.setSpacing(GAP)
         self.add = _Combo()
         self.add.setFixedWidth(_WIDTH_PX)
-        self.add.setAccessibleName(_("Add"))
+        self.add.setAccessibleName("Add")
         self.add.activated.connect(self._add)
         column = QVBoxLayout(self)
         column.setContentsMargins(0, 0, 0, 0)
@@ -223,7 +222,7 @@ class _Names(QWidget):
         remove = QPushButton("✕")
         remove.setProperty("kind", "quiet")
         remove.setAutoDefault(False)
-        remove.setAccessibleName(_("Remove {name}").format(name=title))
+        remove.setAccessibleName(f"Remove {title}")
         remove.clicked.connect(
             lambda: self._chosen({other: one for other, one in self._value.items() if other != name})
         )
@@ -236,7 +235,7 @@ class _Names(QWidget):
     def _offer(self) -> None:
         """List what can still be added."""
         self.add.clear()
-        self.add.addItem(_("Add…"))
+        self.add.addItem("Add…")
         for name, title in self._known.items():
             if name not in self._value:
                 self.add.addItem(title, name)

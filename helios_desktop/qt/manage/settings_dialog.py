@@ -23,7 +23,6 @@ from PySide6.QtWidgets import (
 from helios_desktop.config.setting_schema import Section, Setting, declared
 from helios_desktop.config.settings import Settings
 from helios_desktop.config.settings_file import SettingsError
-from helios_desktop.i18n import _
 from helios_desktop.monitor.notifications import Notifier, target_name
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.manage.settings_controls import control_for, opener
@@ -86,7 +85,7 @@ class SettingRow(QWidget):
         for label in (self.title, self.about):
             label.setTextFormat(Qt.TextFormat.RichText)
         self.about.setVisible(bool(self.setting.about))
-        self.back.setAccessibleName(_("Reset to default: {title}").format(title=self.setting.title))
+        self.back.setAccessibleName(f"Reset to default: {self.setting.title}")
         self.back.setProperty("kind", "back")
         self.back.setAutoDefault(False)
         self.back.clicked.connect(lambda: self._change(self.setting.default))
@@ -142,7 +141,7 @@ class SettingsDialog(ModalDialog):
         editors: Mapping[tuple[str, ...], Callable[[], None]] | None = None,
         footers: Mapping[tuple[str, ...], QWidget] | None = None,
     ) -> None:
-        super().__init__(_("Settings"), parent, height=_HEIGHT_PX)
+        super().__init__("Settings", parent, height=_HEIGHT_PX)
         self._settings = settings
         self._names_for = names_for
         self._editors = editors or {}
@@ -151,8 +150,8 @@ class SettingsDialog(ModalDialog):
         self.sections = QListWidget()
         self.rows: dict[tuple[str, ...], SettingRow] = {}
         self.mistakes = make_note(kind="problem")
-        self.nothing = make_note(_("No results."))
-        self.open_file = QPushButton(_("Open {file}").format(file=settings.file.path.name))
+        self.nothing = make_note("No results.")
+        self.open_file = QPushButton(f"Open {settings.file.path.name}")
         self._headings: dict[str, QWidget] = {}
         self._page = QScrollArea()
         self._build()
@@ -170,8 +169,8 @@ class SettingsDialog(ModalDialog):
         for row in self.rows.values():
             row.show_value(row.setting.of(self._settings.now))
         path = self._settings.file.path
-        lines = [_("Line {line}: {said}").format(line=one.line, said=one.reason) for one in self._settings.mistakes]
-        show_text(self.mistakes, "\n".join((_("{path} contains errors:").format(path=path), *lines)) if lines else "")
+        lines = [f"Line {one.line}: {one.reason}" for one in self._settings.mistakes]
+        show_text(self.mistakes, "\n".join((f"{path} contains errors:", *lines)) if lines else "")
         self.mistakes.setVisible(bool(lines))
 
     def _filter(self, typed: str) -> None:
@@ -205,17 +204,15 @@ class SettingsDialog(ModalDialog):
             problem = str(error)
         else:
             if not QDesktopServices.openUrl(QUrl.fromLocalFile(str(path))):
-                problem = _("Cannot open {path}: no program is set for this file type. Open it in an editor.").format(
-                    path=path
-                )
+                problem = f"Cannot open {path}: no program is set for this file type. Open it in an editor."
         if problem:
             show_text(self.mistakes, problem)
             self.mistakes.show()
 
     def _build(self) -> None:
         self.title.setFixedWidth(_TITLE_PX)
-        self.search.setPlaceholderText(_("Search settings"))
-        self.search.setAccessibleName(_("Search settings"))
+        self.search.setPlaceholderText("Search settings")
+        self.search.setAccessibleName("Search settings")
         self.search.setFixedWidth(_SEARCH_PX)
         self.search.textChanged.connect(self._filter)
         self.header.addWidget(self.search)
@@ -223,8 +220,8 @@ class SettingsDialog(ModalDialog):
         self.sections.setItemDelegate(_SectionDelegate(self.sections))
         self.sections.setProperty("kind", "bare")
         self.sections.setFixedWidth(_SECTIONS_PX)
-        self.sections.setAccessibleName(_("Sections"))
-        self.sections.addItem(_("All results"))
+        self.sections.setAccessibleName("Sections")
+        self.sections.addItem("All results")
         ground = QWidget()
         ground.setProperty("kind", "ground")
         column = QVBoxLayout(ground)
@@ -245,11 +242,11 @@ class SettingsDialog(ModalDialog):
         self.body.setContentsMargins(GAP, 0, 0, 0)
         self.body.addWidget(self.mistakes)
         self.body.addLayout(columns, 1)
-        done = QPushButton(_("Done"))
+        done = QPushButton("Done")
         done.clicked.connect(self.accept)
         self.open_file.setToolTip(str(self._settings.file.path))
         self.open_file.clicked.connect(self._open_file)
-        said = make_label(_("Changes apply immediately"), kind="dim")
+        said = make_label("Changes apply immediately", kind="dim")
         # Enter finishes a number, and not the dialog.
         self.add_buttons(done, left=(self.open_file, said), takes_enter=False)
         find = QShortcut(QKeySequence(QKeySequence.StandardKey.Find), self)
@@ -313,7 +310,7 @@ class AlertTest(QWidget):
         super().__init__()
         self._notifier = Notifier(lambda: settings.now.alerts)
         self._tasks = tasks
-        self.button = QPushButton(_("Send a test"))
+        self.button = QPushButton("Send a test")
         self.button.setAutoDefault(False)
         self.button.clicked.connect(self._start)
         self.result = make_note()
@@ -325,25 +322,25 @@ class AlertTest(QWidget):
 
     def _start(self) -> None:
         self.button.setEnabled(False)
-        show_text(self.result, _("Sending…"))
+        show_text(self.result, "Sending…")
         self._tasks.start(self._send())
 
     async def _send(self) -> None:
         results = await self._notifier.send_test()
         lines = [f"{target_name(result.step)}: {result.text} {result.advice}".rstrip() for result in results]
-        show_text(self.result, "\n".join(lines) or _("Nothing to test: set a webhook or a command."))
+        show_text(self.result, "\n".join(lines) or "Nothing to test: set a webhook or a command.")
         self.button.setEnabled(True)
 
 
 def _reset_text(setting: Setting) -> str:
     default = setting.default
     if isinstance(default, str) and default:
-        return _("Reset to {value}").format(value=setting.choices.get(default, default))
+        return f"Reset to {setting.choices.get(default, default)}"
     if isinstance(default, bool):
-        return _("Reset to on") if default else _("Reset to off")
+        return "Reset to on" if default else "Reset to off"
     if isinstance(default, int | float):
-        return _("Reset to {value}").format(value=f"{default:g} {setting.unit}".rstrip())
-    return _("Reset to default")
+        return "Reset to {value}".format(value=f"{default:g} {setting.unit}".rstrip())
+    return "Reset to default"
 
 
 def _marked(text: str, typed: str) -> str:

@@ -14,7 +14,6 @@ from PySide6.QtWidgets import QApplication, QWidget
 
 from helios_desktop.cluster.health import Health
 from helios_desktop.cluster.state import Role
-from helios_desktop.i18n import _
 from helios_desktop.qt.style.style_sheet import BODY, MONO, style_sheet
 
 UI_FAMILY: Final = "Inter"
@@ -254,17 +253,17 @@ def role_word(role: Role) -> str:
     """Return the name of a role."""
     match role:
         case Role.LEADER:
-            return _("Leader")
+            return "Leader"
         case Role.FOLLOWER:
-            return _("Follower")
+            return "Follower"
         case Role.CANDIDATE:
-            return _("Candidate")
+            return "Candidate"
         case Role.LEARNER:
-            return _("Learner")
+            return "Learner"
         case Role.UNREACHABLE:
-            return _("Unreachable")
+            return "Unreachable"
         case Role.UNKNOWN:
-            return _("Unknown")
+            return "Unknown"
 
 
 def ui_font(px: int = BODY, weight: QFont.Weight = QFont.Weight.Normal) -> QFont:

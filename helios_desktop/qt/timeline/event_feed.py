@@ -14,7 +14,6 @@ from helios_desktop.cluster.event_log import EventLog
 from helios_desktop.events.event import summary
 from helios_desktop.events.event_filter import EventFilter, Finder, PatternError, phrases
 from helios_desktop.events.event_types import severity_of
-from helios_desktop.i18n import _
 from helios_desktop.journal.reader import JournalReader
 from helios_desktop.journal.search import Search, SearchPage
 from helios_desktop.monitor.cluster_source import ClusterSource
@@ -340,8 +339,7 @@ class Feed(QObject):
             self._is_given_up = True
             self._give_up(str(error))
         else:
-            sentence = _("Cannot read older events: {reason}. Showing only those in memory.")
-            self._give_up(sentence.format(reason=error))
+            self._give_up(f"Cannot read older events: {error}. Showing only those in memory.")
 
     def _give_up(self, sentence: str) -> None:
         self._ignore_answers()

@@ -15,7 +15,6 @@ from helios_desktop.events.event import Event
 from helios_desktop.events.event_filter import EventFilter
 from helios_desktop.export.event_json import event_record
 from helios_desktop.export.events_file import json_line
-from helios_desktop.i18n import _, ngettext
 from helios_desktop.journal.reader import JournalRow
 from helios_desktop.protocol.timestamps import format_timestamp
 from helios_desktop.qt.commands.actions import Action, MenuSection, a_history, something_shown
@@ -47,10 +46,10 @@ class Copying:
 
     def offers(self) -> tuple[Action, ...]:
         """Return the commands without a key in the list."""
-        json, command = _("Copy the selected rows as &JSON"), _("&Copy the selected rows as a command")
+        json, command = "Copy the selected rows as &JSON", "&Copy the selected rows as a command"
         record, written = (
-            _("One JSON object per line, with all details of the event"),
-            _("The command that prints these events in a terminal"),
+            "One JSON object per line, with all details of the event",
+            "The command that prints these events in a terminal",
         )
         return (
             Action("timeline.copy_json", json, self.json, MenuSection.EVENTS, tip=record, needs=something_shown),
@@ -73,7 +72,7 @@ class Copying:
         """Copy the command that prints the same events in a terminal."""
         path = self._history()
         if path is None:
-            self._say(_("Cannot copy a command: nothing is recorded for this cluster."))
+            self._say("Cannot copy a command: nothing is recorded for this cluster.")
             return
         numbers = self._numbers()
         rows = [row for one in numbers if (row := self.model.cache.row(one, lambda: numbers)) is not None]
@@ -90,15 +89,18 @@ class Copying:
     def _rows(self) -> list[int]:
         chosen = self._chosen.selection()
         if not chosen.count():
-            self._say(_("Nothing to copy: select a row first."))
+            self._say("Nothing to copy: select a row first.")
         ranges = sorted((chosen.at(place).top(), chosen.at(place).bottom()) for place in range(chosen.count()))
         return self._few([row for top, bottom in ranges for row in range(top, bottom + 1)])
 
     def _few(self, found: list[int]) -> list[int]:
         if len(found) <= MOST:
             return found
-        sentence = _("{n} events are too many for the clipboard (maximum {most}). Use Export… instead.")
-        self._say(sentence.format(n=count_text(len(found)), most=count_text(MOST)))
+        sentence = (
+            f"{count_text(len(found))} events are too many for the clipboard (maximum {count_text(MOST)}). "
+            "Use Export… instead."
+        )
+        self._say(sentence)
         return []
 
     def _copy(self, lines: Iterable[str]) -> None:
@@ -109,7 +111,7 @@ class Copying:
 
 def filter_choices(chosen: EventFilter, event: JournalRow) -> list[tuple[str, EventFilter]]:
     """Return the filters that a right click on an event offers, with their names."""
-    only, but = _("Only {value}"), _("Not {value}")
+    only, but = "Only {value}", "Not {value}"
     choices = []
     if event.node:
         node = frozenset({event.node})
@@ -124,11 +126,11 @@ def filter_choices(chosen: EventFilter, event: JournalRow) -> list[tuple[str, Ev
     ]
     if event.observer and event.observer != event.node:
         source = frozenset({event.observer})
-        choices.append((_("Only from {value}").format(value=event.observer), replace(chosen, observers=source)))
+        choices.append((f"Only from {event.observer}", replace(chosen, observers=source)))
     return [
         *choices,
-        (_("Since here"), replace(chosen, since_ns=event.at_ns)),
-        (_("Until here"), replace(chosen, until_ns=event.at_ns + 1)),
+        ("Since here", replace(chosen, since_ns=event.at_ns)),
+        ("Until here", replace(chosen, until_ns=event.at_ns + 1)),
     ]
 
 
@@ -150,7 +152,7 @@ def event_menu(
     for text, other in filter_choices(chosen, event):
         menu.addAction(text.replace("&", "&&"), partial(choose, other))
     if chosen != EventFilter():
-        menu.addAction(_("Clear the filter"), partial(choose, EventFilter()))
+        menu.addAction("Clear the filter", partial(choose, EventFilter()))
     menu.addSeparator()
     count, number = model.count_at(row), model.number_at(row)
 
@@ -161,13 +163,13 @@ def event_menu(
             toggle(place)
 
     if count > 1:
-        menu.addAction(ngettext("Expand {n}", "Expand {n}", count).format(n=count_text(count)), toggle_row)
+        menu.addAction((f"Expand {count_text(count)}"), toggle_row)
     elif model.rows.is_unfolded(row):
-        menu.addAction(_("Group repeats"), toggle_row)
-    menu.addAction(_("Copy as text") + "\t" + shown_keys("Ctrl+C"), copying.text)
-    menu.addAction(_("Copy as JSON"), copying.json)
-    menu.addAction(_("Copy raw message"), copying.raw)
-    menu.addAction(_("Copy as command"), copying.command)
+        menu.addAction("Group repeats", toggle_row)
+    menu.addAction("Copy as text" + "\t" + shown_keys("Ctrl+C"), copying.text)
+    menu.addAction("Copy as JSON", copying.json)
+    menu.addAction("Copy raw message", copying.raw)
+    menu.addAction("Copy as command", copying.command)
     return menu
 
 

@@ -13,7 +13,6 @@ from PySide6.QtGui import QColor
 from helios_desktop.cluster.event_log import EventLog
 from helios_desktop.events.event import Event
 from helios_desktop.events.event_types import Severity
-from helios_desktop.i18n import _, ngettext
 from helios_desktop.journal.reader import JournalRow
 from helios_desktop.qt.event_rows import BLOCK, EventRowCache
 from helios_desktop.qt.style.theme import Theme
@@ -241,7 +240,7 @@ class TimelineModel(QAbstractListModel):
         strong, quiet = sentence_of(event, self.titles)
         count = self.count_at(row)
         if count > 1:
-            quiet = _("{text} ×{n}").format(text=quiet, n=count_text(count)).strip()
+            quiet = f"{quiet} ×{count_text(count)}".strip()
         if event.severity is Severity.INFO:
             strong, quiet = "", f"{strong} {quiet}".strip()
         is_current = self.trouble_since_ns is not None and event.at_ns >= self.trouble_since_ns
@@ -289,14 +288,18 @@ class TimelineModel(QAbstractListModel):
     def _tip(self, event: JournalRow, row: int) -> str:
         source = self.titles.get(event.observer, event.observer)
         lines = [full_text(event.at_ns, self._style), event.summary]
-        lines.append(_("{type}, from {source}").format(type=event.type, source=source) if source else event.type)
+        lines.append(f"{event.type}, from {source}" if source else event.type)
         count = self.count_at(row)
         if count > 1:
             first = int(self._rows.run_at(row)[0])
             began = self._cache.row(first, lambda: (first,))
             if began is not None:
-                sentence = ngettext("{n} time since {at}", "{n} times since {at}", count)
-                lines.append(sentence.format(n=count_text(count), at=full_text(began.at_ns, self._style)))
+                sentence = (
+                    f"{count_text(count)} time since {full_text(began.at_ns, self._style)}"
+                    if count == 1
+                    else f"{count_text(count)} times since {full_text(began.at_ns, self._style)}"
+                )
+                lines.append(sentence)
         if (event.has_payload or event.is_derived) and (whole := self.event_at(row)) is not None:
             lines += (origin_text(whole), happened_text(whole, self._style))
         return "\n".join(line for line in lines if line)
@@ -323,10 +326,10 @@ def sentence_of(event: JournalRow, titles: Mapping[str, str]) -> tuple[str, str]
     text, subject = event.summary, event.node or source
     change = _ROLE_CHANGE.match(text)
     if event.type == "leader_change":
-        text = _("{node} became leader").format(node=event.node) + text[text.find(",") :] if "," in text else text
+        text = f"{event.node} became leader" + text[text.find(",") :] if "," in text else text
     elif event.type == "state_change" and change is not None:
         # The event `leader_change` says who became leader.
-        won, became = _("{node} won the election"), _("{node} became {role}")
+        won, became = "{node} won the election", "{node} became {role}"
         became = (won if change[1] == "Leader" else became).format(node=subject, role=change[1].lower())
         text = f"{became}{change[2]}"
     elif subject and subject not in text:

@@ -10,7 +10,6 @@ from PySide6.QtGui import QResizeEvent, QShowEvent
 from PySide6.QtWidgets import QAbstractItemView, QVBoxLayout, QWidget
 
 from helios_desktop.events.event_filter import EventFilter, PatternError
-from helios_desktop.i18n import _, ngettext
 from helios_desktop.journal.reader import JournalReader
 from helios_desktop.journal.search import Search, SearchPage, next_of
 from helios_desktop.monitor.cluster_source import ClusterSource
@@ -417,10 +416,10 @@ class EventPage(QWidget):
         if self._follows:
             return ""
         if feed.unseen:
-            return ngettext("+{n} new", "+{n} new", feed.unseen).format(n=count_text(feed.unseen))
+            return f"+{count_text(feed.unseen)} new"
         if self._instant_ns is not None and feed.reads_all:
-            return _("Jump to the time shown")
-        return "" if self.table.is_at_end and feed.is_at_newest else _("Go live")
+            return "Jump to the time shown"
+        return "" if self.table.is_at_end and feed.is_at_newest else "Go live"
 
     def _notice(self) -> str:
         """Return why there are no rows, or why the selected event is not among them."""
@@ -429,19 +428,18 @@ class EventPage(QWidget):
             return ""
         if not len(self.model.rows):
             if self._source is None:
-                return _("No events: not connected.")
+                return "No events: not connected."
             if feed.searcher is None and log.end == log.start:
-                return _("No events yet.")
-            return _("No events match the filter.")
+                return "No events yet."
+            return "No events match the filter."
         missing = self.selected
         if self._follows or missing is None or self._selected_row is not None:
             return ""
         if feed.searcher is None and missing < log.first:
-            sentence = _("The selected event was dropped: only the latest {n} stay in memory.")
-            return sentence.format(n=count_text(log.end - log.first))
+            return f"The selected event was dropped: only the latest {count_text(log.end - log.first)} stay in memory."
         if not feed.reads_all and missing >= log.end - feed.unseen:
-            return _("The selected event is newer than the paused view.")
-        return _("The selected event is hidden by the filter.") if feed.holds(missing) else ""
+            return "The selected event is newer than the paused view."
+        return "The selected event is hidden by the filter." if feed.holds(missing) else ""
 
     # Qt
 

@@ -16,7 +16,6 @@ from PySide6.QtGui import (
 )
 from PySide6.QtWidgets import QAbstractItemView, QFrame, QHeaderView, QLabel, QPushButton, QTableView
 
-from helios_desktop.i18n import _
 from helios_desktop.qt.style.measures import OUTDENT, measures_for
 from helios_desktop.qt.timeline.event_model import TimelineModel
 from helios_desktop.qt.timeline.row_delegate import RowDelegate
@@ -78,7 +77,7 @@ class EventTable(QTableView):
         self._delegate = RowDelegate(view, model.painted)
         self.setItemDelegate(self._delegate)
         self.setModel(model)
-        self.setAccessibleName(_("Events"))
+        self.setAccessibleName("Events")
         self.setSelectionBehavior(QAbstractItemView.SelectionBehavior.SelectRows)
         self.setSelectionMode(QAbstractItemView.SelectionMode.ExtendedSelection)
         self.setEditTriggers(QAbstractItemView.EditTrigger.NoEditTriggers)

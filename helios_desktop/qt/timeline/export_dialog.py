@@ -41,7 +41,6 @@ from helios_desktop.export.events_file import (
     write_export,
 )
 from helios_desktop.export.source import EventSource, source_of
-from helios_desktop.i18n import _, ngettext
 from helios_desktop.monitor.cluster_source import ClusterSource
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.dialogs import add_row, make_form
@@ -78,7 +77,7 @@ class ExportDialog(WritingDialog):
         parent: QWidget | None = None,
     ) -> None:
         path = first_path(source, Format.CSV.suffix)
-        super().__init__(_("Export"), path, self._write_chosen, tasks, parent)
+        super().__init__("Export", path, self._write_chosen, tasks, parent)
         self._source = source
         self._running: dict[str, asyncio.Task[None]] = {}
         self._counts: dict[EventFilter, int] = {}
@@ -88,18 +87,18 @@ class ExportDialog(WritingDialog):
         self.counts = [make_label(kind="faint") for _scope in scopes]
         self.formats = Segments(
             {
-                Format.CSV: _("CSV"),
-                Format.EVENTS: _("JSON Lines"),
-                Format.LOG: _("Log"),
-                Format.PARQUET: _("Parquet"),
-                Format.FRAMES: _("Raw messages"),
+                Format.CSV: "CSV",
+                Format.EVENTS: "JSON Lines",
+                Format.LOG: "Log",
+                Format.PARQUET: "Parquet",
+                Format.FRAMES: "Raw messages",
             }
         )
-        self.is_utc = QCheckBox(_("Times in UTC"))
+        self.is_utc = QCheckBox("Times in UTC")
         self.preview = QPlainTextEdit()
         self.preview_note = make_label(kind="faint")
         self.size_note = make_label(kind="dim")
-        self.copy = QPushButton(_("Copy"))
+        self.copy = QPushButton("Copy")
         self._build(view)
         self._show_preview()
         self._run("count", self._count())
@@ -144,13 +143,13 @@ class ExportDialog(WritingDialog):
             except ExportError:
                 return  # the preview says why
             self._counts[scope.chosen] = count
-            label.setText(ngettext("{n} event", "{n} events", count).format(n=count_text(count)))
+            label.setText(f"{count_text(count)} event" if count == 1 else f"{count_text(count)} events")
             self._show_size()
 
     def _changed(self) -> None:
         self.path.setText(str(Path(self.path.text()).with_suffix(self.format.suffix)))
         self.is_utc.setEnabled(self.format.has_zone)
-        self.is_utc.setToolTip("" if self.format.has_zone else _("This format always uses UTC"))
+        self.is_utc.setToolTip("" if self.format.has_zone else "This format always uses UTC")
         self._show_preview()
 
     def _show_preview(self) -> None:
@@ -172,7 +171,7 @@ class ExportDialog(WritingDialog):
         self.copy.setEnabled(bool(lines) and file_format is not Format.PARQUET)
         self._show_size()
         if not lines:
-            self.preview.setPlainText(_("Nothing to export: no events match the filter."))
+            self.preview.setPlainText("Nothing to export: no events match the filter.")
 
     async def _lines(self, chosen: EventFilter, file_format: Format, zone: tzinfo | None, most: int) -> Sequence[str]:
         source = source_of(self._source)
@@ -193,13 +192,17 @@ class ExportDialog(WritingDialog):
             self.size_note.clear()
             return
         shown = min(count, _PREVIEW_ROWS)
-        note = _("first {shown} of {n} rows").format(shown=shown, n=count_text(count))
+        note = f"first {shown} of {count_text(count)} rows"
         if self.format in (Format.CSV, Format.PARQUET):
             columns = len(csv_head().split(","))
-            note = _("{rows}, {shown} of {n} columns").format(rows=note, shown=len(_COLUMNS), n=columns)
+            note = f"{note}, {len(_COLUMNS)} of {columns} columns"
         self.preview_note.setText(note if self.format.is_of_events else "")
-        text = ngettext("{n} event, about {size}", "{n} events, about {size}", count)
-        self.size_note.setText(text.format(n=count_text(count), size=bytes_text(round(count * self._row_size))))
+        text = (
+            f"{count_text(count)} event, about {bytes_text(round(count * self._row_size))}"
+            if count == 1
+            else f"{count_text(count)} events, about {bytes_text(round(count * self._row_size))}"
+        )
+        self.size_note.setText(text)
 
     def _copy(self) -> None:
         self._run("copy", self._copy_lines(self.scope.chosen, self.format, self.zone))
@@ -207,11 +210,13 @@ class ExportDialog(WritingDialog):
     async def _copy_lines(self, chosen: EventFilter, file_format: Format, zone: tzinfo | None) -> None:
         lines = await self._lines(chosen, file_format, zone, MAX_COPIED + 1)
         if len(lines) > MAX_COPIED:
-            sentence = _("Too many events for the clipboard (maximum {most}). Save them to a file instead.")
-            self.message.setText(sentence.format(most=count_text(MAX_COPIED)))
+            sentence = (
+                f"Too many events for the clipboard (maximum {count_text(MAX_COPIED)}). Save them to a file instead."
+            )
+            self.message.setText(sentence)
             return
         QGuiApplication.clipboard().setText((csv_head() if file_format is Format.CSV else "") + "".join(lines))
-        self.message.setText(_("Copied."))
+        self.message.setText("Copied.")
 
     def _write_chosen(self) -> Write:
         wanted = Wanted(self.format, self._source.now_ns(), self.scope.chosen, self.zone)
@@ -231,18 +236,21 @@ class ExportDialog(WritingDialog):
         self.preview.setFont(view.theme.mono)
         self.preview.document().setDocumentMargin(12)
         self.preview.setLineWrapMode(QPlainTextEdit.LineWrapMode.NoWrap)
-        self.preview.setAccessibleName(_("Preview"))
+        self.preview.setAccessibleName("Preview")
         self.preview.setTabChangesFocus(True)
         self.preview.setFixedHeight(160)
         form = make_form()
-        add_row(form, _("Events"), self.scopes[0], radio_rows(zip(self.scopes, self.counts, strict=True)))
-        add_row(form, _("Format"), self.formats)
-        add_row(form, _("Options"), self.is_utc)
-        parts: list[QWidget | QLayout] = [row_of(make_label(_("Preview"), kind="dim"), self.preview_note), self.preview]
+        add_row(form, "Events", self.scopes[0], radio_rows(zip(self.scopes, self.counts, strict=True)))
+        add_row(form, "Format", self.formats)
+        add_row(form, "Options", self.is_utc)
+        parts: list[QWidget | QLayout] = [row_of(make_label("Preview", kind="dim"), self.preview_note), self.preview]
         gone = source_of(self._source).gone
         if gone:
-            sentence = _("{n} older events were deleted by retention and cannot be exported. The file notes this.")
-            parts.append(make_label(sentence.format(n=count_text(gone)), kind="dim"))
+            sentence = (
+                f"{count_text(gone)} older events were deleted by retention and cannot be exported. "
+                "The file notes this."
+            )
+            parts.append(make_label(sentence, kind="dim"))
         self.lay_out(form, *parts, choices=(*self.scopes, self.formats, self.is_utc), left=(self.copy, self.size_note))
         scopes.buttonClicked.connect(self._changed)
         self.formats.chosen.connect(self._changed)
@@ -272,7 +280,7 @@ async def _export(
     except ExportError as error:
         raise WritingError(str(error), is_wanted=isinstance(error, ExportCancelled)) from None
     if wanted.format.is_of_events:
-        sentence = ngettext("Exported {n} event to {path}", "Exported {n} events to {path}", count)
+        sentence = ("Exported {n} event to {path}") if count == 1 else ("Exported {n} events to {path}")
     else:
-        sentence = ngettext("Exported {n} raw message to {path}", "Exported {n} raw messages to {path}", count)
+        sentence = ("Exported {n} raw message to {path}") if count == 1 else ("Exported {n} raw messages to {path}")
     return sentence.format(n=count_text(count), path=path)

@@ -13,7 +13,6 @@ from PySide6.QtWidgets import QHBoxLayout, QMenu, QWidget
 from helios_desktop.cluster.state import ObserverState, Sourced
 from helios_desktop.events.event_filter import EventFilter, Finder
 from helios_desktop.events.event_types import EVENT_TYPES, Severity
-from helios_desktop.i18n import _
 from helios_desktop.monitor.monitor import Monitor
 from helios_desktop.observation import Phase
 from helios_desktop.protocol.subscription import Topic, types_of
@@ -181,8 +180,7 @@ def _topic(name: str) -> Topic:
 
 
 def _unknown(key: str, name: str, known: Iterable[str]) -> FilterTextError:
-    sentence = _("Unknown {key} “{name}”. Known: {known}.")
-    return FilterTextError(sentence.format(key=key, name=name, known=", ".join(known)))
+    return FilterTextError(f"Unknown {key} “{name}”. Known: {', '.join(known)}.")
 
 
 def _time(key: str, text: str) -> int:
@@ -191,7 +189,7 @@ def _time(key: str, text: str) -> int:
         at_ns = parse_timestamp(text + suffix)
         if at_ns is not None:
             return at_ns
-    raise FilterTextError(_("“{key}:” needs a time such as 2026-12-23T03:12:09Z.").format(key=key))
+    raise FilterTextError(f"“{key}:” needs a time such as 2026-12-23T03:12:09Z.")
 
 
 class TopicTraffic(Struct, frozen=True, gc=False):
@@ -218,10 +216,10 @@ class TopicSwitches(QWidget):
         self._view = view
         self._drawn: tuple[object, ...] = ()
         self.arriving: frozenset[Topic] = frozenset()
-        self.menu = QMenu(_("Topics"), self)
+        self.menu = QMenu("Topics", self)
         self.menu.setToolTipsVisible(True)
         self.switches: dict[Topic, FlatButton] = {}
-        self._title = FlatButton(_("Topics"))
+        self._title = FlatButton("Topics")
         self._title.setEnabled(False)
         self._actions = {topic: self.menu.addAction(topic_name(topic)) for topic in Topic}
         row = QHBoxLayout(self)
@@ -265,10 +263,10 @@ class TopicSwitches(QWidget):
         switch.show_parts(short_name(topic), symbol)
         ink = theme.text_secondary if is_on and traffic.arrives else theme.text_tertiary
         switch.set_colours(ink, theme.text_tertiary, theme.accent)
-        switch.setAccessibleName(_("{topic}: {state}").format(topic=topic_name(topic), state=words))
+        switch.setAccessibleName(f"{topic_name(topic)}: {words}")
         action.setText(f"{topic_name(topic)}\t{words}")
         action.setIcon(line_icon(symbol, ink))
-        reason = "" if can_change else _("This is a replay: it shows the subscriptions of that time.")
+        reason = "" if can_change else "This is a replay: it shows the subscriptions of that time."
         show_tip(switch, reason or words)
         action.setToolTip(reason)
         for control in (switch, action):
@@ -325,31 +323,31 @@ def _requested(observers: tuple[ObserverState, ...]) -> frozenset[Topic]:
 
 def _state_text(traffic: TopicTraffic, now_ns: int, *, is_on: bool) -> str:
     if not is_on:
-        return _("off")
+        return "off"
     if traffic.last_seen_ns is None:
-        return _("no messages yet")
+        return "no messages yet"
     if traffic.arrives and traffic.rate_hz:
-        return _("{rate} per second").format(rate=f"{traffic.rate_hz:.1f}")
-    return _("last {age} ago").format(age=span_text(max(0, now_ns - traffic.last_seen_ns)))
+        return f"{traffic.rate_hz:.1f} per second"
+    return f"last {span_text(max(0, now_ns - traffic.last_seen_ns))} ago"
 
 
 def topic_name(topic: Topic) -> str:
     """Return the name of a topic for the user."""
     return {
-        Topic.STATUS: _("Status"),
-        Topic.LATENCY: _("Latency"),
-        Topic.UPTIME: _("Uptime"),
-        Topic.SNAPSHOT: _("Snapshots"),
-        Topic.CUSTOM_METRICS: _("Custom metrics"),
-        Topic.STATE_CHANGES: _("State changes"),
-        Topic.PEER_CHANGES: _("Peer changes"),
+        Topic.STATUS: "Status",
+        Topic.LATENCY: "Latency",
+        Topic.UPTIME: "Uptime",
+        Topic.SNAPSHOT: "Snapshots",
+        Topic.CUSTOM_METRICS: "Custom metrics",
+        Topic.STATE_CHANGES: "State changes",
+        Topic.PEER_CHANGES: "Peer changes",
     }[topic]
 
 
 def short_name(topic: Topic) -> str:
     """Return the name for a switch in a row."""
     return {
-        Topic.CUSTOM_METRICS: _("Metrics"),
-        Topic.STATE_CHANGES: _("States"),
-        Topic.PEER_CHANGES: _("Peers"),
+        Topic.CUSTOM_METRICS: "Metrics",
+        Topic.STATE_CHANGES: "States",
+        Topic.PEER_CHANGES: "Peers",
     }.get(topic) or topic_name(topic)

@@ -13,7 +13,6 @@ from PySide6.QtWidgets import QButtonGroup, QCompleter, QHBoxLayout, QLineEdit, 
 from helios_desktop.config.filters import FiltersError, SavedFilters
 from helios_desktop.events.event_filter import EventFilter, PatternError
 from helios_desktop.events.incidents import INCIDENT_TYPES
-from helios_desktop.i18n import _
 from helios_desktop.qt.style.measures import MARGIN, measures_for
 from helios_desktop.qt.timeline.filters import FilterTextError, TopicSwitches, completions, filter_text, parse_filter
 from helios_desktop.qt.timeline.incidents import CHANGES
@@ -46,7 +45,7 @@ class NamedEntries(QObject):
         self._menu = menu
         self._names = names
         self._fixed = len(menu.actions())
-        self._removing = QMenu(_("Remove"), menu)
+        self._removing = QMenu("Remove", menu)
         self.name.setPlaceholderText(question)
         self.name.setAccessibleName(label)
         self.name.returnPressed.connect(self._keep)
@@ -120,19 +119,19 @@ class TimelineHeader(QWidget):
         self._is_typing = False
         self.filter = EventFilter()
         self.tabs = {
-            Tab.INCIDENTS: FlatButton(_("Incidents")),
-            Tab.CHANGES: FlatButton(_("Changes")),
-            Tab.ALL: FlatButton(_("All")),
+            Tab.INCIDENTS: FlatButton("Incidents"),
+            Tab.CHANGES: FlatButton("Changes"),
+            Tab.ALL: FlatButton("All"),
         }
         self.topics = TopicSwitches(view)
         self.message = ElidedLabel("faint")
-        self.stop = FlatButton(_("Cancel"))
-        self.search_button = FlatButton(_("Search"), "search")
+        self.stop = FlatButton("Cancel")
+        self.search_button = FlatButton("Search", "search")
         self.search = _FilterField()
         self.saved = FlatButton(opens=True)
-        self.nodes = FlatButton(_("All nodes"), opens=True)
-        self.topics_button = FlatButton(_("Topics"), opens=True)
-        self.export = FlatButton(_("Export…"))
+        self.nodes = FlatButton("All nodes", opens=True)
+        self.topics_button = FlatButton("Topics", opens=True)
+        self.export = FlatButton("Export…")
         self._words = QStringListModel(self)
         self._completer = QCompleter(self._words, self)
         self._typing = QTimer(self)
@@ -194,7 +193,7 @@ class TimelineHeader(QWidget):
 
     def show_incidents(self, count: int) -> None:
         """Write the number of incidents into their tab."""
-        self.tabs[Tab.INCIDENTS].show_parts(_("Incidents"), "", count_text(count))
+        self.tabs[Tab.INCIDENTS].show_parts("Incidents", "", count_text(count))
 
     def refresh(self) -> None:
         """Draw what changed."""
@@ -250,10 +249,10 @@ class TimelineHeader(QWidget):
         self.search.setVisible(is_open)
         self.saved.setVisible(is_open)
         self.search_button.setVisible(not is_open)
-        text = _("{n} nodes").format(n=len(nodes)) if len(nodes) > 1 else next(iter(nodes), _("All nodes"))
+        text = f"{len(nodes)} nodes" if len(nodes) > 1 else next(iter(nodes), "All nodes")
         self.nodes.show_parts(text, "")
         self.nodes.set_end_symbol("close" if nodes else "chevron_down")
-        self.nodes.setAccessibleName(_("Show all nodes") if nodes else _("Nodes"))
+        self.nodes.setAccessibleName("Show all nodes" if nodes else "Nodes")
 
     def _node_clicked(self) -> None:
         if self.filter.nodes is not None:
@@ -336,19 +335,19 @@ class TimelineHeader(QWidget):
             row.addWidget(control, 4 if control is self.search else 0)
         self.message.setAlignment(Qt.AlignmentFlag.AlignRight | Qt.AlignmentFlag.AlignVCenter)
         self.stop.hide()
-        self.stop.setAccessibleName(_("Cancel the search and keep its results"))
-        self.search.setPlaceholderText(_("node:node1 type:leader_change election"))
-        self.search.setAccessibleName(_("Filter the timeline"))
+        self.stop.setAccessibleName("Cancel the search and keep its results")
+        self.search.setPlaceholderText("node:node1 type:leader_change election")
+        self.search.setAccessibleName("Filter the timeline")
         self.search.setMinimumWidth(_LEAST_FIELD_PX)
         self.search.setMaximumWidth(_FIELD_PX)
-        self.saved.setAccessibleName(_("Saved filters"))
-        self.saved.setToolTip(_("Saved filters"))
+        self.saved.setAccessibleName("Saved filters")
+        self.saved.setToolTip("Saved filters")
         self._completer.setCaseSensitivity(Qt.CaseSensitivity.CaseInsensitive)
         self.search.setCompleter(self._completer)
         menu = QMenu(self)
         self.saved_menu = menu
         self._names = NamedEntries(
-            menu, self._list_saved, question=_("Save filter as…"), label=_("Name for the current filter")
+            menu, self._list_saved, question="Save filter as…", label="Name for the current filter"
         )
         self.name = self._names.name
         self._typing.setSingleShot(True)

@@ -4,7 +4,6 @@ from PySide6.QtCore import QItemSelectionModel, QModelIndex, QPersistentModelInd
 from PySide6.QtGui import QFocusEvent, QKeyEvent, QMouseEvent, QPainter, QPaintEvent, QResizeEvent
 from PySide6.QtWidgets import QAbstractItemView, QFrame, QTreeView
 
-from helios_desktop.i18n import _
 from helios_desktop.qt.style.measures import OUTDENT, measures_for
 from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.timeline.event_table import PaintHistory
@@ -33,7 +32,7 @@ class IncidentList(QTreeView):
         self._delegate = RowDelegate(view, model.painted)
         self.setItemDelegate(self._delegate)
         self.setModel(model)
-        self.setAccessibleName(_("Incidents"))
+        self.setAccessibleName("Incidents")
         self.setHeaderHidden(True)
         self.setIndentation(0)
         self.setRootIsDecorated(False)

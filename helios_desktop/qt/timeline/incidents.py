@@ -12,7 +12,6 @@ from helios_desktop.events.event import PROBLEMS, Event, Incident, IncidentCause
 from helios_desktop.events.event_filter import EventFilter, Finder, PatternError, finds_event
 from helios_desktop.events.event_types import PERIODIC_TYPES, Severity
 from helios_desktop.events.incidents import INCIDENT_TYPES, IncidentRow, incident_rows
-from helios_desktop.i18n import _, ngettext
 from helios_desktop.journal.reader import JournalReader, JournalRow
 from helios_desktop.journal.search import Search
 from helios_desktop.protocol.messages import PeerChange
@@ -120,14 +119,14 @@ def incident_entries(
         if is_lasting:
             # The state knows more than the event with which it began, such as the new leader.
             incident = lasting.get(incident.subject, incident)
-            writes = {True: _("Writes continue."), False: _("Writes are stopped."), None: ""}[can_write]
+            writes = {True: "Writes continue.", False: "Writes are stopped.", None: ""}[can_write]
         else:
             # If recording stopped before its end, it lasted at least until then.
             incident = replace(incident, until_ns=incident.until_ns or row.last_ns)
             was_stopped = any(_overlap(row, outage) for outage in outages)
-            writes = _("Writes continued.")
+            writes = "Writes continued."
             if was_stopped:
-                writes = _("Writes stopped.") if row.severity is Severity.CRITICAL else ""
+                writes = "Writes stopped." if row.severity is Severity.CRITICAL else ""
         strong, takeover = sentence_of_incident(incident)
         yield Entry(
             ("incident", numbers[id(row.begun)]),
@@ -157,7 +156,7 @@ def _overlap(row: IncidentRow, other: IncidentRow) -> bool:
 def sentence_of_incident(incident: Incident) -> tuple[str, str]:
     """Return what happened, and how long it took another node to take over."""
     strong, after, rest = incident.sentence.partition(" after ")
-    return (strong, _("after {time}").format(time=rest)) if after else (strong, "")
+    return (strong, f"after {rest}") if after else (strong, "")
 
 
 def other_entries(
@@ -167,7 +166,7 @@ def other_entries(
     for number, event in listed:
         match event.body:
             case PeerChange(event_type="removed") as change:
-                text = _("{node} was removed from the cluster.").format(node=change.peer_id)
+                text = f"{change.peer_id} was removed from the cluster."
                 yield Entry(
                     ("removed", number),
                     event.at_ns,
@@ -179,19 +178,19 @@ def other_entries(
                     nodes=frozenset({change.peer_id}),
                 )
             case MonitorSuspended(since_ns=since_ns, until_ns=until_ns):
-                yield _gap(since_ns, until_ns, _("Helios Desktop was suspended."))
+                yield _gap(since_ns, until_ns, "Helios Desktop was suspended.")
     for since_ns, until_ns in past.gaps:
         if until_ns - since_ns >= _SHORTEST_GAP_NS:
-            yield _gap(since_ns, until_ns, _("Nothing was recorded."))
+            yield _gap(since_ns, until_ns, "Nothing was recorded.")
     for since_ns, ended_ns in blind:
         if ended_ns is None or ended_ns - since_ns >= _SHORTEST_GAP_NS:
-            yield _gap(since_ns, ended_ns, _("No gateway reported the state of the cluster."))
+            yield _gap(since_ns, ended_ns, "No gateway reported the state of the cluster.")
     if past.started_ns is not None:
-        yield Entry(("start", 0), past.started_ns, past.started_ns, _("Recording started."), symbol="plus")
+        yield Entry(("start", 0), past.started_ns, past.started_ns, "Recording started.", symbol="plus")
 
 
 def _gap(since_ns: int, until_ns: int | None, why: str) -> Entry:
-    return Entry(("gap", since_ns), since_ns, until_ns, _("No data."), why, "question")
+    return Entry(("gap", since_ns), since_ns, until_ns, "No data.", why, "question")
 
 
 def symbol_of(cause: IncidentCause) -> str:
@@ -232,8 +231,8 @@ def count_of(entry: Entry) -> str:
     if not entry.count:
         return ""
     if entry.count >= MAX_EVENTS:
-        return _("{n}+ events").format(n=count_text(MAX_EVENTS))
-    return ngettext("{n} event", "{n} events", entry.count).format(n=count_text(entry.count))
+        return f"{count_text(MAX_EVENTS)}+ events"
+    return f"{count_text(entry.count)} event" if entry.count == 1 else f"{count_text(entry.count)} events"
 
 
 def duration_of(entry: Entry, now_ns: int) -> str:

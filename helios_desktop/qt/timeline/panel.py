@@ -11,7 +11,6 @@ from helios_desktop.cluster.health import Health
 from helios_desktop.config.filters import SavedFilters
 from helios_desktop.events.event_filter import EventFilter
 from helios_desktop.export.source import EVERYTHING
-from helios_desktop.i18n import _, ngettext
 from helios_desktop.qt.commands.actions import Action, MenuSection, something_shown
 from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for
 from helios_desktop.qt.timeline.event_menu import Copying, event_menu
@@ -71,22 +70,22 @@ class TimelinePanel(QWidget):
         return (
             Action(
                 "timeline.find",
-                _("&Find in the timeline"),
+                "&Find in the timeline",
                 self.header.focus_search,
                 MenuSection.SEARCH,
                 "Ctrl+F",
-                tip=_("Search events and their raw messages"),
+                tip="Search events and their raw messages",
                 needs=something_shown,
-                synonyms=_("search filter grep log events"),
+                synonyms="search filter grep log events",
             ),
             Action(
                 "timeline.export",
-                _("E&xport events…"),
+                "E&xport events…",
                 self.header.export.click,
                 MenuSection.RECORDINGS,
-                tip=_("Write events to a CSV, JSON or Parquet file"),
+                tip="Write events to a CSV, JSON or Parquet file",
                 needs=something_shown,
-                synonyms=_("csv json parquet download"),
+                synonyms="csv json parquet download",
             ),
             *self._copying.offers(),
         )
@@ -168,17 +167,17 @@ class TimelinePanel(QWidget):
         view, scopes = self._view, []
         entry = self.incidents.entry_at(self.incident_list.currentIndex())
         if entry is not None and entry.has_events and self.header.tab is Tab.INCIDENTS:
-            name = _("Selected incident: {name}").format(name=entry.strong.rstrip("."))
+            name = f"Selected incident: {entry.strong.rstrip('.')}"
             scopes.append(Scope(name, self.incidents.events_filter(entry)))
         listed = self.header.effective_filter
         if listed != EVERYTHING:
-            scopes.append(Scope(_("Events that match the filter"), listed))
+            scopes.append(Scope("Events that match the filter", listed))
         visible = self.visible_ns()
         if visible is not None:
             since, until = (clock(at_ns, view) for at_ns in visible)
-            name = _("Visible range, {since} to {until}").format(since=since, until=until)
+            name = f"Visible range, {since} to {until}"
             scopes.append(Scope(name, EventFilter(since_ns=visible[0], until_ns=visible[1])))
-        return [*scopes, Scope(_("Everything recorded"), EVERYTHING)]
+        return [*scopes, Scope("Everything recorded", EVERYTHING)]
 
     def event_menu(self, row: int) -> QMenu:
         """Return what a right click on that row offers."""
@@ -211,11 +210,11 @@ class TimelinePanel(QWidget):
             header.show_count("")
             return
         count = len(self.model.rows.numbers) if is_events else len(self.incidents.entries)
-        text = ngettext("{n} match", "{n} matches", count).format(n=count_text(count))
+        text = f"{count_text(count)} match" if count == 1 else f"{count_text(count)} matches"
         if is_events and feed.is_searching:
-            text = _("{text}, searching…").format(text=text)
+            text = f"{text}, searching…"
         elif is_events and not feed.has_no_older:
-            text = _("more than {text}").format(text=text)
+            text = f"more than {text}"
         header.show_count(text)
 
     def _incident_notice(self) -> str:
@@ -223,13 +222,13 @@ class TimelinePanel(QWidget):
             return ""
         source = self._view.source
         if source is None:
-            return _("No incidents: not connected.")
+            return "No incidents: not connected."
         if self.incidents.total:
-            return _("No incidents match the filter.")
+            return "No incidents match the filter."
         if self._view.health.level is Health.UNKNOWN:
-            return _("Unknown: no gateway has reported the state of the cluster.")
+            return "Unknown: no gateway has reported the state of the cluster."
         at_ns, _types = source.log.columns(source.log.first, source.log.first + 1)
-        return _("No incidents since {at}.").format(at=clock(int(at_ns[0]), self._view)) if len(at_ns) else ""
+        return f"No incidents since {clock(int(at_ns[0]), self._view)}." if len(at_ns) else ""
 
     def _pause(self, is_paused: bool) -> None:
         self.events.pause(is_paused)

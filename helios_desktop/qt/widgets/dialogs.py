@@ -22,7 +22,6 @@ from PySide6.QtWidgets import (
     QWidget,
 )
 
-from helios_desktop.i18n import _
 from helios_desktop.qt.style.style_sheet import GAP, SPACE, TITLE
 from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.widgets.flat_button import FlatButton
@@ -169,7 +168,7 @@ class FramedDialog(QDialog):
         head.setFixedHeight(_HEADER)
         foot.setFixedHeight(_FOOTER)
         foot.setProperty("kind", "footer")
-        close.setAccessibleName(_("Close"))
+        close.setAccessibleName("Close")
         close.clicked.connect(self.reject)
         row = QHBoxLayout(head)
         row.setContentsMargins(PADDING, 0, PADDING - GAP, 0)

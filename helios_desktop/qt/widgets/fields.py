@@ -20,7 +20,6 @@ from PySide6.QtWidgets import (
     QToolButton,
 )
 
-from helios_desktop.i18n import _
 from helios_desktop.monitor.time_arguments import Instant, InstantError, parse_instant
 from helios_desktop.qt.style.icons import line_icon
 from helios_desktop.qt.style.theme import BADGES, theme_of, ui_font
@@ -116,7 +115,7 @@ class ColourButton(QToolButton):
         menu = QMenu(self)
         for name, colour in colour_names().items():
             menu.addAction(_swatch(colour), name, partial(self.show_colour, colour))
-        menu.addAction(_("Other…"), self._ask)
+        menu.addAction("Other…", self._ask)
         self.setMenu(menu)
         self.show_colour("")
 
@@ -131,7 +130,7 @@ class ColourButton(QToolButton):
         name = next((name for name, known in colour_names().items() if known == colour.lower()), colour)
         self.setText(name)
         self.setIcon(_swatch(colour))
-        self.setAccessibleName(_("Colour of the environment label: {name}").format(name=name))
+        self.setAccessibleName(f"Colour of the environment label: {name}")
         self.changed.emit()
 
     def _ask(self) -> None:
@@ -144,15 +143,15 @@ class ColourButton(QToolButton):
 def colour_names() -> dict[str, str]:
     """Suitable colours behind a word, by name."""
     return {
-        _("Default colour"): "",
-        _("Crimson"): BADGES["crimson"][0],
-        _("Orange"): BADGES["orange"][0],
-        _("Yellow"): BADGES["yellow"][0],
-        _("Green"): BADGES["green"][0],
-        _("Teal"): BADGES["teal"][0],
-        _("Blue"): BADGES["blue"][0],
-        _("Violet"): BADGES["violet"][0],
-        _("Grey"): BADGES["grey"][0],
+        "Default colour": "",
+        "Crimson": BADGES["crimson"][0],
+        "Orange": BADGES["orange"][0],
+        "Yellow": BADGES["yellow"][0],
+        "Green": BADGES["green"][0],
+        "Teal": BADGES["teal"][0],
+        "Blue": BADGES["blue"][0],
+        "Violet": BADGES["violet"][0],
+        "Grey": BADGES["grey"][0],
     }
 
 
@@ -227,7 +226,7 @@ class InstantField(QComboBox):
         self.setAccessibleName(name)
         self.setSizeAdjustPolicy(QComboBox.SizeAdjustPolicy.AdjustToMinimumContentsLengthWithIcon)
         self.setMinimumContentsLength(18)
-        show_tip(self, _("Or enter a time: 10:30, 10:30:15, 2024-01-15T10:30:00Z or -30m"))
+        show_tip(self, "Or enter a time: 10:30, 10:30:15, 2024-01-15T10:30:00Z or -30m")
         self.activated.connect(lambda _row: self.chosen.emit())
         self._line.editingFinished.connect(self._finish)
         self._said = ""
@@ -266,7 +265,7 @@ class InstantField(QComboBox):
             if choice.text == text:
                 return choice.instant
         if not text:
-            raise InstantError(_("Select a time, or enter one like 10:30:15."))
+            raise InstantError("Select a time, or enter one like 10:30:15.")
         return parse_instant(text)
 
     def _finish(self) -> None:

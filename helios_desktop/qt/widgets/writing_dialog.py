@@ -20,7 +20,6 @@ from PySide6.QtWidgets import (
 )
 
 from helios_desktop.export.atomic_file import IsCancelled, Progress
-from helios_desktop.i18n import _
 from helios_desktop.monitor.cluster_source import ClusterSource
 from helios_desktop.qt.style.style_sheet import GAP, PAD
 from helios_desktop.qt.widgets.dialogs import ModalDialog, add_row, stacked
@@ -66,9 +65,9 @@ class WritingDialog(ModalDialog):
         self.path = QLineEdit(str(path))
         self.progress = QProgressBar()
         self.message = make_note()
-        self.write = QPushButton(_("Save"))
-        self.cancel = QPushButton(_("Close"))
-        self._browse = QPushButton(_("Choose…"))
+        self.write = QPushButton("Save")
+        self.cancel = QPushButton("Close")
+        self._browse = QPushButton("Choose…")
 
     @property
     def is_writing(self) -> bool:
@@ -88,7 +87,7 @@ class WritingDialog(ModalDialog):
             return
         path = self._typed()
         if path is None:
-            self._say(_("Enter a file name."), kind="problem")
+            self._say("Enter a file name.", kind="problem")
             self.path.setFocus()
             return
         self._is_cancelled = False
@@ -104,8 +103,8 @@ class WritingDialog(ModalDialog):
         left:    more widgets for the left of the footer
         """
         self._choices = (*choices, self.path, self._browse, self.write)
-        self.path.setAccessibleName(_("File"))
-        self.progress.setAccessibleName(_("Progress"))
+        self.path.setAccessibleName("File")
+        self.progress.setAccessibleName("Progress")
         self.progress.setRange(0, _PARTS)
         self.progress.setTextVisible(False)
         self.progress.setVisible(False)
@@ -113,7 +112,7 @@ class WritingDialog(ModalDialog):
         file.setSpacing(GAP)
         file.addWidget(self.path, 1)
         file.addWidget(self._browse)
-        add_row(form, _("File"), self.path, file)
+        add_row(form, "File", self.path, file)
         self.body.setSpacing(PAD)
         self.body.addLayout(stacked(form, *parts, self.message, spacing=PAD))
         self.add_buttons(self.cancel, self.write, left=(*left, self.progress))
@@ -124,13 +123,13 @@ class WritingDialog(ModalDialog):
         self._path_changed()
 
     async def _write(self, path: Path, write: Write) -> None:
-        sentence, kind = _("No file was written."), "problem"
+        sentence, kind = "No file was written.", "problem"
         try:
             sentence, kind = await write(path, self._show_progress, lambda: self._is_cancelled), "dim"
         except WritingError as error:
             sentence, kind = str(error), "dim" if error.is_wanted else "problem"
             if self._is_cancelled and not error.is_wanted:  # reading the recording was interrupted
-                sentence, kind = _("Cancelled; no file was written."), "dim"
+                sentence, kind = "Cancelled; no file was written.", "dim"
         finally:
             self._set_writing(is_writing=False)
             self._say(sentence, kind=kind)
@@ -144,7 +143,7 @@ class WritingDialog(ModalDialog):
             choice.setEnabled(not is_writing)
         self.progress.setVisible(is_writing)
         self.progress.setValue(0)
-        self.cancel.setText(_("Cancel") if is_writing else _("Close"))
+        self.cancel.setText("Cancel" if is_writing else "Close")
         if is_writing:
             self._say("")
             self.cancel.setFocus()
@@ -168,7 +167,7 @@ class WritingDialog(ModalDialog):
         path = self._typed()
         # Python's own `is_file` raises where a name is too long, or a folder closed to us.
         replaces = path is not None and QFileInfo(path).isFile()
-        self._say(_("This file already exists and will be replaced.") if replaces else "")
+        self._say("This file already exists and will be replaced." if replaces else "")
 
     def choose_file(self) -> QFileDialog:
         """Ask for a file; `path` is its name then."""

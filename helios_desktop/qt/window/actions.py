@@ -6,7 +6,6 @@ from typing import TYPE_CHECKING
 
 from PySide6.QtCore import Qt
 
-from helios_desktop.i18n import _
 from helios_desktop.qt.commands.actions import (
     Action,
     ActionContext,
@@ -22,8 +21,8 @@ if TYPE_CHECKING:
 
 def window_actions(window: "MainWindow", quit_program: Callable[[], None]) -> Iterator[Action]:
     """Yield the actions that do not belong to one of the panels."""
-    hold, live, shown = _("&Pause"), _("Go &live"), something_shown
-    freeze = _("Pause the view. Recording continues.")
+    hold, live, shown = "&Pause", "Go &live", something_shown
+    freeze = "Pause the view. Recording continues."
     yield Action(
         "view.hold",
         hold,
@@ -33,7 +32,7 @@ def window_actions(window: "MainWindow", quit_program: Callable[[], None]) -> It
         freeze,
         needs=shown,
         title_in=_hold_title,
-        synonyms=_("freeze hold stop"),
+        synonyms="freeze hold stop",
     )
     yield Action(
         "view.live",
@@ -43,42 +42,42 @@ def window_actions(window: "MainWindow", quit_program: Callable[[], None]) -> It
         "L",
         needs=shown,
         title_in=_live_title,
-        synonyms=_("resume unfreeze now"),
+        synonyms="resume unfreeze now",
     )
     side = window.panels.side
     yield Action(
         "verdict.why",
-        _("&Explain cluster health"),
+        "&Explain cluster health",
         partial(_toggle_why, window),
         MenuSection.DETAILS,
         "W",
         needs=shown,
         is_on=partial(side.is_open, "why"),
-        synonyms=_("why quorum down unreachable partition heartbeat split brain reasons"),
+        synonyms="why quorum down unreachable partition heartbeat split brain reasons",
     )
     yield Action(
         "panel.demo",
-        _("Inject fa&ults"),
+        "Inject fa&ults",
         partial(side.toggle, "demo"),
         MenuSection.DETAILS,
         needs=a_demo,
         is_on=partial(side.is_open, "demo"),
-        synonyms=_("demo chaos stop partition"),
+        synonyms="demo chaos stop partition",
     )
     yield Action(
         "quality.show",
-        _("Data &quality…"),
+        "Data &quality…",
         window.panels.show_quality,
         MenuSection.DETAILS,
         "Ctrl+I",
-        synonyms=_("dropped lost messages gaps clock skew"),
+        synonyms="dropped lost messages gaps clock skew",
     )
     forwards, back = partial(_jump, window, 1), partial(_jump, window, -1)
-    words = _("election failover leader problem error outage")
-    yield Action("events.next", _("&Next incident"), forwards, MenuSection.EVENTS, "E", needs=shown, synonyms=words)
+    words = "election failover leader problem error outage"
+    yield Action("events.next", "&Next incident", forwards, MenuSection.EVENTS, "E", needs=shown, synonyms=words)
     yield Action(
         "events.previous",
-        _("&Previous incident"),
+        "&Previous incident",
         back,
         MenuSection.EVENTS,
         "Shift+E",
@@ -87,37 +86,37 @@ def window_actions(window: "MainWindow", quit_program: Callable[[], None]) -> It
     )
     yield Action(
         "window.full",
-        _("&Full screen"),
+        "&Full screen",
         partial(_toggle_full_screen, window),
         MenuSection.WINDOW,
         "F11",
         is_on=window.isFullScreen,
-        synonyms=_("kiosk"),
+        synonyms="kiosk",
     )
     yield Action(
         "wall.show",
-        _("&Wall display"),
+        "&Wall display",
         window.wall.toggle,
         MenuSection.WINDOW,
         "Shift+F11",
-        _("Show the cluster in large type on the whole screen. Escape leaves it."),
+        "Show the cluster in large type on the whole screen. Escape leaves it.",
         needs=shown,
         is_on=window.wall.isVisible,
-        synonyms=_("tv kiosk big screen dashboard"),
+        synonyms="tv kiosk big screen dashboard",
     )
     yield Action(
         "strip.show",
-        _("Alwa&ys-on-top bar"),
+        "Alwa&ys-on-top bar",
         lambda: window.strip.setVisible(not window.strip.isVisible()),
         MenuSection.WINDOW,
         "Ctrl+T",
-        _("A small window above all others with cluster health, leader, latency and data age"),
+        "A small window above all others with cluster health, leader, latency and data age",
         needs=something_live,
         is_on=window.strip.isVisible,
-        synonyms=_("mini overlay compact"),
+        synonyms="mini overlay compact",
     )
-    yield Action("window.close", _("Clos&e this window"), partial(_close, window), MenuSection.PROGRAM, "Ctrl+W")
-    yield Action("program.quit", _("&Quit"), quit_program, MenuSection.PROGRAM, "Ctrl+Q", synonyms=_("exit"))
+    yield Action("window.close", "Clos&e this window", partial(_close, window), MenuSection.PROGRAM, "Ctrl+W")
+    yield Action("program.quit", "&Quit", quit_program, MenuSection.PROGRAM, "Ctrl+Q", synonyms="exit")
 
 
 def _jump(window: "MainWindow", step: int) -> None:
@@ -143,8 +142,8 @@ def _close(window: "MainWindow") -> None:
 
 
 def _hold_title(situation: ActionContext) -> str:
-    return _("&Play or pause") if situation.is_replay else ""
+    return "&Play or pause" if situation.is_replay else ""
 
 
 def _live_title(situation: ActionContext) -> str:
-    return _("C&lose the recording") if situation.is_replay and not situation.has_live else ""
+    return "C&lose the recording" if situation.is_replay and not situation.has_live else ""

@@ -11,7 +11,6 @@ from helios_desktop.cluster.health import Health, assess
 from helios_desktop.cluster.series import SeriesKey
 from helios_desktop.events.event import Incident, IncidentCause
 from helios_desktop.events.event_filter import EventFilter
-from helios_desktop.i18n import _, ngettext
 from helios_desktop.monitor.cluster_source import ClusterSource, environment_of
 from helios_desktop.monitor.fleet import OpenCluster
 from helios_desktop.qt.host import AppInterface
@@ -96,12 +95,12 @@ class AllClusters(QWidget):
         super().__init__()
         self._view = view
         self._host = host
-        self.cluster = FlatButton(_("All clusters"), opens=True)
-        self.search = FlatButton(_("Search"), "search", "Ctrl K")
+        self.cluster = FlatButton("All clusters", opens=True)
+        self.search = FlatButton("Search", "search", "Ctrl K")
         self.cards: dict[OpenCluster, ClusterCard] = {}
         self.incidents: list[IncidentButton] = []
         self._listed: list[ClusterIncident] = []
-        self._heading = make_label(_("Incidents"), kind="heading")
+        self._heading = make_label("Incidents", kind="heading")
         self._ground = QWidget()
         self._scroll = QScrollArea()
         self._build()
@@ -190,7 +189,7 @@ class AllClusters(QWidget):
         self._scroll.setFocusPolicy(Qt.FocusPolicy.NoFocus)
         self._scroll.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
         self._scroll.setWidget(self._ground)
-        self.setAccessibleName(_("All clusters"))
+        self.setAccessibleName("All clusters")
 
 
 class ClusterIncident(NamedTuple):
@@ -304,7 +303,7 @@ class ClusterCard(QAbstractButton):
             y += _NODE_PX
         hidden = len(summary.nodes) - _MOST_NODES
         if hidden > 0:
-            text = ngettext("and {n} more", "and {n} more", hidden).format(n=hidden)
+            text = f"and {hidden} more"
             draw_text(painter, QPointF(left + 24, y), text, band.quiet)
         return y
 
@@ -313,7 +312,7 @@ class ClusterCard(QAbstractButton):
         band = theme.band(summary.level)
         ink = theme.text if summary.level is Health.HEALTHY else band.text
         middle = room.top() + 14
-        draw_text(painter, QPointF(room.left(), middle), _("Commits"), band.quiet)
+        draw_text(painter, QPointF(room.left(), middle), "Commits", band.quiet)
         number, _space, unit = rate_text(summary.commits).partition("\N{NO-BREAK SPACE}")
         before = draw_text_before(painter, QPointF(room.right(), middle), unit, band.quiet, 17)
         draw_text_before(painter, QPointF(before - 4, middle), number, ink, 17)
@@ -367,7 +366,7 @@ def summary_of(opened: OpenCluster, troubles: ProblemTracker, view: ViewContext)
     """Return what to say of a cluster now."""
     source = opened.monitor
     if source is None:
-        headline = Headline(_("Unknown"), "", opened.message or _("Connecting…"))
+        headline = Headline("Unknown", "", opened.message or "Connecting…")
         return ClusterSummary(opened.target.name, opened.target.environment, Health.UNKNOWN, headline)
     state, now_ns = source.state, source.now_ns()
     health = assess(state, now_ns)

@@ -7,7 +7,6 @@ from PySide6.QtWidgets import QApplication
 
 from helios_desktop.config.settings import ThemeChoice
 from helios_desktop.config.settings_file import SettingsError
-from helios_desktop.i18n import _
 from helios_desktop.qt.commands.actions import Action, MenuSection
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK, LIGHT, Theme, apply_colours, system_theme
@@ -38,7 +37,7 @@ class Appearance(QObject):
 
     def offers(self) -> tuple[Action, ...]:
         """A choice of one theme, and of one time convention."""
-        titles: dict[ThemeChoice, str] = {"system": _("Use system setting"), "light": _("Light"), "dark": _("Dark")}
+        titles: dict[ThemeChoice, str] = {"system": "Use system setting", "light": "Light", "dark": "Dark"}
         themes = (
             Action(
                 f"theme.{name}",

@@ -9,7 +9,7 @@ from PySide6.QtGui import QFont, QGuiApplication, QPainter, QPaintEvent
 from PySide6.QtWidgets import QHBoxLayout, QLabel, QLineEdit, QSizePolicy, QWidget
 
 from helios_desktop.cluster.health import LOST, Health
-from helios_desktop.i18n import _, names_text
+from helios_desktop.i18n import names_text
 from helios_desktop.monitor.monitor import Monitor
 from helios_desktop.observation import Cause, Phase
 from helios_desktop.qt.connect.targets import guess_gateways
@@ -54,12 +54,12 @@ class Banner(QWidget):
         self._only_gateway = ""
         self._dismissed: set[str] = set()
         self.label = QLabel()
-        self.reconnect = FlatButton(_("Reconnect now"))
-        self.sign_in = FlatButton(_("Sign in"))
+        self.reconnect = FlatButton("Reconnect now")
+        self.sign_in = FlatButton("Sign in")
         self.addresses = QLineEdit()
-        self.add = FlatButton(_("Add"))
-        self.copy = FlatButton(_("Copy details"))
-        self.dismiss = FlatButton(_("Dismiss"))
+        self.add = FlatButton("Add")
+        self.copy = FlatButton("Copy details")
+        self.dismiss = FlatButton("Dismiss")
         self._buttons = (self.reconnect, self.sign_in, self.add, self.copy, self.dismiss)
         self._build()
         view.source_changed.connect(self._forget)
@@ -98,9 +98,9 @@ class Banner(QWidget):
             self._show_trouble(trouble)
         elif source is not None and recording is not None and recording.problem:
             folder = "" if source.history is None else source.history.parent
-            what = _("Nothing is being recorded: {reason}.").format(reason=recording.problem.rstrip("."))
-            step = _("Monitoring continues. Make sure that {folder} is writable and has free space.")
-            self._show(Health.CRITICAL, what, step.format(folder=folder))
+            what = f"Nothing is being recorded: {recording.problem.rstrip('.')}."
+            step = f"Monitoring continues. Make sure that {folder} is writable and has free space."
+            self._show(Health.CRITICAL, what, step)
         elif trouble is not None:
             self._show_trouble(trouble)
         elif not self._ask_for_gateways():
@@ -143,8 +143,8 @@ class Banner(QWidget):
             self._only_gateway = only.name
             guessed = guess_gateways(source.target.addresses[0], only.node, view.state)
             self.addresses.setText(", ".join(str(address) for address in guessed))
-        cause = _("You see only {node}.").format(node=only.node)
-        step = _("Add the gateways of {others}:").format(others=names_text(others))
+        cause = f"You see only {only.node}."
+        step = f"Add the gateways of {names_text(others)}:"
         self._show(Health.UNKNOWN, cause, step, self.add, self.dismiss)
         return True
 
@@ -188,7 +188,7 @@ class Banner(QWidget):
         self.sign_in.clicked.connect(self.sign_in_requested)
         for entered in (self.addresses.returnPressed, self.add.clicked):
             entered.connect(lambda: self.gateways_added.emit(self.addresses.text()))
-        self.addresses.setAccessibleName(_("Addresses of the other gateways"))
+        self.addresses.setAccessibleName("Addresses of the other gateways")
         self.addresses.setMinimumWidth(_ADDRESSES_PX)
         self.copy.clicked.connect(lambda: QGuiApplication.clipboard().setText(self._details))
         self.dismiss.clicked.connect(self._dismiss)

@@ -9,7 +9,6 @@ from PySide6.QtWidgets import QHBoxLayout, QToolButton, QWidget
 from helios_desktop.cluster.health import ClusterHealth, Health, assess
 from helios_desktop.cluster.series import SeriesBook, SeriesKey
 from helios_desktop.cluster.state import ClusterState
-from helios_desktop.i18n import _
 from helios_desktop.monitor.cluster_source import ClusterSource
 from helios_desktop.monitor.replay import Replay
 from helios_desktop.qt.graphs.samples import FRESH_S
@@ -77,12 +76,12 @@ class CompactStrip(QWidget):
         colour = self._theme.level_colour(judged.level)
         show_text(self.glyph, LEVEL_GLYPHS[judged.level])
         tint(self.glyph, colour)
-        self.verdict.show_line(_("{cluster}: {verdict}").format(cluster=watched.target.name, verdict=judged.headline))
+        self.verdict.show_line(f"{watched.target.name}: {judged.headline}")
         tint(self.verdict, self._theme.text if judged.level in {Health.HEALTHY, Health.UNKNOWN} else colour)
         is_old = has_no_data(state, now_ns)
         glyph, words, _role = leader_words(state, now_ns)
         self.leader.show_line(f"{glyph} {words}")
-        show_text(self.latency, _("p99 {latency}").format(latency=_latency_text(watched.series, now_ns)))
+        show_text(self.latency, f"p99 {_latency_text(watched.series, now_ns)}")
         show_text(self.age, _age_text(state, now_ns))
         for label in (self.leader, self.latency, self.age):
             tint(label, self._theme.text_tertiary if is_old else self._theme.text_secondary)
@@ -127,11 +126,11 @@ class CompactStrip(QWidget):
         self.opened.emit()
 
     def _build(self) -> None:
-        self.setAccessibleName(_("Always-on-top bar"))
-        self.setWindowTitle(_("Helios bar"))
+        self.setAccessibleName("Always-on-top bar")
+        self.setWindowTitle("Helios bar")
         self._close.setProperty("kind", "title")
-        self._close.setAccessibleName(_("Close the bar"))
-        self._close.setToolTip(_("Close the bar (Esc)"))
+        self._close.setAccessibleName("Close the bar")
+        self._close.setToolTip("Close the bar (Esc)")
         self._close.clicked.connect(self.close)
         row = QHBoxLayout(self)
         row.setContentsMargins(PAD, SPACE, SPACE, SPACE)
@@ -155,7 +154,7 @@ def _latency_text(book: SeriesBook, now_ns: int) -> str:
 
 def _age_text(state: ClusterState, now_ns: int) -> str:
     last_received = [observer.last_ns for observer in state.observers.values() if observer.last_ns is not None]
-    return _("{age} ago").format(age=span_text(max(0, now_ns - max(last_received)))) if last_received else UNKNOWN
+    return f"{span_text(max(0, now_ns - max(last_received)))} ago" if last_received else UNKNOWN
 
 
 def why_text(health: ClusterHealth) -> str:

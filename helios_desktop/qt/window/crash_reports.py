@@ -13,7 +13,6 @@ from PySide6.QtWidgets import (
 from shiboken6 import isValid
 
 from helios_desktop.cluster.health import Health
-from helios_desktop.i18n import _, ngettext
 from helios_desktop.qt.commands.actions import Action, MenuSection
 from helios_desktop.qt.host import AppInterface
 from helios_desktop.qt.style.style_sheet import GAP, PAD, SPACE
@@ -37,9 +36,9 @@ class FaultNotice(QFrame):
         self.glyph = make_label(LEVEL_GLYPHS[Health.DEGRADED])
         self.text = make_label()
         self.buttons = {
-            QPushButton(_("Show")): self.show_asked,
-            QPushButton(_("Create bug report…")): self.report_asked,
-            QPushButton(_("Delete")): self.forget_asked,
+            QPushButton("Show"): self.show_asked,
+            QPushButton("Create bug report…"): self.report_asked,
+            QPushButton("Delete"): self.forget_asked,
         }
         self._build()
         self.set_theme(theme)
@@ -53,12 +52,14 @@ class FaultNotice(QFrame):
 
     def show_new(self, count: int) -> None:
         """Show the number of new crashes."""
-        sentence = ngettext(
-            "Helios Desktop had an error in its last session. A crash report is saved; it contains no cluster data.",
-            "Helios Desktop had {n} errors in its last session. The crash reports are saved; they contain no "
-            "cluster data.",
-            count,
-        ).format(n=count)
+        sentence = (
+            "Helios Desktop had an error in its last session. A crash report is saved; it contains no cluster data."
+            if count == 1
+            else (
+                f"Helios Desktop had {count} errors in its last session. The crash reports are saved; "
+                "they contain no cluster data."
+            )
+        )
         show_text(self.text, sentence)
         self.setAccessibleName(sentence)
         self.show()
@@ -96,15 +97,15 @@ class CrashReportController:
 
     def offers(self) -> tuple[Action, ...]:
         """To make a report at any time."""
-        tip = _("Collect diagnostics without secrets. You can review everything first.")
+        tip = "Collect diagnostics without secrets. You can review everything first."
         return (
             Action(
                 "report.make",
-                _("Create &bug report…"),
+                "Create &bug report…",
                 self._report,
                 MenuSection.HELP,
                 tip=tip,
-                synonyms=_("crash error log diagnostics"),
+                synonyms="crash error log diagnostics",
             ),
         )
 

@@ -9,7 +9,6 @@ from PySide6.QtGui import QFont, QGuiApplication, QPainter, QPaintEvent, QPen
 from PySide6.QtWidgets import QAbstractButton, QFrame, QGridLayout, QScrollArea, QSizePolicy, QVBoxLayout, QWidget
 
 from helios_desktop.cluster.state import Role
-from helios_desktop.i18n import _
 from helios_desktop.monitor.cluster_config import DemoAccess
 from helios_desktop.qt.style.measures import MARGIN
 from helios_desktop.qt.style.theme import ui_font
@@ -60,14 +59,14 @@ class DemoPanel(QWidget):
         self._since_ns: dict[tuple[str, str], int] = {}
         """When each fault began, by its id and node."""
         self._speed = _SPEEDS[0]
-        self.title = _("Faults")
+        self.title = "Faults"
         self.nodes: dict[str, FaultButton] = {}
         self.buttons: dict[str, FaultButton] = {}
         """By the id of a fault, or by the name of a command."""
         self.error = make_note(kind="")
         self.address = make_note(kind="")
         self._headings = [make_label(font=ui_font(weight=QFont.Weight.DemiBold)) for _heading in range(3)]
-        self._hint = make_label(_("Other clients can connect to it:"))
+        self._hint = make_label("Other clients can connect to it:")
         self._choice = _Frame(view)
         self._node_grid, self._grid = QGridLayout(self._choice), QGridLayout()
         self._build()
@@ -92,9 +91,9 @@ class DemoPanel(QWidget):
             since_ns = self._since_ns.get((fault.id, self._node))
             self.buttons[fault.id].show_state(fault.name, _lasting(since_ns, now_ns), is_on=since_ns is not None)
         paused_ns = self._since_ns.get((_PAUSE, ""))
-        self.buttons[_PAUSE].show_state(_("Pause simulation"), _lasting(paused_ns, now_ns), is_on=paused_ns is not None)
-        self.buttons["speed"].show_state(_("Speed: {n}×").format(n=self._speed))
-        show_text(self._headings[0], _("Commands to {node}").format(node=self._node))
+        self.buttons[_PAUSE].show_state("Pause simulation", _lasting(paused_ns, now_ns), is_on=paused_ns is not None)
+        self.buttons["speed"].show_state(f"Speed: {self._speed}×")
+        show_text(self._headings[0], f"Commands to {self._node}")
         for heading in self._headings:
             tint(heading, theme.text)
         tint(self._hint, theme.text_secondary)
@@ -205,22 +204,22 @@ class DemoPanel(QWidget):
         self._head(0, "")
         here = partial(self._command, needs_node=True)
         transfer, snapshot, remove = {"fault": "transfer"}, {"fault": "snapshot"}, {"fault": "remove"}
-        self._add("transfer", _("Transfer leadership here"), partial(here, transfer))
-        self._add("snapshot", _("Snapshot"), partial(here, snapshot), _("Take a snapshot now"), half=1)
-        self._add("remove", _("Remove"), partial(here, remove), _("Remove this node from the cluster"), half=2)
-        self._head(1, _("Cluster"))
-        self._add("heal", _("Heal all"), self._heal_all, _("End all faults, and start stopped nodes"), half=1)
-        self._add("add", _("Add node"), partial(self._command, {"fault": "add"}), half=2)
-        self._head(2, _("Time"))
-        self._add(_PAUSE, _("Pause simulation"), self._toggle_pause)
-        self._add("step", _("Step 1 s"), partial(self._command, {"fault": "step", "seconds": 1}), half=1)
-        self._add("speed", "", self._change_speed, _("Speed of the simulated cluster's clock"), half=2)
+        self._add("transfer", "Transfer leadership here", partial(here, transfer))
+        self._add("snapshot", "Snapshot", partial(here, snapshot), "Take a snapshot now", half=1)
+        self._add("remove", "Remove", partial(here, remove), "Remove this node from the cluster", half=2)
+        self._head(1, "Cluster")
+        self._add("heal", "Heal all", self._heal_all, "End all faults, and start stopped nodes", half=1)
+        self._add("add", "Add node", partial(self._command, {"fault": "add"}), half=2)
+        self._head(2, "Time")
+        self._add(_PAUSE, "Pause simulation", self._toggle_pause)
+        self._add("step", "Step 1 s", partial(self._command, {"fault": "step", "seconds": 1}), half=1)
+        self._add("speed", "", self._change_speed, "Speed of the simulated cluster's clock", half=2)
         row = self._grid.rowCount()
         self._grid.setRowMinimumHeight(row, 10)
         self._grid.addWidget(self._hint, row + 1, 0, 1, _COLUMNS)
         self._grid.addWidget(self.address, row + 2, 0, 1, _COLUMNS)
-        self._add("address", _("Copy address"), partial(self._copy, "url"), half=1)
-        self._add("password", _("Copy password"), partial(self._copy, "password"), _("For the user admin"), half=2)
+        self._add("address", "Copy address", partial(self._copy, "url"), half=1)
+        self._add("password", "Copy password", partial(self._copy, "password"), "For the user admin", half=2)
         scroll = QScrollArea()
         scroll.setWidgetResizable(True)
         scroll.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
@@ -325,38 +324,38 @@ class FaultButton(QAbstractButton):
 
 
 def _lasting(since_ns: int | None, now_ns: int) -> str:
-    return "" if since_ns is None else _("on, {time}").format(time=lasting_text(max(0, now_ns - since_ns)))
+    return "" if since_ns is None else f"on, {lasting_text(max(0, now_ns - since_ns))}"
 
 
 FAULTS: Final = (
-    NodeFault("stop", _("Stop"), _("Stop the process. Its disk is kept."), {"fault": "stop"}, {"fault": "start"}),
+    NodeFault("stop", "Stop", "Stop the process. Its disk is kept.", {"fault": "stop"}, {"fault": "start"}),
     NodeFault(
         "partition",
-        _("Partition"),
-        _("Block all traffic between this node and the others"),
+        "Partition",
+        "Block all traffic between this node and the others",
         {"fault": "partition"},
         None,
         "nodes",
     ),
     NodeFault(
         "outbound",
-        _("Block outbound"),
-        _("Drop everything that this node sends. It still receives messages."),
+        "Block outbound",
+        "Drop everything that this node sends. It still receives messages.",
         {"fault": "partition", "one_way": True},
         None,
         "nodes",
     ),
     NodeFault(
         "slow",
-        _("Add {n} ms latency").format(n=SLOW_MS),
-        _("Delay all messages from and to this node"),
+        f"Add {SLOW_MS} ms latency",
+        "Delay all messages from and to this node",
         {"fault": "slow", "delay_ms": SLOW_MS},
         {"fault": "slow", "delay_ms": 0},
     ),
     NodeFault(
         "lose",
-        _("Drop {n} % of packets").format(n=round(LOSS * 100)),
-        _("Drop part of the messages from and to this node"),
+        f"Drop {round(LOSS * 100)} % of packets",
+        "Drop part of the messages from and to this node",
         {"fault": "lose", "loss": LOSS},
         {"fault": "lose", "loss": 0},
     ),

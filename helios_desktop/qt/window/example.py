@@ -12,7 +12,6 @@ from PySide6.QtCore import QPointF, QRectF
 from PySide6.QtGui import QPainter, QPaintEvent, QPen, QResizeEvent
 from PySide6.QtWidgets import QWidget
 
-from helios_desktop.i18n import _
 from helios_desktop.qt.style.icons import draw_symbol
 from helios_desktop.qt.style.measures import MARGIN, measures_for
 from helios_desktop.qt.view import ViewContext
@@ -52,15 +51,15 @@ class Example(QWidget):
     def __init__(self, view: ViewContext) -> None:
         super().__init__()
         self._view = view
-        self.replay = FlatButton(_("Replay it"), "play")
+        self.replay = FlatButton("Replay it", "play")
         self.replay.setParent(self)
-        self.setAccessibleName(_("Example"))
+        self.setAccessibleName("Example")
         self.setAccessibleDescription(self.sentence)
 
     @property
     def sentence(self) -> str:
         """The events of the example."""
-        return _("node1, the leader, is partitioned. node2 takes over, and writes continue.")
+        return "node1, the leader, is partitioned. node2 takes over, and writes continue."
 
     def resizeEvent(self, event: QResizeEvent) -> None:
         """Keep the button at the right edge."""
@@ -73,7 +72,7 @@ class Example(QWidget):
         theme, measures = self._view.theme, measures_for(self.window().width())
         self.replay.set_colours(theme.text_secondary, theme.text_tertiary, theme.accent)
         painter = QPainter(self)
-        right = draw_text(painter, QPointF(MARGIN, 13), _("Example"), theme.text, measures.body, SEMIBOLD)
+        right = draw_text(painter, QPointF(MARGIN, 13), "Example", theme.text, measures.body, SEMIBOLD)
         room = self.replay.x() - right - 90
         right = draw_text(
             painter, QPointF(right + 20, 13), self.sentence, theme.text_secondary, measures.body, width=room
@@ -86,11 +85,11 @@ class Example(QWidget):
         height = (self.height() - top - _GAP - _AXIS) / 2
         upper = QRectF(left, round(top), width, round(height))
         lower = upper.translated(0, upper.height() + _GAP)
-        self._draw_plot(painter, upper, _("Commits"), (40, "40 /s"), COMMITS, (4,))
+        self._draw_plot(painter, upper, "Commits", (40, "40 /s"), COMMITS, (4,))
         latency = tuple((SPAN_S[0] + second, value) for second, value in enumerate(LATENCY))
-        self._draw_plot(painter, lower, _("p99 latency"), (10, "10 ms"), latency, ())
+        self._draw_plot(painter, lower, "p99 latency", (10, "10 ms"), latency, ())
         for second in range(-20, 30, 10):
-            text = _("{s} s").format(s=f"{second:+d}".replace("-", "−") if second else "0")
+            text = "{s} s".format(s=f"{second:+d}".replace("-", "−") if second else "0")
             x = self._x(lower, second)
             half = draw_text(None, QPointF(), text, theme.text_tertiary, measures.axis) / 2
             draw_text(painter, QPointF(x - half, lower.bottom() + 11), text, theme.text_tertiary, measures.axis)
@@ -102,11 +101,11 @@ class Example(QWidget):
         theme, measures = self._view.theme, measures_for(self.window().width())
         lost, elected = self._x(room, 0), self._x(room, ELECTED_S)
         lanes = (
-            ("node1", "cross", theme.critical, (room.left(), lost, theme.accent, _("leader")), (lost, theme.critical)),
+            ("node1", "cross", theme.critical, (room.left(), lost, theme.accent, "leader"), (lost, theme.critical)),
             ("node2", "star", theme.accent, (room.left(), elected, theme.mark, ""), (elected, theme.accent)),
             ("node3", "dot", theme.text_secondary, (room.left(), room.right(), theme.mark, ""), None),
         )
-        words = (_("partitioned"), _("leader"))
+        words = ("partitioned", "leader")
         for number, (name, symbol, colour, first, second) in enumerate(lanes):
             y = room.top() + number * measures.lane
             draw_symbol(painter, symbol, QPointF(MARGIN + 8, y), colour)
@@ -141,6 +140,6 @@ class Example(QWidget):
             draw_text_before(painter, at, text, theme.text_tertiary, measures.axis)
         draw_graph(painter, room, samples, breaks, SPAN_S, top[0], QPen(theme.text, 0))
         if is_stopped:
-            text = _("no leader for up to {s} s").format(s=ELECTED_S)
+            text = f"no leader for up to {ELECTED_S} s"
             at = QPointF(gap.left() - 10, room.bottom() - 14)
             draw_text_before(painter, at, text, theme.critical_text, measures.axis)

@@ -10,7 +10,7 @@ from PySide6.QtWidgets import QHBoxLayout, QWidget
 from helios_desktop.cluster.health import ClusterHealth, Health, assess, health_since_ns
 from helios_desktop.cluster.replication import SLOW_MS, commit_latency_ms
 from helios_desktop.cluster.state import ClusterState
-from helios_desktop.i18n import _, ngettext
+from helios_desktop.i18n import plural
 from helios_desktop.monitor.cluster_source import environment_of
 from helios_desktop.observation import Phase
 from helios_desktop.qt.alerts.bell import AlertBell
@@ -74,12 +74,12 @@ class Header(QWidget):
         self.range = FlatButton(opens=True)
         self.pause = FlatButton()
         self.bell = AlertBell(view)
-        self.search = FlatButton(_("Search"), "search", "Ctrl K")
+        self.search = FlatButton("Search", "search", "Ctrl K")
         self.wait = FlatButton()
-        self.why = FlatButton(_("Why?"))
-        self.show_ = FlatButton(_("Show"))
-        self.reconnect = FlatButton(_("Reconnect now"))
-        self.sign_in = FlatButton(_("Sign in"))
+        self.why = FlatButton("Why?")
+        self.show_ = FlatButton("Show")
+        self.reconnect = FlatButton("Reconnect now")
+        self.sign_in = FlatButton("Sign in")
         self.is_explained: Callable[[], bool] = lambda: False
         """Whether the window shows already what *Why?* would open."""
         self._actions = (self.wait, self.why, self.show_, self.reconnect, self.sign_in)
@@ -133,19 +133,19 @@ class Header(QWidget):
             self.time.show_parts(f"{date_text(view.now_ns, view.times)} {at}" if has_date else at, "")
             live = view.live
             now = "" if live is None else assess(live.state, live.now_ns()).headline
-            self.live.show_parts(_("Live: {health}").format(health=now) if now else "", "")
-            self.pause.show_parts(_("Close recording") if live is None else _("Go live"), "")
-            self.badge.show_text(_("REPLAY"), view.theme.on_accent, view.theme.accent_fill)
+            self.live.show_parts(f"Live: {now}" if now else "", "")
+            self.pause.show_parts("Close recording" if live is None else "Go live", "")
+            self.badge.show_text("REPLAY", view.theme.on_accent, view.theme.accent_fill)
         elif view.is_paused:
             at = clock_text(view.now_ns, view.times)
-            self.live.show_parts(_("Paused at {at}").format(at=at) if is_wide else at, "pause")
-            self.pause.show_parts(_("Go live"), "play")
+            self.live.show_parts(f"Paused at {at}" if is_wide else at, "pause")
+            self.pause.show_parts("Go live", "play")
         else:
             stands = standing(source.state, source.now_ns())
             is_live = stands.level is Health.HEALTHY
             text = stands.live_text or stands.text
             self.live.show_parts(text, "dot" if is_live else "dot_outline")
-            self.pause.show_parts(_("Pause"), "pause")
+            self.pause.show_parts("Pause", "pause")
         if not view.is_replay:
             band = self._band
             if source.target.colour:
@@ -157,7 +157,7 @@ class Header(QWidget):
                 )
             else:
                 self.badge.show_text(environment, None, band.quiet)
-        self.search.show_parts(_("Search") if is_wide else "", "search", "Ctrl K" if is_wide else "")
+        self.search.show_parts("Search" if is_wide else "", "search", "Ctrl K" if is_wide else "")
 
     def _show_actions(self, health: ClusterHealth, trouble: ConnectionProblem | None) -> None:
         is_live = not self._view.is_replay
@@ -284,8 +284,8 @@ class Header(QWidget):
             button.set_type(BODY, QFont.Weight.Medium)
         for text in (self.wait, self.time):
             text.setEnabled(False)
-        self.pause.setAccessibleName(_("Pause the view"))
-        self.search.setAccessibleName(_("Search"))
+        self.pause.setAccessibleName("Pause the view")
+        self.search.setAccessibleName("Search")
         self.why.clicked.connect(self.why_requested)
         self.show_.clicked.connect(self.show_requested)
         self.reconnect.clicked.connect(self.reconnect_requested)
@@ -336,12 +336,12 @@ def headline_of(health: ClusterHealth, state: ClusterState, trouble: ConnectionP
     if health.level is Health.HEALTHY and lasted_ns >= _MINUTE_NS:
         lasted_ns -= lasted_ns % _MINUTE_NS  # seconds would be movement without information
     lasted = "" if lasted_ns < NS else lasting_text(lasted_ns)
-    duration = _("for {time}").format(time=lasted) if lasted and health.level in _FOR else lasted
+    duration = f"for {lasted}" if lasted and health.level in _FOR else lasted
     sentence = health.detail
     if trouble is not None and health.level is Health.UNKNOWN:
-        sentence = f"{trouble.sentence} {_('Writes may still work.')}"
+        sentence = f"{trouble.sentence} {'Writes may still work.'}"
     elif health.has_leader and (latency_ms := commit_latency_ms(state) or 0) >= SLOW_MS:
-        slow = _("Each write takes about {latency}.").format(latency=latency_text(latency_ms))
+        slow = f"Each write takes about {latency_text(latency_ms)}."
         sentence = f"{slow} {sentence}"
     return Headline(health.headline, duration, sentence)
 
@@ -352,7 +352,7 @@ _FOR: Final = (Health.HEALTHY, Health.UNKNOWN)
 def lasting_text(duration_ns: int) -> str:
     """Return `48 s`, `2 min 20 s`, `3 h 5 min` or `6 days`."""
     days = duration_ns // _DAY_NS
-    return ngettext("{n} day", "{n} days", days).format(n=days) if days else span_text(duration_ns)
+    return plural(days, "day") if days else span_text(duration_ns)
 
 
 def _wait_text(trouble: ConnectionProblem, now_ns: int) -> str:
@@ -360,4 +360,4 @@ def _wait_text(trouble: ConnectionProblem, now_ns: int) -> str:
     if observer.phase is not Phase.BACKOFF or observer.retry_at_ns is None:
         return ""
     wait_s = max(0, -(-(observer.retry_at_ns - now_ns) // NS))
-    return _("Attempt {n} in {s} s").format(n=observer.attempt + 1, s=wait_s)
+    return f"Attempt {observer.attempt + 1} in {wait_s} s"

@@ -6,7 +6,6 @@ from typing import Final, NamedTuple
 from PySide6.QtCore import QByteArray, QPoint, QSettings, Qt
 from PySide6.QtWidgets import QMainWindow, QWidget
 
-from helios_desktop.i18n import _
 from helios_desktop.monitor.cluster_source import ClusterSource, environment_of
 from helios_desktop.monitor.replay import Replay
 from helios_desktop.qt.style.measures import HISTORY, Measures
@@ -30,12 +29,12 @@ def window_title(watched: ClusterSource | None, alerts: int = 0) -> str:
     if alerts:
         return f"({alerts}) {window_title(watched)}"
     if watched is None:
-        return _("Helios")
+        return "Helios"
     environment = environment_of(watched)
     name = watched.target.name + (f" [{environment}]" if environment else "")
     if isinstance(watched, Replay):
-        return _("REPLAY · {cluster} · Helios").format(cluster=name)
-    return _("{cluster} · Helios").format(cluster=name)
+        return f"REPLAY · {name} · Helios"
+    return f"{name} · Helios"
 
 
 class Heights(NamedTuple):

@@ -22,7 +22,6 @@ from PySide6.QtWidgets import (
 
 from helios_desktop.config.filters import SavedFilters
 from helios_desktop.config.saved_clusters import ProfileError
-from helios_desktop.i18n import _
 from helios_desktop.monitor.cluster_config import ClusterConfig
 from helios_desktop.monitor.cluster_source import ClusterSource
 from helios_desktop.monitor.fleet import OpenCluster
@@ -481,7 +480,7 @@ class MainWindow(QMainWindow):
         self.pages.addWidget(self.all_clusters)
         central = self._central
         central.setFocusPolicy(Qt.FocusPolicy.ClickFocus)
-        central.setAccessibleName(_("Overview"))
+        central.setAccessibleName("Overview")
         row, column = QHBoxLayout(central), QVBoxLayout()
         for layout in (row, column):
             layout.setContentsMargins(0, 0, 0, 0)

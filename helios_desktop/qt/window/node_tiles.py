@@ -18,7 +18,6 @@ from helios_desktop.cluster.health import (
 )
 from helios_desktop.cluster.replication import SLOW_MS
 from helios_desktop.cluster.state import ClusterState, NodeState, Role
-from helios_desktop.i18n import _, ngettext
 from helios_desktop.qt.style.icons import ROLE_SYMBOLS, draw_symbol
 from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for
 from helios_desktop.qt.style.theme import role_word, ui_font
@@ -65,7 +64,7 @@ class NodeTiles(QWidget):
         super().__init__()
         self._view = view
         self.tiles: dict[str, NodeTile] = {}
-        self.setAccessibleName(_("Nodes"))
+        self.setAccessibleName("Nodes")
         view.source_changed.connect(self.refresh)
         view.look_changed.connect(self.refresh)
         view.paused.connect(self.refresh)
@@ -229,27 +228,35 @@ def _tile(member: MemberHealth, node: NodeState, state: ClusterState, now_ns: in
     role = _role(member, state)
     if member.reachability in LOST:
         partitioned = member.reachability is Reachability.PARTITIONED
-        word = _("Partitioned") if partitioned else _("Unreachable")
+        word = "Partitioned" if partitioned else "Unreachable"
         lost_ns = lost_since_ns(member, state)
         since = "" if lost_ns is None else _since_text(lost_ns, now_ns, times)
         since = f"{loss_cause(member, state)} {since}".strip()
-        behind = "" if not node.lag else ngettext("{n} entry behind", "{n} entries behind", node.lag)
-        detail = _joined(since, behind.format(n=count_text(node.lag or 0)))
+        behind = (
+            ""
+            if not node.lag
+            else (
+                f"{count_text(node.lag or 0)} entry behind"
+                if node.lag == 1
+                else f"{count_text(node.lag or 0)} entries behind"
+            )
+        )
+        detail = _joined(since, behind)
         return Tile(node.id, "cross", word, detail, is_lost=True, role=Role.UNREACHABLE)
     if member.role is Role.UNKNOWN and member.reachability is Reachability.UNKNOWN:
-        ago = "" if node.reported_ns is None else _("{time} ago").format(time=age_text(now_ns - node.reported_ns))
-        was = {Role.LEADER: _("was leader"), Role.FOLLOWER: _("was follower"), Role.CANDIDATE: _("was candidate")}
+        ago = "" if node.reported_ns is None else f"{age_text(now_ns - node.reported_ns)} ago"
+        was = {Role.LEADER: "was leader", Role.FOLLOWER: "was follower", Role.CANDIDATE: "was candidate"}
         symbol = {Role.LEADER: "star_outline", Role.FOLLOWER: "dot_outline"}.get(role, "question")
-        return Tile(node.id, symbol, was.get(role, _("Unknown")), _joined(_term(node), ago), is_past=True, role=role)
+        return Tile(node.id, symbol, was.get(role, "Unknown"), _joined(_term(node), ago), is_past=True, role=role)
     if role is Role.LEADER:
         since = "" if state.leader_since_ns is None else _since_text(state.leader_since_ns, now_ns, times)
         detail = _joined(_term(node), since)
     elif role is Role.CANDIDATE:
         detail = _term(node)
     else:
-        lag = "" if node.lag is None else _("lag {n}").format(n=count_text(node.lag))
+        lag = "" if node.lag is None else f"lag {count_text(node.lag)}"
         latency = None if node.latency is None else node.latency.p50_value_ms or node.latency.avg_value_ms
-        slow = _("slow: {latency}") if latency is not None and latency >= SLOW_MS else "{latency}"
+        slow = "slow: {latency}" if latency is not None and latency >= SLOW_MS else "{latency}"
         detail = _joined(lag, "" if latency is None else slow.format(latency=latency_text(latency))) or _term(node)
     return Tile(node.id, ROLE_SYMBOLS[role], role_word(role), detail, role=role)
 
@@ -259,10 +266,10 @@ def _joined(*parts: str) -> str:
 
 
 def _term(node: NodeState) -> str:
-    return "" if node.term is None else _("term {n}").format(n=count_text(node.term))
+    return "" if node.term is None else f"term {count_text(node.term)}"
 
 
 def _since_text(at_ns: int, now_ns: int, times: TimeStyle) -> str:
     if now_ns - at_ns >= _DAY_NS or times is TimeStyle.RELATIVE:
-        return _("for {time}").format(time=lasting_text(now_ns - at_ns))
-    return _("since {time}").format(time=f"{moment(at_ns, times):%H:%M:%S}")
+        return f"for {lasting_text(now_ns - at_ns)}"
+    return f"since {moment(at_ns, times):%H:%M:%S}"

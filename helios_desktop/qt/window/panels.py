@@ -7,7 +7,6 @@ from PySide6.QtWidgets import QGridLayout, QHBoxLayout, QVBoxLayout, QWidget
 
 from helios_desktop.config.filters import SavedFilters
 from helios_desktop.events.event import Event
-from helios_desktop.i18n import _
 from helios_desktop.monitor.cluster_config import DemoAccess
 from helios_desktop.qt.commands.commands import Commands
 from helios_desktop.qt.graphs.actions import GraphActions
@@ -54,7 +53,7 @@ class Panels(QWidget):
         self.timeline = TimelinePanel(view, tasks, filters)
         self.inspector = EventDetails(view, tasks, self._find_older)
         self.demo = DemoPanel(view, tasks)
-        self.faults = FlatButton(_("Faults"))
+        self.faults = FlatButton("Faults")
         self.quality = QualityDialog(view, window)
         self._main = QWidget()
         self._main.setFocusProxy(self.timeline)
@@ -110,9 +109,9 @@ class Panels(QWidget):
     def add_actions(self, commands: Commands) -> None:
         """Offer below an explanation what one does with it."""
         for page in (self.why, self.inspector):
-            page.add_action(_("Create report…"), commands["recording.report"])
-            page.add_button(_("Copy"), page.copy_text)
-            page.add_action(_("Bookmark"), commands["notes.bookmark"])
+            page.add_action("Create report…", commands["recording.report"])
+            page.add_button("Copy", page.copy_text)
+            page.add_action("Bookmark", commands["notes.bookmark"])
 
     def show_jump(self) -> None:
         """Log and series of what is shown are others than before."""

@@ -10,7 +10,6 @@ from PySide6.QtWidgets import QHeaderView, QPushButton, QStackedWidget, QWidget
 
 from helios_desktop.cluster.state import ClusterState, ObserverState
 from helios_desktop.export.meta import dialect, is_numbered
-from helios_desktop.i18n import _
 from helios_desktop.qt.style.style_sheet import PAD
 from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.view import ViewContext
@@ -57,8 +56,8 @@ def quality_rows(state: ClusterState, now_ns: int) -> tuple[QualityRow, ...]:
         ]
     types = sorted({name for observer in observers for name in observer.counters.by_type})
     if types:
-        meaning = _("Received messages of this type")
-        rows.append(QualityRow(_("By type"), meaning, ("",) * len(observers)))
+        meaning = "Received messages of this type"
+        rows.append(QualityRow("By type", meaning, ("",) * len(observers)))
         rows += [
             QualityRow(name, meaning, tuple(count_text(one.counters.by_type.get(name, 0)) for one in observers))
             for name in types
@@ -140,12 +139,12 @@ class QualityDialog(FramedDialog):
     """A table beside the window. While it is visible, it updates once a second."""
 
     def __init__(self, view: ViewContext, parent: QWidget | None = None) -> None:
-        super().__init__(_("Data quality"), parent, height=_HEIGHT_PX)
+        super().__init__("Data quality", parent, height=_HEIGHT_PX)
         self._view = view
         self.model = QualityModel(view)
-        self.table = DialogTable(self.model, _("Data quality, one column per gateway"), _ROW_PX)
+        self.table = DialogTable(self.model, "Data quality, one column per gateway", _ROW_PX)
         self.recording = make_note()
-        self.empty = make_note(_("No data yet. Connect to a gateway first."))
+        self.empty = make_note("No data yet. Connect to a gateway first.")
         self._pages = QStackedWidget()
         self._timer = QTimer(self, interval=_UPDATE_MS)
         self._build()
@@ -170,7 +169,7 @@ class QualityDialog(FramedDialog):
         self.model.show(ClusterState() if source is None else source.state, 0 if source is None else source.now_ns())
         self._pages.setCurrentWidget(self.table if self.model.rowCount() else self.empty)
         words = None if source is None else recording_words(source)
-        show_text(self.recording, _("Nothing is recorded.") if words is None or not words.text else words.text)
+        show_text(self.recording, "Nothing is recorded." if words is None or not words.text else words.text)
         show_tip(self.recording, "" if words is None else words.tip)
 
     def _build(self) -> None:
@@ -180,7 +179,7 @@ class QualityDialog(FramedDialog):
         self.empty.setAlignment(Qt.AlignmentFlag.AlignCenter)
         self._pages.addWidget(self.table)
         self._pages.addWidget(self.empty)
-        close = QPushButton(_("Close"))
+        close = QPushButton("Close")
         close.clicked.connect(self.reject)
         self.body.setSpacing(PAD)
         self.body.addWidget(self.recording)
@@ -195,20 +194,20 @@ def _alignment(column: int) -> Qt.AlignmentFlag:
 
 
 def _dialect(observer: ObserverState, _state: ClusterState, _now_ns: int) -> str:
-    return {"real": _("Go gateway API"), "guide": _("documented API")}.get(dialect(observer) or "", UNKNOWN)
+    return {"real": "Go gateway API", "guide": "documented API"}.get(dialect(observer) or "", UNKNOWN)
 
 
 def _session(observer: ObserverState, _state: ClusterState, now_ns: int) -> str:
     expires_ns = observer.token_expires_at_ns
     if expires_ns is None:
         return UNKNOWN
-    left = _("expires in {time}").format(time=span_text(max(0, expires_ns - now_ns)))
-    return _("expired") if expires_ns <= now_ns else left
+    left = f"expires in {span_text(max(0, expires_ns - now_ns))}"
+    return "expired" if expires_ns <= now_ns else left
 
 
 def _last_status(observer: ObserverState, _state: ClusterState, now_ns: int) -> str:
     at_ns = observer.last_status_ns
-    return UNKNOWN if at_ns is None else _("{time} ago").format(time=span_text(max(0, now_ns - at_ns)))
+    return UNKNOWN if at_ns is None else f"{span_text(max(0, now_ns - at_ns))} ago"
 
 
 def _round_trip(observer: ObserverState, _state: ClusterState, _now_ns: int) -> str:
@@ -221,7 +220,7 @@ def _dropped(observer: ObserverState, _state: ClusterState, _now_ns: int) -> str
         return count_text(observer.lost)
     if not observer.is_go_gateway:
         return UNKNOWN
-    return _("≈ {n} (estimated)").format(n=count_text(observer.counters.missed_statuses))
+    return f"≈ {count_text(observer.counters.missed_statuses)} (estimated)"
 
 
 def _gaps(observer: ObserverState, state: ClusterState, _now_ns: int) -> str:
@@ -234,115 +233,111 @@ def _count(text: Callable[[ObserverState], int]) -> Callable[[ObserverState, Clu
 
 _GROUPS: Final = (
     (
-        _("Connection"),
+        "Connection",
         (
             _Measure(
-                _("State"),
-                _("Whether Helios Desktop is connected to the gateway"),
+                "State",
+                "Whether Helios Desktop is connected to the gateway",
                 lambda observer, _state, now_ns: phase_words(observer, now_ns)[1],
             ),
             _Measure(
-                _("Node"),
-                _("The node whose gateway this is, according to its status messages"),
+                "Node",
+                "The node whose gateway this is, according to its status messages",
                 lambda observer, _state, _now_ns: observer.node or UNKNOWN,
             ),
-            _Measure(_("Round trip"), _("Round-trip time of a ping to the gateway"), _round_trip),
+            _Measure("Round trip", "Round-trip time of a ping to the gateway", _round_trip),
             _Measure(
-                _("Clock skew"),
-                _("Difference between the gateway’s clock and this machine’s, measured with the last ping"),
+                "Clock skew",
+                "Difference between the gateway’s clock and this machine’s, measured with the last ping",
                 lambda observer, _state, _now_ns: offset_text(observer.clock_offset_ns),
             ),
-            _Measure(_("Last status"), _("Time since the last status message"), _last_status),
+            _Measure("Last status", "Time since the last status message", _last_status),
             _Measure(
-                _("Session"),
-                _("Time until the access token expires. It is renewed automatically before that."),
+                "Session",
+                "Time until the access token expires. It is renewed automatically before that.",
                 _session,
             ),
             _Measure(
-                _("Protocol"),
-                _("Format of its status messages: the documented API, or the one that the Go gateway sends"),
+                "Protocol",
+                "Format of its status messages: the documented API, or the one that the Go gateway sends",
                 _dialect,
             ),
         ),
     ),
     (
-        _("Messages"),
+        "Messages",
         (
             _Measure(
-                _("Received"),
-                _("All messages received over its WebSocket since the session started"),
+                "Received",
+                "All messages received over its WebSocket since the session started",
                 _count(lambda observer: observer.messages),
             ),
             _Measure(
-                _("Rate"),
-                _("Messages per second, averaged over 10 seconds"),
+                "Rate",
+                "Messages per second, averaged over 10 seconds",
                 lambda observer, _state, _now_ns: rate_text(observer.rate_hz),
             ),
             _Measure(
-                _("Dropped"),
-                _(
-                    "Messages to this monitor that are missing. If the gateway numbers its messages, each gap counts "
-                    "as at least one. ≈ is an estimate from missing status messages (one is expected every 5 s). — "
-                    "means unknown."
-                ),
+                "Dropped",
+                "Messages to this monitor that are missing. If the gateway numbers its messages, each gap counts "
+                "as at least one. ≈ is an estimate from missing status messages (one is expected every 5 s). "
+                "— means unknown.",
                 _dropped,
             ),
             _Measure(
-                _("Malformed"),
-                _("Messages that could not be parsed. Each one is listed in the timeline with its text."),
+                "Malformed",
+                "Messages that could not be parsed. Each one is listed in the timeline with its text.",
                 _count(lambda observer: observer.malformed),
             ),
             _Measure(
-                _("Unknown type"),
-                _("Messages of a type that the documented API does not have"),
+                "Unknown type",
+                "Messages of a type that the documented API does not have",
                 _count(lambda observer: observer.counters.unknown),
             ),
             _Measure(
-                _("Partially parsed"),
-                _("Messages with a field of a wrong type or size. The field was ignored and is shown as —."),
+                "Partially parsed",
+                "Messages with a field of a wrong type or size. The field was ignored and is shown as —.",
                 _count(lambda observer: observer.counters.partly_parsed),
             ),
             _Measure(
-                _("Out of order"),
-                _("Messages that arrived twice or after a newer one. They were ignored."),
+                "Out of order",
+                "Messages that arrived twice or after a newer one. They were ignored.",
                 _count(lambda observer: observer.counters.out_of_order),
             ),
             _Measure(
-                _("Gaps"),
-                _(
-                    "Periods in which data is or may be missing: no connection, dropped messages, or a subscription "
-                    "turned off"
-                ),
+                "Gaps",
+                "Periods in which data is or may be missing: "
+                "no connection, dropped messages, or a subscription turned off",
                 _gaps,
             ),
         ),
     ),
     (
-        _("Changes and REST"),
+        "Changes and REST",
         (
             _Measure(
-                _("Pushed"),
-                _("Changes of roles, peers, snapshots and metrics that the gateway sent as separate messages"),
+                "Pushed",
+                "Changes of roles, peers, snapshots and metrics that the gateway sent as separate messages",
                 _count(lambda observer: observer.counters.pushed),
             ),
             _Measure(
-                _("Inferred"),
-                _("Changes that no gateway sent, inferred from two status messages"),
+                "Inferred",
+                "Changes that no gateway sent, inferred from two status messages",
                 _count(lambda observer: observer.counters.inferred),
             ),
             _Measure(
-                _("Confirmed by push"),
-                _("Changes that were inferred and also sent by the gateway. Each is listed as one event."),
+                "Confirmed by push",
+                "Changes that were inferred and also sent by the gateway. Each is listed as one event.",
                 _count(lambda observer: observer.counters.confirmed),
             ),
             _Measure(
-                _("REST responses"),
-                _("Data that was polled, because the gateway does not push it"),
+                "REST responses",
+                "Data that was polled, because the gateway does not push it",
                 _count(lambda observer: observer.counters.rest_responses),
             ),
             _Measure(
-                _("REST errors"),
-                _("Error responses: permission denied, rate limit exceeded, or Raft not enabled"),
+                "REST errors",
+                "Error responses: permission denied, rate limit exceeded, or Raft not enabled",
                 _count(lambda observer: observer.counters.rest_failures),
             ),
         ),

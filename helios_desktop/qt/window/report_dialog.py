@@ -18,7 +18,6 @@ from PySide6.QtWidgets import (
 from helios_desktop.doctor.bundle import FAULTS, BundleFile, entries, write_bundle
 from helios_desktop.doctor.diagnostics import DiagnosticResult, Machine
 from helios_desktop.export.atomic_file import ExportError
-from helios_desktop.i18n import _
 from helios_desktop.qt.style.style_sheet import PAD
 from helios_desktop.qt.widgets.dialogs import FramedDialog
 from helios_desktop.qt.widgets.labels import make_note, show_text
@@ -35,22 +34,22 @@ class ReportDialog(FramedDialog):
     """
 
     def __init__(self, machine: Machine, parent: QWidget) -> None:
-        super().__init__(_("Bug report"), parent, height=_HEIGHT_PX)
+        super().__init__("Bug report", parent, height=_HEIGHT_PX)
         self._machine = machine
         self._results: Sequence[DiagnosticResult] = ()
         self._entries: tuple[BundleFile, ...] = ()
         self.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
         self.list = QListWidget()
-        self.list.setAccessibleName(_("Contents of the report"))
+        self.list.setAccessibleName("Contents of the report")
         self.list.setProperty("kind", "bare")
         self.list.setFixedWidth(_LIST_PX)
         self.view = QPlainTextEdit(readOnly=True, tabChangesFocus=True)
         self.view.setProperty("kind", "preview")
         self.view.document().setDocumentMargin(12)
-        self.view.setAccessibleName(_("Selected file of the report"))
-        self.hosts = QCheckBox(_("Include the addresses of the saved clusters"))
+        self.view.setAccessibleName("Selected file of the report")
+        self.hosts = QCheckBox("Include the addresses of the saved clusters")
         self.said = make_note(kind="")
-        self.save_as = QPushButton(_("Save as…"))
+        self.save_as = QPushButton("Save as…")
         self._build()
         self._fill()
 
@@ -73,7 +72,7 @@ class ReportDialog(FramedDialog):
         except ExportError as error:
             show_text(self.said, str(error))
         else:
-            show_text(self.said, _("Saved to {path}. Attach this file to your report.").format(path=path))
+            show_text(self.said, f"Saved to {path}. Attach this file to your report.")
         self.said.show()
 
     def _fill(self) -> None:
@@ -88,7 +87,7 @@ class ReportDialog(FramedDialog):
             self.view.setPlainText(self._entries[row].text)
 
     def _ask(self) -> None:
-        dialog = QFileDialog(self, _("Save the bug report"), FILE)
+        dialog = QFileDialog(self, "Save the bug report", FILE)
         dialog.setAcceptMode(QFileDialog.AcceptMode.AcceptSave)
         dialog.setDefaultSuffix("zip")
         dialog.fileSelected.connect(lambda path: self.save(Path(path)))
@@ -100,10 +99,10 @@ class ReportDialog(FramedDialog):
         self.hosts.toggled.connect(self._fill)
         self.save_as.clicked.connect(self._ask)
         self.save_as.setEnabled(False)
-        close = QPushButton(_("Close"))
+        close = QPushButton("Close")
         close.clicked.connect(self.close)
         self.said.hide()
-        head = _("It contains no passwords, tokens, names or cluster data, and it is not sent anywhere.")
+        head = "It contains no passwords, tokens, names or cluster data, and it is not sent anywhere."
         files = QHBoxLayout()
         files.addWidget(self.list)
         files.addWidget(self.view, 1)

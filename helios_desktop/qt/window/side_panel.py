@@ -6,7 +6,6 @@ from PySide6.QtCore import QSettings, Qt, Signal
 from PySide6.QtGui import QFont, QHideEvent, QKeyEvent, QMouseEvent, QPainter, QPaintEvent, QResizeEvent
 from PySide6.QtWidgets import QApplication, QHBoxLayout, QStackedWidget, QVBoxLayout, QWidget
 
-from helios_desktop.i18n import _
 from helios_desktop.qt.inspector.details_page import DetailsPage
 from helios_desktop.qt.style.measures import MARGIN, measures_for
 from helios_desktop.qt.style.theme import ui_font
@@ -130,8 +129,8 @@ class SidePanel(QWidget):
             self.follow_width(self.window().width())
 
     def _build(self) -> None:
-        self.setAccessibleName(_("Details"))
-        self.close_.setAccessibleName(_("Close"))
+        self.setAccessibleName("Details")
+        self.close_.setAccessibleName("Close")
         self.close_.clicked.connect(self.close_page)
         head = QHBoxLayout()
         head.setContentsMargins(MARGIN, 18, MARGIN - PADDING, 0)

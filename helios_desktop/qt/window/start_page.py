@@ -8,7 +8,6 @@ from pathlib import Path
 from PySide6.QtCore import QSettings
 
 from helios_desktop.config.saved_clusters import Profile
-from helios_desktop.i18n import _
 from helios_desktop.qt.clusters.saved_clusters import add_recording
 from helios_desktop.qt.connect.connect_controller import ConnectController
 from helios_desktop.qt.history.replay_controller import ReplayController
@@ -96,7 +95,7 @@ class StartPage:
         try:
             path = unpack_example(Path(self._example.name))
         except OSError as error:
-            self._say(_("Cannot open the example: {reason}.").format(reason=error.strerror))
+            self._say(f"Cannot open the example: {error.strerror}.")
         else:
             self._tasks.start(self._replay_example(path))
 

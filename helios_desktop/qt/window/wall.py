@@ -9,7 +9,6 @@ from PySide6.QtWidgets import QMainWindow, QWidget
 
 from helios_desktop.cluster.health import Health
 from helios_desktop.cluster.role_history import leads
-from helios_desktop.i18n import _
 from helios_desktop.monitor.cluster_source import environment_of
 from helios_desktop.qt.graphs.time_axis import tick_text
 from helios_desktop.qt.style.icons import LEVEL_SYMBOLS, draw_symbol
@@ -133,7 +132,7 @@ class WallDisplay(QWidget):
         band = theme.band(level)
         painter.fillRect(QRectF(0, 0, width, 336), band.fill)
         end = draw_text(painter, QPointF(_MARGIN, 54), source.target.name, band.text, _TEXT, SEMIBOLD)
-        word = _("REPLAY") if view.is_replay else environment_of(source)
+        word = "REPLAY" if view.is_replay else environment_of(source)
         fill = band.button if word.upper().startswith("PROD") else None
         draw_label(painter, QPointF(end + 18, 54), word, band.text, fill, 24)
         times = clock_style(view.times)
@@ -143,7 +142,7 @@ class WallDisplay(QWidget):
         text = "" if view.is_replay else stands.live_text or stands.text
         symbol = "dot" if stands.level is Health.HEALTHY else "dot_outline"
         if view.is_paused:
-            text, symbol = _("Paused at {at}").format(at=clock_text(view.now_ns, view.times)), "pause"
+            text, symbol = f"Paused at {clock_text(view.now_ns, view.times)}", "pause"
         before = draw_text_before(painter, QPointF(before - 48, 54), text, band.quiet, _TEXT)
         if text:
             draw_symbol(painter, symbol, QPointF(before - 28, 54), band.text, 28)
@@ -188,7 +187,7 @@ class WallDisplay(QWidget):
             return
         rate = current_commits(source, is_stopped=view.health.has_leader is False)
         number, _space, unit = rate_text(rate).partition("\N{NO-BREAK SPACE}")
-        draw_text(painter, QPointF(_MARGIN, room.top() + 18), _("Commits"), theme.text_secondary, _TEXT)
+        draw_text(painter, QPointF(_MARGIN, room.top() + 18), "Commits", theme.text_secondary, _TEXT)
         end = draw_text(painter, QPointF(_MARGIN, room.top() + 66), number, theme.text, _NAME, MEDIUM)
         draw_text(painter, QPointF(end + 12, room.top() + 66), unit, theme.text_secondary, _NAME)
         until = view.now_ns / NS
@@ -209,7 +208,7 @@ class WallDisplay(QWidget):
                 if right - left < _LEAST_NAMED_PX:
                     right = left + _LEAST_NAMED_PX / 2
                 painter.fillRect(QRectF(left, room.top(), right - left, room.height()), theme.no_leader)
-                text = _("no leader, {time}").format(time=lasting_text(one.until_ns - one.since_ns))
+                text = f"no leader, {lasting_text(one.until_ns - one.since_ns)}"
                 at = QPointF(left - 16, room.bottom() - 30)
                 if one.until_ns - one.since_ns >= 5 * NS and left - room.left() > 300:
                     draw_text_before(painter, at, text, theme.critical_text, _AXIS)
@@ -222,7 +221,7 @@ class WallDisplay(QWidget):
         middle = room.bottom() + 26
         label = "UTC" if times is TimeStyle.UTC else zone_label(times, self._view.now_ns)
         draw_text(painter, QPointF(_MARGIN, middle), label, theme.text_tertiary, _AXIS)
-        draw_text_before(painter, QPointF(room.right(), middle), _("now"), theme.text, _AXIS)
+        draw_text_before(painter, QPointF(room.right(), middle), "now", theme.text, _AXIS)
         for at, text in axis_ticks(since, until, times):
             x = room.left() + (at - since) * room.width() / (until - since)
             draw_text(painter, QPointF(x - 40, middle), text, theme.text_tertiary, _AXIS)

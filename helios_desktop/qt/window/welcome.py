@@ -11,7 +11,6 @@ from PySide6.QtGui import QPainter, QPaintEvent, QResizeEvent, QShowEvent
 from PySide6.QtWidgets import QHBoxLayout, QMenu, QScrollArea, QVBoxLayout, QWidget
 
 from helios_desktop.config.saved_clusters import Profile
-from helios_desktop.i18n import _
 from helios_desktop.journal.database import in_thread
 from helios_desktop.qt.clusters.saved_clusters import (
     RecordingRow,
@@ -77,33 +76,33 @@ class Welcome(QWidget):
         self._tasks = tasks
         self._journal_of = journal_of
         self._listed: tuple[object, ...] = ()
-        self.settings = FlatButton(_("Settings"), "settings")
-        self.search = FlatButton(_("Search"), "search", "Ctrl K")
-        self.connect_all = FlatButton(_("Connect to all"))
+        self.settings = FlatButton("Settings", "settings")
+        self.search = FlatButton("Search", "search", "Ctrl K")
+        self.connect_all = FlatButton("Connect to all")
         self.demo = StartChoice(
             view,
-            ("play", _("Try the demo"), _("Start demo")),
-            _("Three simulated nodes on this machine. Stop one, and see what happens."),
-            _("Three simulated nodes on this machine."),
+            ("play", "Try the demo", "Start demo"),
+            "Three simulated nodes on this machine. Stop one, and see what happens.",
+            "Three simulated nodes on this machine.",
             is_primary=True,
         )
         self.connect_ = StartChoice(
             view,
-            ("arrow", _("Connect to a cluster"), _("Connect…")),
-            _("You need the address of a Helios gateway or of an etcd member, and a login."),
-            _("With the address of a gateway."),
+            ("arrow", "Connect to a cluster", "Connect…"),
+            "You need the address of a Helios gateway or of an etcd member, and a login.",
+            "With the address of a gateway.",
         )
         self.recording = StartChoice(
             view,
-            ("document", _("Open a recording"), _("Open…")),
-            _("Replay a .helios file that someone sent you. Or drop it on this window."),
-            _("A .helios file. Or drop it on this window."),
+            ("document", "Open a recording", "Open…"),
+            "Replay a .helios file that someone sent you. Or drop it on this window.",
+            "A .helios file. Or drop it on this window.",
         )
         self.import_ = StartChoice(
             view,
-            ("document", _("Import saved clusters"), _("Import…")),
-            _("From a file that a colleague exported."),
-            _("From a file that a colleague exported."),
+            ("document", "Import saved clusters", "Import…"),
+            "From a file that a colleague exported.",
+            "From a file that a colleague exported.",
         )
         self.example = Example(view)
         self.problem = make_note(kind="problem")
@@ -111,7 +110,7 @@ class Welcome(QWidget):
         self.recordings: list[RecordingRow] = []
         self._scroll = QScrollArea()
         self._files_head = QWidget()
-        self._open = FlatButton(_("Open…"), "document")
+        self._open = FlatButton("Open…", "document")
         self._build()
         self.show_profiles(())
 
@@ -119,9 +118,9 @@ class Welcome(QWidget):
     def headline(self) -> tuple[str, str]:
         """The headline, and the sentence below it."""
         if self.profiles:
-            return _("Saved clusters"), _("You are not connected. Each cluster shows its last known state.")
-        sentence = _("See who is leader, what happened, and why. Start with the demo, or with your own cluster.")
-        return _("Watch a Raft cluster"), sentence
+            return "Saved clusters", "You are not connected. Each cluster shows its last known state."
+        sentence = "See who is leader, what happened, and why. Start with the demo, or with your own cluster."
+        return "Watch a Raft cluster", sentence
 
     def take_focus(self) -> None:
         """Give the focus to what Enter should do."""
@@ -185,7 +184,7 @@ class Welcome(QWidget):
         """Draw the name of the program, the headline and its sentence."""
         painter, theme, measures = QPainter(self), self._view.theme, measures_for(self.window().width())
         painter.fillRect(self.rect(), theme.background)
-        name = _("Helios Desktop")
+        name = "Helios Desktop"
         draw_text(painter, QPointF(MARGIN, measures.top_bar / 2), name, theme.text, measures.body, SEMIBOLD)
         size = measures.headline
         middle = measures.top_bar + (24.0 if size < 40 else 38.0 if size < 50 else 44.0)
@@ -241,11 +240,11 @@ class Welcome(QWidget):
         """Return what else can be done with a saved cluster. It is deleted when it closes."""
         menu = QMenu(self)
         menu.aboutToHide.connect(menu.deleteLater)
-        menu.addAction(_("Connect"), row.click)
+        menu.addAction("Connect", row.click)
         if row.profile.id:
-            menu.addAction(_("Edit…"), partial(self.edit_requested.emit, row.profile))
+            menu.addAction("Edit…", partial(self.edit_requested.emit, row.profile))
         if row.needs_login:
-            menu.addAction(_("Do not restore this cluster"), partial(self.discard_requested.emit, row.profile))
+            menu.addAction("Do not restore this cluster", partial(self.discard_requested.emit, row.profile))
         return menu
 
     def _open_file(self, path: Path, _is_checked: bool = False) -> None:
@@ -313,7 +312,7 @@ class Welcome(QWidget):
         self.connect_all.set_type(13, MEDIUM)
         head = QHBoxLayout(self._files_head)
         head.setContentsMargins(MARGIN, 20, MARGIN - PADDING, 0)
-        head.addWidget(make_label(_("Recordings"), kind="heading"), 1)
+        head.addWidget(make_label("Recordings", kind="heading"), 1)
         head.addWidget(self._open)
         self._ground = QWidget()
         self._ground.setProperty("kind", "ground")

@@ -1,7 +1,6 @@
 """Explains why a graph is empty, and what to do about it. Pure functions of the state."""
 
 from helios_desktop.cluster.state import ClusterState, ObserverState, Role
-from helios_desktop.i18n import _
 from helios_desktop.observation import STATUS_PERIOD_S, Cause, Phase
 from helios_desktop.protocol.subscription import Topic
 from helios_desktop.protocol.timestamps import NS
@@ -24,31 +23,23 @@ def latency_absence(state: ClusterState | None, now_ns: int = 0) -> str:
     alone = speakers[0] if len(speakers) == 1 else None
     is_follower = alone is not None and _role(alone) is Role.FOLLOWER
     if state.leader is None and alone is not None and is_follower and alone.is_go_gateway:
-        return _(
-            "No data: latency is measured by the leader, and the leader is unknown. This is the gateway of "
-            "{node}, a follower. Add the gateways of the other nodes to this connection."
-        ).format(node=alone.node)
+        return (
+            "No data: latency is measured by the leader, and the leader is unknown. "
+            f"This is the gateway of {alone.node}, a follower. Add the gateways of the other nodes to this connection."
+        )
     if state.leader is None:
-        return _("No data: latency is measured by the leader, and no leader is known.")
+        return "No data: latency is measured by the leader, and no leader is known."
     if any(observer.is_member for observer in speakers if observer.node == state.leader):
-        return _("No latency yet: {leader} is asked for it every few seconds.").format(leader=state.leader)
+        return f"No latency yet: {state.leader} is asked for it every few seconds."
     if state.members == {state.leader}:
-        return _("No data: {leader} is the only member, so it sends no RPCs.").format(leader=state.leader)
+        return f"No data: {state.leader} is the only member, so it sends no RPCs."
     if all(observer.node != state.leader for observer in speakers):
         if alone is not None and is_follower:
-            return _("No data: latency is measured by the leader. Add {leader}'s gateway to this connection.").format(
-                node=alone.node, leader=state.leader
-            )
-        return _("No data: latency is measured by the leader. Add {leader}'s gateway to this connection.").format(
-            leader=state.leader
-        )
+            return f"No data: latency is measured by the leader. Add {state.leader}'s gateway to this connection."
+        return f"No data: latency is measured by the leader. Add {state.leader}'s gateway to this connection."
     if any(observer.is_go_gateway for observer in speakers if observer.node == state.leader):
-        return _("No latency yet: waiting for {leader}'s gateway, which is polled over REST every few seconds.").format(
-            leader=state.leader
-        )
-    return _("No latency yet: waiting for {leader}'s gateway, which sends it once per second.").format(
-        leader=state.leader
-    )
+        return f"No latency yet: waiting for {state.leader}'s gateway, which is polled over REST every few seconds."
+    return f"No latency yet: waiting for {state.leader}'s gateway, which sends it once per second."
 
 
 def commit_absence(state: ClusterState | None, now_ns: int = 0) -> str:
@@ -56,41 +47,41 @@ def commit_absence(state: ClusterState | None, now_ns: int = 0) -> str:
     reason = _common_absence(state, Topic.STATUS, now_ns)
     if reason:
         return reason
-    return _("No commit rate yet: it needs two status messages (one every {s} s).").format(s=f"{STATUS_PERIOD_S:g}")
+    return f"No commit rate yet: it needs two status messages (one every {STATUS_PERIOD_S:g} s)."
 
 
 def lag_absence(state: ClusterState | None, now_ns: int = 0) -> str:
     """Return why there is no replication lag."""
-    return _common_absence(state, Topic.STATUS, now_ns) or _(
-        "No lag yet: it needs status from the leader's gateway and from each follower's."
+    return (
+        _common_absence(state, Topic.STATUS, now_ns)
+        or "No lag yet: it needs status from the leader's gateway and from each follower's."
     )
 
 
 def beat_absence(state: ClusterState | None, now_ns: int = 0) -> str:
     """Return why there is no data of the kind that comes with each status."""
-    return _common_absence(state, Topic.STATUS, now_ns) or _("No data yet: polled every {s} s.").format(
-        s=f"{STATUS_PERIOD_S:g}"
-    )
+    return _common_absence(state, Topic.STATUS, now_ns) or f"No data yet: polled every {STATUS_PERIOD_S:g} s."
 
 
 def metric_absence(state: ClusterState | None, now_ns: int = 0) -> str:
     """Return why there is no data of a custom metric."""
-    return _common_absence(state, Topic.CUSTOM_METRICS, now_ns) or _(
-        "No data yet: a counter is shown as its increase, which needs two values."
+    return (
+        _common_absence(state, Topic.CUSTOM_METRICS, now_ns)
+        or "No data yet: a counter is shown as its increase, which needs two values."
     )
 
 
 def _common_absence(state: ClusterState | None, topic: Topic, now_ns: int) -> str:
     observers = () if state is None else watched(state)
     if not observers:
-        return _("No data: not connected. Try the demo or connect to a gateway.")
+        return "No data: not connected. Try the demo or connect to a gateway."
     working = [observer for observer in observers if observer.phase in {Phase.SYNCING, Phase.LIVE, Phase.POLLING}]
     if not working:
         if any(is_on_its_way(observer) and not observer.attempt for observer in observers):
-            return _("No data yet: connecting.")
-        return _("No data: not connected. See the status bar.")
+            return "No data yet: connecting."
+        return "No data: not connected. See the status bar."
     if not any(observer.topics[topic].requested for observer in working):
-        return _("No data: {topic} is turned off. Turn it on under Subscriptions.").format(topic=topic.value)
+        return f"No data: {topic.value} is turned off. Turn it on under Subscriptions."
     best = min(working, key=lambda observer: badness(observer, now_ns))
     return _awaited(best, now_ns) if best.report.status is None else ""
 
@@ -100,9 +91,9 @@ def _awaited(observer: ObserverState, now_ns: int) -> str:
     gateway = observer_title(observer)
     match observer.phase:
         case Phase.SYNCING:
-            return _("Connected to {gateway}, waiting for its first message.").format(gateway=gateway)
+            return f"Connected to {gateway}, waiting for its first message."
         case Phase.POLLING:
-            waiting = _("WebSocket to {gateway} blocked. Waiting for the first status over REST.")
+            waiting = "WebSocket to {gateway} blocked. Waiting for the first status over REST."
             return "" if observer.report.status is not None else waiting.format(gateway=gateway)
         case Phase.LIVE:
             return _awaited_open(observer, gateway, now_ns)
@@ -113,14 +104,13 @@ def _awaited(observer: ObserverState, now_ns: int) -> str:
 def _awaited_open(observer: ObserverState, gateway: str, now_ns: int) -> str:
     match cause_of(observer, now_ns):
         case Cause.RAFT_NOT_ENABLED:
-            return _("Connected, but Raft is not enabled on {gateway}. Connect to another gateway.").format(
-                gateway=gateway
-            )
+            return f"Connected, but Raft is not enabled on {gateway}. Connect to another gateway."
         case Cause.NO_STATUS:
-            return _("Connected, but no status received from {gateway}. Check its log.").format(gateway=gateway)
+            return f"Connected, but no status received from {gateway}. Check its log."
         case _ if is_awaited(observer):
-            return _("Connected to {gateway}. Waiting for the first status (one every {s} s).").format(
-                gateway=gateway, s=f"{observer.status_period_ns / NS:g}"
+            return (
+                f"Connected to {gateway}. "
+                f"Waiting for the first status (one every {observer.status_period_ns / NS:g} s)."
             )
         case _:
             return ""

@@ -10,7 +10,6 @@ from helios_desktop.cluster.connection_stats import is_reported_down, silence
 from helios_desktop.cluster.health import Health
 from helios_desktop.cluster.state import STALE_AFTER_S, ClusterState, NodeState, ObserverState, Role
 from helios_desktop.config.saved_clusters import Profile
-from helios_desktop.i18n import _
 from helios_desktop.monitor.cluster_source import ClusterSource
 from helios_desktop.observation import Cause, Phase
 from helios_desktop.protocol.subscription import Topic
@@ -24,7 +23,7 @@ def observer_title(observer: ObserverState) -> str:
     """Return the title of a gateway, such as `gw1:8443 (node-1)`, or only its name if the node adds nothing."""
     if observer.node is None or observer.node == observer.name:
         return observer.name
-    return _("{gateway} ({node})").format(gateway=observer.name, node=observer.node)
+    return f"{observer.name} ({observer.node})"
 
 
 def title_of(name: str, state: ClusterState) -> str:
@@ -70,14 +69,14 @@ class ConnectionText(Struct, frozen=True, gc=False):
         """How many are live, such as `2 of 3 live`; "" if all are, or if there is only one."""
         if self.total < 2 or self.live == self.total:
             return ""
-        return _("{n} of {total} live").format(n=self.live, total=self.total)
+        return f"{self.live} of {self.total} live"
 
 
 def standing(state: ClusterState, now_ns: int) -> ConnectionText:
     """Describe all connections by the worst of them."""
     observers = watched(state)
     if not observers:
-        return ConnectionText(Health.UNKNOWN, _("Disconnected"))
+        return ConnectionText(Health.UNKNOWN, "Disconnected")
     worst = max(observers, key=lambda observer: badness(observer, now_ns))
     live = sum(badness(observer, now_ns) == 0 for observer in observers)
     level, text = phase_words(worst, now_ns)
@@ -97,13 +96,13 @@ def phase_words(observer: ObserverState, now_ns: int) -> tuple[Health, str]:
     """Return severity and name of the phase of a connection."""
     match observer.phase:
         case Phase.IDLE | Phase.CLOSED:
-            return Health.UNKNOWN, _("Disconnected")
+            return Health.UNKNOWN, "Disconnected"
         case Phase.AUTHENTICATING:
-            return Health.DEGRADED, _("Authenticating")
+            return Health.DEGRADED, "Authenticating"
         case Phase.CONNECTING:
-            return Health.DEGRADED, _("Connecting")
+            return Health.DEGRADED, "Connecting"
         case Phase.SYNCING:
-            return Health.DEGRADED, _("Connected, waiting for first message")
+            return Health.DEGRADED, "Connected, waiting for first message"
         case Phase.POLLING:
             return Health.DEGRADED, _polling_words(observer, now_ns)
         case Phase.BACKOFF:
@@ -201,53 +200,50 @@ def _is_mute(observer: ObserverState, now_ns: int) -> bool:
 def _live_words(observer: ObserverState, now_ns: int) -> tuple[Health, str]:
     match cause_of(observer, now_ns):
         case Cause.RAFT_NOT_ENABLED:
-            return Health.DEGRADED, _("Connected, Raft not enabled")
+            return Health.DEGRADED, "Connected, Raft not enabled"
         case Cause.NO_STATUS:
-            return Health.DEGRADED, _("Connected, no status")
+            return Health.DEGRADED, "Connected, no status"
         case Cause.STATUS_BY_REST:
-            return Health.DEGRADED, _("Live, status over REST")
+            return Health.DEGRADED, "Live, status over REST"
         case Cause.BAD_CREDENTIALS:
-            return Health.DEGRADED, _("Live, login failed")
+            return Health.DEGRADED, "Live, login failed"
         case Cause.REST_REFUSED | Cause.MESSAGE_TOO_BIG:
-            return Health.DEGRADED, _("Live, data missing")
+            return Health.DEGRADED, "Live, data missing"
         case _ if is_stale(observer, now_ns):
-            return Health.DEGRADED, _("Stale")
+            return Health.DEGRADED, "Stale"
         case _ if is_awaited(observer):
-            return Health.DEGRADED, _("Connected, waiting for first status")
+            return Health.DEGRADED, "Connected, waiting for first status"
         case _:
-            return Health.HEALTHY, _("Live")
+            return Health.HEALTHY, "Live"
 
 
 def _polling_words(observer: ObserverState, now_ns: int) -> str:
     if observer.last_status_ns is None:
-        return _("Polling over REST, no response yet")
+        return "Polling over REST, no response yet"
     age = span_text(max(0, now_ns - observer.last_status_ns))
-    words = (
-        _("Polling over REST, stale: {age} ago") if is_stale(observer, now_ns) else _("Polling over REST, {age} ago")
-    )
-    return words.format(age=age)
+    return f"Polling over REST, stale: {age} ago" if is_stale(observer, now_ns) else f"Polling over REST, {age} ago"
 
 
 def _backoff_words(observer: ObserverState, now_ns: int) -> str:
     if observer.retry_at_ns is None:
-        return _("Reconnecting (attempt {n})").format(n=observer.attempt)
+        return f"Reconnecting (attempt {observer.attempt})"
     # Rounded up: at "0 s" one would wait for what should have happened.
     wait_s = max(0, -(-(observer.retry_at_ns - now_ns) // NS))
-    return _("Reconnecting in {s} s (attempt {n})").format(s=wait_s, n=observer.attempt)
+    return f"Reconnecting in {wait_s} s (attempt {observer.attempt})"
 
 
 def _rejected_words(cause: Cause) -> str:
     match cause:
         case Cause.BAD_CREDENTIALS | Cause.LOGIN_EXPIRED | Cause.REVOKED:
-            return _("Sign in again")
+            return "Sign in again"
         case Cause.NOT_ADMIN:
-            return _("Access denied (admin role required)")
+            return "Access denied (admin role required)"
         case Cause.PLAIN_TEXT:
-            return _("Not connected (unencrypted)")
+            return "Not connected (unencrypted)"
         case Cause.TLS:
-            return _("Not connected (TLS)")
+            return "Not connected (TLS)"
         case _:
-            return _("Not connected")
+            return "Not connected"
 
 
 def is_head_old(node: NodeState, now_ns: int) -> bool:
@@ -271,30 +267,26 @@ def recording_words(watched: ClusterSource) -> RecordingWords:
         return RecordingWords("")
     if status.problem:
         return RecordingWords(
-            _("✕ not recording: {reason}").format(reason=status.problem),
-            _(
-                "Live monitoring continues, and Helios Desktop tries to record again every few seconds. New data "
-                "waits in memory;\n"
-                "what does not fit is missing from the recording. Make sure that this folder exists, is writable "
-                "and has free space:\n"
-                "{folder}"
-            ).format(folder=path.parent),
+            f"✕ not recording: {status.problem}",
+            "Live monitoring continues, and Helios Desktop tries to record again every few seconds. New data "
+            "waits in memory;\nwhat does not fit is missing from the recording. "
+            f"Make sure that this folder exists, is writable and has free space:\n{path.parent}",
             is_trouble=True,
         )
     if not status.is_recording:
-        return RecordingWords(_("starting recording"), _("Opening the file:\n{path}").format(path=path))
+        return RecordingWords("starting recording", f"Opening the file:\n{path}")
     return RecordingWords(
-        _("● recording {size}").format(size=bytes_text(status.size_bytes)),
-        _("Everything received is written to disk within 0.25 s:\n{path}").format(path=path),
+        f"● recording {bytes_text(status.size_bytes)}",
+        f"Everything received is written to disk within 0.25 s:\n{path}",
     )
 
 
 def set_aside_words(aside: Path) -> str:
     """Return what happened to a damaged journal."""
-    return _(
-        "The recording of this cluster was damaged. It was moved to {path}, and a new recording was started. To "
-        "see what is still readable, choose “Open a recording…”."
-    ).format(path=aside)
+    return (
+        f"The recording of this cluster was damaged. It was moved to {aside}, and a new recording was started. "
+        "To see what is still readable, choose “Open a recording…”."
+    )
 
 
 class ConnectionProblem(Struct, frozen=True, gc=False):

@@ -4,7 +4,7 @@ from PySide6.QtGui import QColor
 
 from helios_desktop.events.event import Event
 from helios_desktop.events.event_types import Severity
-from helios_desktop.i18n import _, ngettext
+from helios_desktop.i18n import plural
 from helios_desktop.observation import Kind, Observation
 from helios_desktop.protocol.codec import decode
 from helios_desktop.qt.style.theme import Theme
@@ -19,10 +19,10 @@ def severity_mark(severity: Severity) -> str:
 def severity_name(severity: Severity) -> str:
     """Return the name of a severity."""
     return {
-        Severity.INFO: _("Info"),
-        Severity.NOTICE: _("Notice"),
-        Severity.WARNING: _("Warning"),
-        Severity.CRITICAL: _("Critical"),
+        Severity.INFO: "Info",
+        Severity.NOTICE: "Notice",
+        Severity.WARNING: "Warning",
+        Severity.CRITICAL: "Critical",
     }[severity]
 
 
@@ -41,23 +41,19 @@ def origin_text(event: Event) -> str:
     if not event.evidence:
         return ""
     if event.is_derived:
-        return ngettext(
-            "Inferred from {n} message; not reported by any gateway.",
-            "Inferred from {n} messages; not reported by any gateway.",
-            len(event.evidence),
-        ).format(n=len(event.evidence))
+        return f"Inferred from {plural(len(event.evidence), 'message')}; not reported by any gateway."
     if any(one is event.observation for one in event.evidence):
-        return _("Inferred first, then confirmed by the gateway.")
-    return _("Reported by the gateway, and confirmed by later messages.")
+        return "Inferred first, then confirmed by the gateway."
+    return "Reported by the gateway, and confirmed by later messages."
 
 
 def happened_text(event: Event, style: TimeStyle) -> str:
     """Return when an inferred event happened; "" if a server reported its time."""
     if event.after_ns is not None:
-        return _("It happened {interval}.").format(interval=interval_text(event.after_ns, event.at_ns, style))
+        return f"It happened {interval_text(event.after_ns, event.at_ns, style)}."
     if event.is_derived:
         at = clock_text(event.at_ns, style)
-        return _("It happened before {at}; the exact time is unknown.").format(at=at)
+        return f"It happened before {at}; the exact time is unknown."
     return ""
 
 
@@ -65,13 +61,13 @@ def evidence_text(observation: Observation, teller: str) -> str:
     """Return one line for an observation: what it is, and which gateway sent it."""
     match observation.kind:
         case Kind.FRAME:
-            what = decode(observation.text).type or _("message")
+            what = decode(observation.text).type or "message"
         case Kind.SENT:
-            what = _("sent by Helios Desktop")
+            what = "sent by Helios Desktop"
         case Kind.REST:
             what = observation.source
         case Kind.CONNECTION:
-            what = _("connection")
+            what = "connection"
         case Kind.TICK:
-            what = _("no message until then")
+            what = "no message until then"
     return "  ".join(part for part in (what, teller) if part)

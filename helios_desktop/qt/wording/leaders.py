@@ -6,7 +6,6 @@ from helios_desktop.cluster.health import assess, is_state_old
 from helios_desktop.cluster.role_history import LeadershipInterval, leaderless_since_ns
 from helios_desktop.cluster.state import ClusterState, ObserverState, Role
 from helios_desktop.events.event import ConflictKind
-from helios_desktop.i18n import _
 from helios_desktop.qt.style.theme import GLYPHS
 from helios_desktop.qt.wording.connection_text import has_no_data
 from helios_desktop.qt.wording.quantities import UNKNOWN, count_text
@@ -28,8 +27,8 @@ def claim_text(term: int, leaders: tuple[str, ...]) -> str:
     """`node1 and node3 both claim term 5`."""
     *others, last = leaders
     if len(others) == 1:
-        return _("{one} and {other} both claim term {term}").format(one=others[0], other=last, term=term)
-    return _("{some} and {last} all claim term {term}").format(some=", ".join(others), last=last, term=term)
+        return f"{others[0]} and {last} both claim term {term}"
+    return f"{', '.join(others)} and {last} all claim term {term}"
 
 
 def _named(observer: ObserverState | None) -> str | None:
@@ -52,29 +51,29 @@ def leader_words(state: ClusterState, now_ns: int) -> tuple[str, str, Role]:
     if claimed is not None and not is_state_old(state, now_ns):
         return MARK, claim_text(*claimed), Role.UNREACHABLE
     if state.leader is not None and has_no_data(state, now_ns):
-        text = _("{node} was leader at last report").format(node=state.leader)
+        text = f"{state.leader} was leader at last report"
         return GLYPHS[Role.UNKNOWN], text, Role.UNKNOWN
     if state.leader is not None and since_ns is not None:
         age = span_text(max(0, now_ns - since_ns))
         has_seen_change = len(state.leaderships) > 1
         term = UNKNOWN if state.cluster_term is None else count_text(state.cluster_term)
         if has_seen_change:
-            text = _("Leader {node} · term {term} · {age}")
+            text = "Leader {node} · term {term} · {age}"
         else:
-            text = _("Leader {node} · term {term} · {age} or more")
+            text = "Leader {node} · term {term} · {age} or more"
         return GLYPHS[Role.LEADER], text.format(node=state.leader, term=term, age=age), Role.LEADER
     leaderless_ns = leaderless_since_ns(state)
     if leaderless_ns is not None and is_state_old(state, now_ns):
-        return GLYPHS[Role.UNKNOWN], _("No leader at last report"), Role.UNKNOWN
+        return GLYPHS[Role.UNKNOWN], "No leader at last report", Role.UNKNOWN
     if leaderless_ns is not None and assess(state, now_ns).has_leader is False:
         age = span_text(max(0, now_ns - leaderless_ns))
-        return GLYPHS[Role.UNREACHABLE], _("No leader for {age}").format(age=age), Role.UNREACHABLE
-    return GLYPHS[Role.UNKNOWN], _("Leader unknown"), Role.UNKNOWN
+        return GLYPHS[Role.UNREACHABLE], f"No leader for {age}", Role.UNREACHABLE
+    return GLYPHS[Role.UNKNOWN], "Leader unknown", Role.UNKNOWN
 
 
 def lead_words(lead: LeadershipInterval) -> str:
     """Return the leader and its term, or how long there was no leader."""
     if lead.leader is None:
-        return _("No leader for {span}").format(span=length_text(lead.duration_ns))
+        return f"No leader for {length_text(lead.duration_ns)}"
     term = UNKNOWN if lead.term is None else count_text(lead.term)
-    return _("Leader {node} · term {term}").format(node=lead.leader, term=term)
+    return f"Leader {lead.leader} · term {term}"

@@ -7,7 +7,6 @@ from datetime import UTC, datetime, tzinfo
 from enum import StrEnum
 from typing import Final
 
-from helios_desktop.i18n import _
 from helios_desktop.qt.wording.quantities import tick_latency_text
 
 NS: Final = 1_000_000_000
@@ -26,11 +25,11 @@ def style_name(style: TimeStyle) -> str:
     """The style as a choice for the user."""
     match style:
         case TimeStyle.UTC:
-            return _("UTC")
+            return "UTC"
         case TimeStyle.LOCAL:
-            return _("Local time")
+            return "Local time"
         case TimeStyle.RELATIVE:
-            return _("Relative")
+            return "Relative"
 
 
 def clock_style(style: TimeStyle) -> TimeStyle:
@@ -52,7 +51,7 @@ def moment(at_ns: int, style: TimeStyle) -> datetime:
 def zone_label(style: TimeStyle, at_ns: int) -> str:
     """Return the label beside a time: "UTC", "UTC+02:00", or "ago" for relative ones."""
     if style is TimeStyle.RELATIVE:
-        return _("ago")
+        return "ago"
     return "UTC" if style is TimeStyle.UTC else _offset_text(moment(at_ns, style))
 
 
@@ -91,7 +90,7 @@ def interval_text(after_ns: int, until_ns: int, style: TimeStyle) -> str:
     date = "" if after.date() == until.date() else "%Y-%m-%d "
     first, last = (f"{at:{date}%H:%M:%S}.{at.microsecond // 1000:03d}" for at in (after, until))
     zone = "UTC" if style is TimeStyle.UTC else _offset_text(until)
-    return _("between {first} and {last} {zone}").format(first=first, last=last, zone=zone)
+    return f"between {first} and {last} {zone}"
 
 
 def full_text(at_ns: int, style: TimeStyle) -> str:
@@ -126,7 +125,7 @@ def span_text(span_ns: int) -> str:
     minutes, seconds = divmod(span_ns // NS, 60)
     hours, minutes = divmod(minutes, 60)
     days, hours = divmod(hours, 24)
-    units = ((days, _("{n} d")), (hours, _("{n} h")), (minutes, _("{n} min")), (seconds, _("{n} s")))
+    units = ((days, "{n} d"), (hours, "{n} h"), (minutes, "{n} min"), (seconds, "{n} s"))
     first = next((place for place, (n, _unit) in enumerate(units) if n), 3)
     return " ".join(unit.format(n=n) for n, unit in units[first : first + 2] if n or first == 3)
 

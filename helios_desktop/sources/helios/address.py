@@ -7,7 +7,6 @@ from dataclasses import dataclass
 from typing import Final, Literal
 from urllib.parse import quote, urlsplit
 
-from helios_desktop.i18n import _
 from helios_desktop.protocol.rest import LOGIN_PATHS, SOCKET_PATH, RestCall
 from helios_desktop.sources.registry import SOURCES
 
@@ -20,7 +19,7 @@ _EXPLICIT_SCHEME: Final = re.compile(r"([A-Za-z][A-Za-z0-9+.-]*)://")
 _SECRET_KEY: Final = re.compile(r"(?:^|[?&;#])(?:access_)?(?:token|password|passwd|secret|jwt)=", re.IGNORECASE)
 _API_PATHS: Final = (SOCKET_PATH, *LOGIN_PATHS, *RestCall)
 """Users copy these together with the address, so they are removed."""
-_INVALID: Final = _("This is not a gateway address: enter host:port or https://host:port, like localhost:8080.")
+_INVALID: Final = "This is not a gateway address: enter host:port or https://host:port, like localhost:8080."
 _SEPARATORS: Final = re.compile(r"[\s,]+")
 _ZONED: Final = re.compile(r"([0-9a-f:.]+%[\w.-]+)(:\d+)?", re.IGNORECASE | re.ASCII)
 """An IPv6 address with a zone and an optional port: `fe80::1%eth0:8080`."""
@@ -121,14 +120,14 @@ def parse_address(text: str) -> Address:
     """
     text = text.strip(" \t\r\n\"'<>\ufeff")
     if not text:
-        raise AddressError(_("The address is empty. Enter one like localhost:8080."))
+        raise AddressError("The address is empty. Enter one like localhost:8080.")
     explicit = _EXPLICIT_SCHEME.match(text)
     name = "" if explicit is None else explicit[1].lower()
     source = SOURCES.get(name) or SOURCES.get(name.removesuffix("s"))
     if name and name not in _SCHEMES and source is None:
-        raise AddressError(_("Unsupported scheme “{scheme}”: use http, https, ws or wss.").format(scheme=name))
+        raise AddressError(f"Unsupported scheme “{name}”: use http, https, ws or wss.")
     if _SECRET_KEY.search(text) is not None:
-        raise AddressError(_("An address must not contain a token or password: remove it, and sign in instead."))
+        raise AddressError("An address must not contain a token or password: remove it, and sign in instead.")
     try:
         parts = urlsplit(text if explicit is not None else f"//{_bracketed(text)}")
         has_user = "@" in parts.netloc
@@ -136,9 +135,9 @@ def parse_address(text: str) -> Address:
     except ValueError:
         raise AddressError(_INVALID) from None
     if has_user:
-        raise AddressError(_("An address must not contain a username or password: remove everything up to the “@”."))
+        raise AddressError("An address must not contain a username or password: remove everything up to the “@”.")
     if parts.query or parts.fragment:
-        raise AddressError(_("An address must not contain a query: remove everything from “?” or “#” on."))
+        raise AddressError("An address must not contain a query: remove everything from “?” or “#” on.")
     host = (parts.hostname or "").replace("%25", "%")  # the separator of a zone is escaped in a URL (RFC 6874)
     if not _is_host(host) or port == 0 or any(character.isspace() for character in parts.path):
         raise AddressError(_INVALID)
@@ -178,11 +177,10 @@ def parse_addresses(text: str) -> tuple[Address, ...]:
         try:
             address = parse_address(part)
         except AddressError as error:
-            raise AddressError(_("Address {number}: {sentence}").format(number=number, sentence=error)) from None
+            raise AddressError(f"Address {number}: {error}") from None
         if address.name in addresses:
             first = list(addresses).index(address.name) + 1
-            sentence = _("Address {number} is the same gateway as address {first}: remove one of them.")
-            raise AddressError(sentence.format(number=number, first=first))
+            raise AddressError(f"Address {number} is the same gateway as address {first}: remove one of them.")
         addresses[address.name] = address
     return tuple(addresses.values())
 
@@ -195,7 +193,7 @@ def short_name(addresses: Sequence[Address]) -> str:
     if not addresses:
         return ""
     first, others = addresses[0].name, len(addresses) - 1
-    return _("{gateway} + {others}").format(gateway=first, others=others) if others else first
+    return f"{first} + {others}" if others else first
 
 
 def is_link(text: str) -> bool:
@@ -216,7 +214,7 @@ def address_in(link: str) -> str:
             return address
     except AddressError:
         pass
-    raise LinkError(_("Invalid link: it must be helios://HOST:PORT, without username, password, path or query."))
+    raise LinkError("Invalid link: it must be helios://HOST:PORT, without username, password, path or query.")
 
 
 def _bracketed(text: str) -> str:

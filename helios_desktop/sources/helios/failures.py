@@ -4,116 +4,115 @@ import random
 from dataclasses import dataclass
 from typing import Final
 
-from helios_desktop.i18n import _
 from helios_desktop.observation import Cause
 from helios_desktop.protocol.timestamps import NS
 
-SERVER: Final = _("gateway")
+SERVER: Final = "gateway"
 """What this source connects to. Sentences contain it as `{server}`, so that they also fit other sources."""
 MAX_DETAIL_CHARACTERS: Final = 200
 
 _MESSAGES: Final[dict[Cause, tuple[str, str]]] = {
     Cause.NONE: ("", ""),
-    Cause.ASKED: (_("Disconnected by you."), ""),
-    Cause.UNKNOWN_HOST: (_("Host not found (DNS)."), _("Check the address and your network connection.")),
+    Cause.ASKED: ("Disconnected by you.", ""),
+    Cause.UNKNOWN_HOST: ("Host not found (DNS).", "Check the address and your network connection."),
     Cause.REFUSED: (
-        _("Connection refused: nothing is listening on that port."),
-        _("Check the port, and that the {server} is running."),
+        "Connection refused: nothing is listening on that port.",
+        "Check the port, and that the {server} is running.",
     ),
-    Cause.UNREACHABLE: (_("{server} unreachable."), _("Check the network path to the {server}.")),
-    Cause.TIMEOUT: (_("Connection timed out."), _("Check the address; a firewall may be dropping packets.")),
+    Cause.UNREACHABLE: ("{server} unreachable.", "Check the network path to the {server}."),
+    Cause.TIMEOUT: ("Connection timed out.", "Check the address; a firewall may be dropping packets."),
     Cause.TLS: (
-        _("TLS connection failed."),
-        _(
+        "TLS connection failed.",
+        (
             "Set a CA file for its certificate, and use the host name in the certificate, or set that as the TLS "
             "server name. If the port has no TLS, use http://."
         ),
     ),
     Cause.PROXY: (
-        _("The proxy did not connect to the {server}."),
-        _("Check HTTPS_PROXY, or add the host to NO_PROXY to connect without the proxy."),
+        "The proxy did not connect to the {server}.",
+        "Check HTTPS_PROXY, or add the host to NO_PROXY to connect without the proxy.",
     ),
     Cause.PLAIN_TEXT: (
-        _("Blocked: your password or token would be sent unencrypted."),
-        _("Use https://, or allow an unencrypted connection to this host."),
+        "Blocked: your password or token would be sent unencrypted.",
+        "Use https://, or allow an unencrypted connection to this host.",
     ),
-    Cause.BAD_CREDENTIALS: (_("Login failed: wrong username, password or token."), _("Check them, and sign in again.")),
-    Cause.TOO_MANY_LOGINS: (_("Too many failed logins."), _("Wait a few minutes, then try again.")),
+    Cause.BAD_CREDENTIALS: ("Login failed: wrong username, password or token.", "Check them, and sign in again."),
+    Cause.TOO_MANY_LOGINS: ("Too many failed logins.", "Wait a few minutes, then try again."),
     Cause.REST_REFUSED: (
-        _("The {server} refuses REST requests, so some data is missing."),
-        _("Sign in again. If that does not help, check that this user is an administrator."),
+        "The {server} refuses REST requests, so some data is missing.",
+        "Sign in again. If that does not help, check that this user is an administrator.",
     ),
     Cause.NOT_ADMIN: (
-        _("Access denied: this {server} requires the admin role."),
-        _("Sign in as an administrator."),
+        "Access denied: this {server} requires the admin role.",
+        "Sign in as an administrator.",
     ),
     Cause.NOT_FOUND: (
-        _("Not found (404): wrong path, or the {server} does not know this node."),
-        _("Check host, port and path of the address."),
+        "Not found (404): wrong path, or the {server} does not know this node.",
+        "Check host, port and path of the address.",
     ),
     Cause.NOT_HELIOS: (
-        _("This is not a Helios {server}."),
-        _("Check the port, and whether it should be https:// instead of http://."),
+        "This is not a Helios {server}.",
+        "Check the port, and whether it should be https:// instead of http://.",
     ),
     Cause.SERVER_ERROR: (
-        _("The {server} returned a server error (5xx)."),
-        _("If it persists, check the {server}'s log."),
+        "The {server} returned a server error (5xx).",
+        "If it persists, check the {server}'s log.",
     ),
-    Cause.SERVER_CLOSED: (_("The {server} closed the connection."), _("If it persists, check the {server}'s log.")),
-    Cause.LOGIN_EXPIRED: (_("Your session expired."), _("Sign in again.")),
+    Cause.SERVER_CLOSED: ("The {server} closed the connection.", "If it persists, check the {server}'s log."),
+    Cause.LOGIN_EXPIRED: ("Your session expired.", "Sign in again."),
     Cause.REVOKED: (
-        _("Your session was revoked: signed out elsewhere, or access removed."),
-        _("Sign in again. If that fails, ask the {server}'s administrator."),
+        "Your session was revoked: signed out elsewhere, or access removed.",
+        "Sign in again. If that fails, ask the {server}'s administrator.",
     ),
     Cause.TOO_SLOW: (
-        _("Disconnected: this client could not keep up, and messages were dropped."),
-        _("If it persists, turn off subscriptions you do not need, or check the load of this machine."),
+        "Disconnected: this client could not keep up, and messages were dropped.",
+        "If it persists, turn off subscriptions you do not need, or check the load of this machine.",
     ),
     Cause.TOO_MANY: (
-        _("Disconnected: rate limit exceeded."),
-        _("It reconnects after a pause. If it persists, please report this bug."),
+        "Disconnected: rate limit exceeded.",
+        "It reconnects after a pause. If it persists, please report this bug.",
     ),
     Cause.SILENT: (
-        _("Connection timed out: no data and no reply to pings."),
-        _("Check the network path to the {server}, and that it is running."),
+        "Connection timed out: no data and no reply to pings.",
+        "Check the network path to the {server}, and that it is running.",
     ),
     Cause.HUB_NOT_RUNNING: (
-        _("Connected, but the {server} sends nothing: its WebSocket hub is not running."),
-        _("Restart the {server}, and make sure that it starts its WebSocket hub (Gateway.Start)."),
+        "Connected, but the {server} sends nothing: its WebSocket hub is not running.",
+        "Restart the {server}, and make sure that it starts its WebSocket hub (Gateway.Start).",
     ),
     Cause.RAFT_NOT_ENABLED: (
-        _("Connected, but Raft is not enabled on this node."),
-        _("Start the node with Raft enabled, or connect to the {server} of another node."),
+        "Connected, but Raft is not enabled on this node.",
+        "Start the node with Raft enabled, or connect to the {server} of another node.",
     ),
     Cause.NO_STATUS: (
-        _("Connected, but no status received."),
-        _("Check the {server}'s log for status errors; Raft may be disabled."),
+        "Connected, but no status received.",
+        "Check the {server}'s log for status errors; Raft may be disabled.",
     ),
     Cause.STATUS_BY_REST: (
-        _("No status over WebSocket; polling over REST instead."),
-        _("Short events between two polls may be missed. Check the {server}'s log."),
+        "No status over WebSocket; polling over REST instead.",
+        "Short events between two polls may be missed. Check the {server}'s log.",
     ),
     Cause.SOCKET_BLOCKED: (
-        _("WebSocket blocked; polling over REST every few seconds."),
-        _("Let the proxy forward WebSocket upgrades for /ws/cluster, or bypass it."),
+        "WebSocket blocked; polling over REST every few seconds.",
+        "Let the proxy forward WebSocket upgrades for /ws/cluster, or bypass it.",
     ),
     Cause.MESSAGE_TOO_BIG: (
-        _("The {server} sent a message that is too large; it was ignored."),
-        _("Turn off subscriptions you do not need, and check the {server} for unusually many members or metrics."),
+        "The {server} sent a message that is too large; it was ignored.",
+        "Turn off subscriptions you do not need, and check the {server} for unusually many members or metrics.",
     ),
     Cause.SLEPT: (
-        _("Disconnected: this machine was asleep or frozen."),
-        _("It reconnects by itself; the missing time shows as a gap."),
+        "Disconnected: this machine was asleep or frozen.",
+        "It reconnects by itself; the missing time shows as a gap.",
     ),
     Cause.INTERNAL_ERROR: (
-        _("Disconnected: internal error in Helios Desktop."),
-        _("It reconnects after a pause. The log has the details; please report this bug."),
+        "Disconnected: internal error in Helios Desktop.",
+        "It reconnects after a pause. The log has the details; please report this bug.",
     ),
 }
 _NEXT_STEPS: Final = {
-    "requires a client certificate": _("Set a client certificate and its key."),
-    "certificate has expired": _("Renew the certificate of the {server}."),
-    "the port may require https": _("If the port requires TLS, use https://, or etcds:// for etcd."),
+    "requires a client certificate": "Set a client certificate and its key.",
+    "certificate has expired": "Renew the certificate of the {server}.",
+    "the port may require https": "If the port requires TLS, use https://, or etcds:// for etcd.",
 }
 """By a part of the detail: more exact than that of the cause."""
 
@@ -188,9 +187,9 @@ def explain(cause: Cause, detail: str, server: str = SERVER) -> FailureMessage:
     sentence = sentence.format(server=server)
     sentence = sentence[:1].upper() + sentence[1:]
     if cause is Cause.TOO_MANY_LOGINS and detail:
-        return FailureMessage(sentence, _("Try again in {time}.").format(time=detail))
+        return FailureMessage(sentence, f"Try again in {detail}.")
     if detail and sentence and detail.lower() not in sentence.lower():
-        sentence = _("{sentence} ({detail})").format(sentence=sentence.removesuffix("."), detail=detail) + "."
+        sentence = f"{sentence.removesuffix('.')} ({detail})."
     return FailureMessage(sentence or detail, next_step)
 
 
