@@ -70,34 +70,34 @@ docs: venv
 
 screenshots: venv
 	QT_QPA_PLATFORM=offscreen .venv/bin/python -m tests.qt.pictures docs/pictures
-	QT_QPA_PLATFORM=offscreen .venv/bin/python -m tests.gallery.style docs/pictures
+	QT_QPA_PLATFORM=offscreen .venv/bin/python -m tests.tools.gallery.style docs/pictures
 
 bench: venv
-	@.venv/bin/python -m tests.benchmarks $(ARGS)
+	@.venv/bin/python -m tests.tools.benchmarks $(ARGS)
 
 gallery: venv
-	.venv/bin/python -m tests.gallery
+	.venv/bin/python -m tests.tools.gallery
 
 monkey: venv
-	.venv/bin/python -m tests.monkey
+	.venv/bin/python -m tests.tools.monkey
 
 fuzz: venv
 	HELIOS_FUZZ=1 .venv/bin/pytest -n 2 -m slow --timeout 1800
 
 chaos: venv
-	@.venv/bin/python -m tests.nats.chaos
+	@.venv/bin/python -m tests.e2e.nats.chaos
 
 truth: venv
-	@PYTHONPATH=packaging .venv/bin/python -m tests.truth $(ARGS)
+	@PYTHONPATH=packaging .venv/bin/python -m tests.tools.truth $(ARGS)
 
 mutants: venv
-	nice .venv/bin/python -m tests.mutation $(ONLY)
+	nice .venv/bin/python -m tests.tools.mutation $(ONLY)
 
 hostile: venv
-	HELIOS_HOSTILE=1 .venv/bin/pytest tests/hostile
+	HELIOS_HOSTILE=1 .venv/bin/pytest tests/e2e/attacks
 
 soak: venv
-	.venv/bin/python -m tests.hostile.soak
+	.venv/bin/python -m tests.e2e.attacks.soak
 
 package:
 	@packaging/make-packages.sh

@@ -1,6 +1,6 @@
 """How Sphinx builds these pages: `make docs`."""
 
-from helios_desktop.version import program_version
+from helios_desktop.core.system.version import program_version
 
 project = "Helios Desktop"
 copyright = "the authors of Helios Desktop"  # noqa: A001 - Sphinx's name

@@ -6,7 +6,7 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from helios_desktop.terminal import escaped_output
+from helios_desktop.core.system.terminal import escaped_output
 
 INTERRUPTED = 130
 
@@ -32,16 +32,16 @@ def main() -> int:
 def _run() -> int:
     if sys.argv[1:] == ["--version"]:
         # Scripts use this option often, so it does not load the rest of the program.
-        from helios_desktop.version import print_version  # noqa: PLC0415 - see above
+        from helios_desktop.core.system.version import print_version  # noqa: PLC0415 - see above
 
         print_version()
         return 0
     try:
-        from helios_desktop.root import use_own_folders  # noqa: PLC0415 - not needed for --version
+        from helios_desktop.core.system.root import use_own_folders  # noqa: PLC0415 - not needed for --version
 
         # Before any library reads the environment.
         use_own_folders("helios-desktop")
-        from helios_desktop.app.main import main as run  # noqa: PLC0415 - it takes a while to load
+        from helios_desktop.cli.main import main as run  # noqa: PLC0415 - it takes a while to load
 
         return run()
     except KeyboardInterrupt:

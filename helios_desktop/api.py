@@ -20,17 +20,17 @@ from helios_desktop.cli.options import SourceOptions
 from helios_desktop.cli.output import CommandError
 from helios_desktop.cli.source import MissingLoginError, resolve_target
 from helios_desktop.cli.watch import FirstConnection
-from helios_desktop.cluster.health import ClusterHealth, Health, MemberHealth, Reachability, Reason, assess
-from helios_desktop.cluster.state import Role
-from helios_desktop.config.saved_clusters import Profiles
-from helios_desktop.config.secrets import Secrets
-from helios_desktop.events.event import Event, Incident, IncidentCause
-from helios_desktop.events.event_types import Severity
-from helios_desktop.export.event_json import event_record
-from helios_desktop.monitor.clock import make_clock
-from helios_desktop.monitor.monitor import Monitor
-from helios_desktop.observation import Observation
-from helios_desktop.tasks import in_background
+from helios_desktop.core.cluster.health import ClusterHealth, Health, MemberHealth, Reachability, Reason, assess
+from helios_desktop.core.cluster.state import Role
+from helios_desktop.core.config.saved_clusters import Profiles
+from helios_desktop.core.config.secrets import Secrets
+from helios_desktop.core.export.event_json import event_record
+from helios_desktop.core.model.event import Event, Incident, IncidentCause
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.system.tasks import in_background
 
 __all__ = [
     "Cluster",

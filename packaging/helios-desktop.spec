@@ -19,7 +19,7 @@ ROOT = Path(SPECPATH).parent  # noqa: F821 - given by PyInstaller
 VERSION = next(iter((ROOT / "dist").glob("helios_desktop-*.whl"))).name.split("-")[1]
 
 DISTRIBUTIONS = ("helios-desktop", *bundled_distributions())
-PROGRAMS = {"helios-desktop": "helios_desktop/__main__.py", "helios-gateway": "helios_desktop/app/gateway.py"}
+PROGRAMS = {"helios-desktop": "helios_desktop/__main__.py", "helios-gateway": "server/helios_gateway/__main__.py"}
 
 # Imported by some dependency, but never used here.
 EXCLUDED = ["IPython", "matplotlib", "pyarrow", "pytest", "scipy", "setuptools", "tkinter"]

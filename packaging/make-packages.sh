@@ -58,7 +58,7 @@ quietly hatchling build
 quietly python -m pip install --no-deps --force-reinstall "dist/helios_desktop-$VERSION-py3-none-any.whl"
 
 # PyInstaller only warns about libraries that it cannot find, and the window would not start.
-missing=$(QT_QPA_PLATFORM=xcb python -m helios_desktop.doctor.system_libraries)
+missing=$(QT_QPA_PLATFORM=xcb python -m helios_desktop.core.system.system_libraries)
 [ -z "$missing" ] || fail "Libraries for the packages are missing. On Debian or Ubuntu: sudo apt-get install --no-install-recommends $missing"
 
 step "Icons, man pages and completion"

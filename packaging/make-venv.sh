@@ -39,7 +39,7 @@ if ! same "$venv/.described" "$described"; then
     echo "$described" >"$venv/.described"
 fi
 
-packages=$("$venv/bin/python" -m helios_desktop.doctor.system_libraries)
+packages=$("$venv/bin/python" -m helios_desktop.core.system.system_libraries)
 if [ -n "$packages" ]; then
     if [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null 2>&1; then
         echo "Installing the system libraries that Qt needs: $packages"

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any, Final, NoReturn
 from urllib.parse import unquote
 
+from helios_desktop.cli.diagnostics import LOOK
 from helios_desktop.cli.options import (
     BugReportOptions,
     ChangesOptions,
@@ -34,16 +35,15 @@ from helios_desktop.cli.options import (
     command_like,
 )
 from helios_desktop.cli.output import ExitCode
-from helios_desktop.doctor.diagnostics import LOOK
-from helios_desktop.doctor.log_file import LEVELS
-from helios_desktop.events.event_filter import EventFilter
-from helios_desktop.events.event_types import PERIODIC_TYPES, Severity
-from helios_desktop.export.events_file import Format
-from helios_desktop.journal.database import RECORDING_SUFFIX
-from helios_desktop.monitor.time_arguments import BeforeEnd, Instant, InstantError, parse_instant, parse_span
-from helios_desktop.protocol.timestamps import NS
-from helios_desktop.sources.helios.address import is_link
-from helios_desktop.version import print_version
+from helios_desktop.core.export.events_file import Format
+from helios_desktop.core.journal.database import RECORDING_SUFFIX
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.event_types import PERIODIC_TYPES, Severity
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.recordings.time_arguments import BeforeEnd, Instant, InstantError, parse_instant, parse_span
+from helios_desktop.core.sources.address import is_link
+from helios_desktop.core.system.log_file import LEVELS
+from helios_desktop.core.system.version import print_version
 
 PROGRAM: Final = "helios-desktop"
 _MAX_NODES: Final = 9

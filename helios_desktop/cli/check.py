@@ -7,6 +7,9 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import aclosing
 from typing import Final, TextIO
 
+from helios_desktop.cli.bundle import BundleFile, entries, write_bundle
+from helios_desktop.cli.diagnostics import DiagnosticResult, DiagnosticStep, Machine, examine
+from helios_desktop.cli.diagnostics import step_name as diagnostic_name
 from helios_desktop.cli.options import BugReportOptions, CheckOptions
 from helios_desktop.cli.output import (
     CommandError,
@@ -21,20 +24,17 @@ from helios_desktop.cli.output import (
     printable,
     write_all,
 )
-from helios_desktop.config.settings import AlertSettings
-from helios_desktop.config.settings_file import SettingsFile
-from helios_desktop.doctor.bundle import BundleFile, entries, write_bundle
-from helios_desktop.doctor.diagnostics import DiagnosticResult, DiagnosticStep, Machine, examine
-from helios_desktop.doctor.diagnostics import step_name as diagnostic_name
-from helios_desktop.export.atomic_file import ExportError
-from helios_desktop.export.events_file import json_line
-from helios_desktop.journal.recording import RecordingError
-from helios_desktop.monitor.check import STATUS_WITHIN_S, CheckResult, CheckStep, Outcome, check, step_name
-from helios_desktop.monitor.cluster_config import ClusterConfig
-from helios_desktop.monitor.monitor import Monitor
-from helios_desktop.monitor.notifications import Notifier, TargetResult, target_name
-from helios_desktop.observation import Observation
-from helios_desktop.tasks import in_background
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.config.settings import AlertSettings
+from helios_desktop.core.config.settings_file import SettingsFile
+from helios_desktop.core.export.events_file import json_line
+from helios_desktop.core.journal.recording import RecordingError
+from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.monitor.notifications import Notifier, TargetResult, target_name
+from helios_desktop.core.sources.check import STATUS_WITHIN_S, CheckResult, CheckStep, Outcome, check, step_name
+from helios_desktop.core.system.atomic_file import ExportError
+from helios_desktop.core.system.tasks import in_background
 
 _SIGNS: Final = {Outcome.OK: "✓", Outcome.FAILED: "✗", Outcome.SKIPPED: "–", Outcome.NOTE: "!"}
 _ASCII_SIGNS: Final = {Outcome.OK: "+", Outcome.FAILED: "x", Outcome.SKIPPED: "-", Outcome.NOTE: "!"}

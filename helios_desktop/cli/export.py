@@ -11,11 +11,11 @@ from helios_desktop.cli.output import CommandError, ExitCode, StopReason, print_
 from helios_desktop.cli.record import RecordedCluster, record_live
 from helios_desktop.cli.recordings import resolve_range
 from helios_desktop.cli.tail import unknown_types_warning
-from helios_desktop.events.event_filter import EventFilter, PatternError
-from helios_desktop.export.atomic_file import ExportError, IsCancelled, Progress, check_writable
-from helios_desktop.export.events_file import Format, Wanted, check_format, write_export
-from helios_desktop.export.source import EventSource
-from helios_desktop.journal.recording import RecordingError
+from helios_desktop.core.export.events_file import Format, Wanted, check_format, write_export
+from helios_desktop.core.export.source import EventSource
+from helios_desktop.core.journal.recording import RecordingError
+from helios_desktop.core.model.event_filter import EventFilter, PatternError
+from helios_desktop.core.system.atomic_file import ExportError, IsCancelled, Progress, check_writable
 
 _WRITE_ERRORS: Final = (ExportError, RecordingError, PatternError)
 
@@ -84,7 +84,7 @@ def _report_writer(options: ExportOptions) -> WriteFile:
         recording: Path, events: EventFilter, progress: Progress, is_cancelled: IsCancelled, *, is_complete: bool
     ) -> int:
         # It loads Jinja, which all other commands can do without.
-        from helios_desktop.export.report import write_report  # noqa: PLC0415 - see above
+        from helios_desktop.core.export.report import write_report  # noqa: PLC0415 - see above
 
         del is_complete  # the report shows its time range
         write_report(

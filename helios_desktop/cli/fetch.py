@@ -18,18 +18,18 @@ from helios_desktop.cli.output import (
     run_job,
 )
 from helios_desktop.cli.record import SAVE_ERRORS, check_new_recording, print_saved
-from helios_desktop.export.atomic_file import write_error
-from helios_desktop.monitor.cluster_config import ClusterConfig
-from helios_desktop.monitor.fetching import fetch_parts
-from helios_desktop.monitor.recordings import Maker, merge
-from helios_desktop.monitor.time_arguments import BeforeEnd, Instant, InstantError, resolve
-from helios_desktop.observation import Cause
-from helios_desktop.protocol.rest import LOGIN_PATHS
-from helios_desktop.protocol.timestamps import NS, format_timestamp
-from helios_desktop.root import check_owner
-from helios_desktop.sources.helios.failures import CallError, Failure, explain
-from helios_desktop.sources.helios.gateway import GatewayClient
-from helios_desktop.version import program_version
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.model.timestamps import NS, format_timestamp
+from helios_desktop.core.recordings.fetching import fetch_parts
+from helios_desktop.core.recordings.saving import Maker, merge
+from helios_desktop.core.recordings.time_arguments import BeforeEnd, Instant, InstantError, resolve
+from helios_desktop.core.sources.failures import CallError, Failure, explain
+from helios_desktop.core.sources.helios.client import GatewayClient
+from helios_desktop.core.sources.helios.rest import LOGIN_PATHS
+from helios_desktop.core.system.atomic_file import write_error
+from helios_desktop.core.system.root import check_owner
+from helios_desktop.core.system.version import program_version
 
 _DAY_NS: Final = 86_400 * NS
 

@@ -11,22 +11,22 @@ from helios_desktop.cli.output import ExitCode, Output, is_utf_8, print_message,
 from helios_desktop.cli.record import SAVE_ERRORS
 from helios_desktop.cli.recordings import resolve_range
 from helios_desktop.cli.tail import Listener, line_start, line_stream, print_live
-from helios_desktop.cluster.incidents import open_incident_events
-from helios_desktop.events.event import Event, Incident, duration_text, summary
-from helios_desktop.events.event_filter import EventFilter
-from helios_desktop.events.incidents import INCIDENT_TYPES, IncidentRow, incident_rows
-from helios_desktop.export.atomic_file import IsCancelled, Progress
-from helios_desktop.export.events_file import json_line
-from helios_desktop.export.source import EventSource
-from helios_desktop.journal.copying import Within
-from helios_desktop.journal.recording import opened
-from helios_desktop.monitor.monitor import Monitor
-from helios_desktop.monitor.recordings import Maker, needs_rebuild, rebuild
-from helios_desktop.monitor.state_at import state_before
-from helios_desktop.observation import Observation
-from helios_desktop.protocol.timestamps import NS
-from helios_desktop.terminal import escaped
-from helios_desktop.version import program_version
+from helios_desktop.core.cluster.incidents import open_incident_events
+from helios_desktop.core.export.events_file import json_line
+from helios_desktop.core.export.source import EventSource
+from helios_desktop.core.journal.copying import Within
+from helios_desktop.core.journal.recording import opened
+from helios_desktop.core.model.event import Event, Incident, duration_text, summary
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.incident_list import INCIDENT_TYPES, IncidentRow, incident_rows
+from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.recordings.saving import Maker, needs_rebuild, rebuild
+from helios_desktop.core.recordings.state_at import state_before
+from helios_desktop.core.system.atomic_file import IsCancelled, Progress
+from helios_desktop.core.system.terminal import escaped
+from helios_desktop.core.system.version import program_version
 
 
 async def print_incidents(monitor: Monitor, options: TailOptions, *, out: TextIO, err: TextIO, colour: bool) -> int:

@@ -8,11 +8,11 @@ from enum import StrEnum
 from pathlib import Path
 from typing import Final
 
-from helios_desktop.events.event_filter import EventFilter
-from helios_desktop.export.events_file import Format
-from helios_desktop.monitor.check import WATCH_S
-from helios_desktop.monitor.time_arguments import Instant
-from helios_desktop.sources.registry import SOURCES
+from helios_desktop.core.export.events_file import Format
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.recordings.time_arguments import Instant
+from helios_desktop.core.sources.check import WATCH_S
+from helios_desktop.core.sources.registry import SOURCES
 
 
 class Command(StrEnum):

@@ -10,9 +10,9 @@ from enum import Enum, IntEnum, auto
 from types import FrameType
 from typing import Any, Final, TextIO, TypeVar
 
-from helios_desktop.export.atomic_file import IsCancelled, Progress, in_background
-from helios_desktop.observation import Cause
-from helios_desktop.terminal import escaped, unescaped
+from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.system.atomic_file import IsCancelled, Progress, in_background
+from helios_desktop.core.system.terminal import escaped, unescaped
 
 _WAKE_UP_INTERVAL_S: Final = 0.2
 # Windows has neither SIGHUP nor SIGQUIT.

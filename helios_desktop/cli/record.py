@@ -10,11 +10,8 @@ from typing import Final, TextIO
 from helios_desktop.cli.options import RecordOptions
 from helios_desktop.cli.output import CommandError, CommandResult, ExitCode, ProgressLine, print_message, run_job
 from helios_desktop.cli.watch import EventCounters, Watch
-from helios_desktop.cluster.checkpoint import FOLD_VERSION
-from helios_desktop.events.event import Event
-from helios_desktop.export.atomic_file import ExportError, check_writable
-from helios_desktop.i18n import plural
-from helios_desktop.journal.database import (
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.journal.database import (
     FAILURES,
     beside,
     has_put_back,
@@ -24,9 +21,9 @@ from helios_desktop.journal.database import (
     remove,
     remove_lock,
 )
-from helios_desktop.journal.reader import JournalReader
-from helios_desktop.journal.recorder import Recorder
-from helios_desktop.journal.recording import (
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.journal.recorder import Recorder
+from helios_desktop.core.journal.recording import (
     BETWEEN_RUNS,
     LET_GO,
     MANIFEST,
@@ -38,16 +35,19 @@ from helios_desktop.journal.recording import (
     find_manifest,
     unreadable,
 )
-from helios_desktop.journal.retention import RetentionLimits
-from helios_desktop.journal.writer import Writer
-from helios_desktop.journal.writer_thread import Opening, RecorderRun
-from helios_desktop.monitor.cluster_config import ClusterConfig
-from helios_desktop.monitor.monitor import Monitor
-from helios_desktop.monitor.recordings import Maker, save
-from helios_desktop.observation import Observation
-from helios_desktop.protocol.timestamps import NS
-from helios_desktop.tasks import Tasks
-from helios_desktop.version import program_version
+from helios_desktop.core.journal.retention import RetentionLimits
+from helios_desktop.core.journal.writer import Writer
+from helios_desktop.core.journal.writer_thread import Opening
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.monitor.recorded import run_of
+from helios_desktop.core.recordings.saving import Maker, save
+from helios_desktop.core.system.atomic_file import ExportError, check_writable
+from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.core.system.version import program_version
 
 SAVE_ERRORS: Final = (RecordingError, CancelledError)
 """What the functions that save a recording raise."""
@@ -200,16 +200,6 @@ async def record_live(
         raise result.error
     status = recorder.status
     return RecordingResult(result, counters.summary(), lost, status.problem, status.set_aside)
-
-
-def run_of(target: ClusterConfig, now_ns: int) -> RecorderRun:
-    """Return the description of a recording session that starts now."""
-    about = {
-        "cluster": target.name,
-        "environment": target.environment,
-        "sources": "\n".join(str(address) for address in target.addresses),
-    }
-    return RecorderRun(now_ns, program_version(), FOLD_VERSION, about)
 
 
 class _RecordingProgress:

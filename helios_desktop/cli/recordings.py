@@ -28,21 +28,19 @@ from helios_desktop.cli.output import (
 from helios_desktop.cli.record import SAVE_ERRORS, check_new_recording, print_saved
 from helios_desktop.cli.tail import SEVERITY_SIGNS, line_formatter, line_stream, raw_line, unknown_types_warning
 from helios_desktop.cli.watch import is_message
-from helios_desktop.cluster.diff import difference
-from helios_desktop.cluster.state import ClusterState
-from helios_desktop.events.event import Gap, timestamp_or_none
-from helios_desktop.export.atomic_file import IsCancelled, Progress, in_background
-from helios_desktop.export.changes import change_lines, change_record, missing_data_warning
-from helios_desktop.export.events_file import json_line
-from helios_desktop.export.formatting import Clock
-from helios_desktop.export.meta import notes_record, span_record, states_of
-from helios_desktop.export.source import EVERYTHING, EventSource, SourceReader
-from helios_desktop.journal.bulk_reader import Passage, snapshot
-from helios_desktop.journal.copying import Within
-from helios_desktop.journal.database import DamagedError, size_of
-from helios_desktop.journal.notes import Note
-from helios_desktop.journal.reader import LAST, Extent, JournalReader, RunRow
-from helios_desktop.journal.recording import (
+from helios_desktop.core.cluster.diff import difference
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.export.changes import change_lines, change_record, missing_data_warning
+from helios_desktop.core.export.events_file import json_line
+from helios_desktop.core.export.formatting import Clock
+from helios_desktop.core.export.meta import notes_record, span_record, states_of
+from helios_desktop.core.export.source import EVERYTHING, EventSource, SourceReader
+from helios_desktop.core.journal.bulk_reader import Passage, snapshot
+from helios_desktop.core.journal.copying import Within
+from helios_desktop.core.journal.database import DamagedError, size_of
+from helios_desktop.core.journal.notes import Note
+from helios_desktop.core.journal.reader import LAST, Extent, JournalReader, RunRow
+from helios_desktop.core.journal.recording import (
     Manifest,
     MissingSpan,
     RecordingError,
@@ -51,12 +49,14 @@ from helios_desktop.journal.recording import (
     read_manifest,
     unreadable,
 )
-from helios_desktop.monitor.recordings import Maker, Rebuilt, merge, rebuild, save
-from helios_desktop.monitor.state_at import EmptyError, known_ns, state_then
-from helios_desktop.monitor.time_arguments import BeforeEnd, InstantError, resolve
-from helios_desktop.observation import Observation
-from helios_desktop.protocol.timestamps import NS
-from helios_desktop.version import program_version
+from helios_desktop.core.model.event import Gap, timestamp_or_none
+from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.recordings.saving import Maker, Rebuilt, merge, rebuild, save
+from helios_desktop.core.recordings.state_at import EmptyError, known_ns, state_then
+from helios_desktop.core.recordings.time_arguments import BeforeEnd, InstantError, resolve
+from helios_desktop.core.system.atomic_file import IsCancelled, Progress, in_background
+from helios_desktop.core.system.version import program_version
 
 T = TypeVar("T")
 

@@ -16,9 +16,7 @@ from typing import Final, TextIO
 
 from helios_desktop.cli.options import SourceOptions
 from helios_desktop.cli.output import CommandError, ExitCode
-from helios_desktop.config.saved_clusters import Profile, ProfileError, Profiles
-from helios_desktop.config.secrets import Secrets
-from helios_desktop.monitor.cluster_config import (
+from helios_desktop.core.config.cluster_config import (
     CertificateFiles,
     ClusterConfig,
     TrustError,
@@ -27,11 +25,13 @@ from helios_desktop.monitor.cluster_config import (
     needs_login,
     trust,
 )
-from helios_desktop.observation import Cause
-from helios_desktop.sources.helios.address import Address, AddressError, parse_addresses, parse_server_name, short_name
-from helios_desktop.sources.helios.credentials import Credentials, clean_token
-from helios_desktop.sources.helios.failures import explain
-from helios_desktop.sources.registry import SOURCES
+from helios_desktop.core.config.saved_clusters import Profile, ProfileError, Profiles
+from helios_desktop.core.config.secrets import Secrets
+from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.sources.address import Address, AddressError, parse_addresses, parse_server_name, short_name
+from helios_desktop.core.sources.credentials import Credentials, clean_token
+from helios_desktop.core.sources.failures import explain
+from helios_desktop.core.sources.registry import SOURCES
 
 _PASSWORD_VARIABLE: Final = "HELIOS_PASSWORD"  # noqa: S105 - the variable's name
 _TOKEN_VARIABLE: Final = "HELIOS_TOKEN"  # noqa: S105 - the variable's name

@@ -13,20 +13,20 @@ from helios_desktop.cli.output import (
     exit_code_for,
     printable,
 )
-from helios_desktop.cluster.connection_stats import silence
-from helios_desktop.cluster.role_history import leaderless_ns, leads, unknown_ns
-from helios_desktop.cluster.state import ClusterState, ObserverState
-from helios_desktop.events.event import Event
-from helios_desktop.export.meta import quality_lines
-from helios_desktop.i18n import plural
-from helios_desktop.monitor.monitor import Monitor
-from helios_desktop.observation import RECEIVING, Cause, ClockChange, Kind, Observation, Phase
-from helios_desktop.protocol.messages import Malformed, ServerError
-from helios_desktop.protocol.subscription import Topic
-from helios_desktop.protocol.timestamps import NS
-from helios_desktop.sources.helios.failures import explain
-from helios_desktop.sources.registry import READERS
-from helios_desktop.terminal import escaped_line
+from helios_desktop.core.cluster.connection_stats import silence
+from helios_desktop.core.cluster.role_history import leaderless_ns, leads, unknown_ns
+from helios_desktop.core.cluster.state import ClusterState, ObserverState
+from helios_desktop.core.export.meta import quality_lines
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.messages import Malformed, ServerError
+from helios_desktop.core.model.observation import RECEIVING, Cause, ClockChange, Kind, Observation, Phase
+from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.sources.failures import explain
+from helios_desktop.core.sources.helios.subscription import Topic
+from helios_desktop.core.sources.registry import READERS
+from helios_desktop.core.system.terminal import escaped_line
 
 FIRST_STATUS_TIMEOUT_S: Final = 13.0
 """Two status periods of a gateway, and a second more than a session waits for its first response."""

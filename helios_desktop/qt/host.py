@@ -3,15 +3,15 @@
 from pathlib import Path
 from typing import TYPE_CHECKING, Protocol
 
-from helios_desktop.config.saved_clusters import Profile, Profiles
-from helios_desktop.config.secrets import Secrets
-from helios_desktop.doctor.crash_log import CrashLog
-from helios_desktop.monitor.cluster_config import ClusterConfig, DemoAccess
-from helios_desktop.monitor.fleet import OpenCluster
+from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
+from helios_desktop.core.config.saved_clusters import Profile, Profiles
+from helios_desktop.core.config.secrets import Secrets
+from helios_desktop.core.monitor.fleet import OpenCluster
+from helios_desktop.core.system.crash_log import CrashLog
 from helios_desktop.qt.live_settings import LiveSettings
 
 if TYPE_CHECKING:
-    from helios_desktop.doctor.diagnostics import Machine
+    from helios_desktop.cli.diagnostics import Machine
 
 
 class AppInterface(Protocol):

@@ -9,9 +9,9 @@ from typing import Final
 from PySide6.QtCore import QElapsedTimer, QEvent, QObject, Qt, QTimer, Signal
 from PySide6.QtWidgets import QWidget
 
-from helios_desktop.events.event import Event
-from helios_desktop.events.event_types import PERIODIC_TYPES
-from helios_desktop.observation import Kind, Observation
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.event_types import PERIODIC_TYPES
+from helios_desktop.core.model.observation import Kind, Observation
 
 FRAME_MS: Final = 33
 QUIET_MS: Final = 200

@@ -4,10 +4,10 @@ from typing import Final
 
 from PySide6.QtCore import QObject, Signal
 
-from helios_desktop.cluster.health import ClusterHealth, Health, assess, health_since_ns
-from helios_desktop.cluster.state import ClusterState
-from helios_desktop.monitor.cluster_source import ClusterSource
-from helios_desktop.monitor.replay import Replay
+from helios_desktop.core.cluster.health import ClusterHealth, Health, assess, health_since_ns
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.monitor.cluster_source import ClusterSource
+from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.wording.connection_text import standing
 from helios_desktop.qt.wording.times import NS, TimeStyle

@@ -8,7 +8,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NoReturn
 
-from helios_desktop.terminal import escaped_output
+from helios_desktop.core.system.terminal import escaped_output
 from helios_gateway.accounts.account_database import AccountDatabase, AccountFileError, StoredAccount, default_path
 from helios_gateway.accounts.accounts import MAX_PASSWORD_BYTES, AccountRole, Passwords, password_error, username_error
 
@@ -71,8 +71,8 @@ def _print_config() -> int:
 
 
 def _serve(options: argparse.Namespace, open_clusters: "OpenClusters | None") -> int:
+    from helios_gateway.admission.certificates import CertificateError  # noqa: PLC0415 - slow, see `_run`
     from helios_gateway.admission.connections import PortError  # noqa: PLC0415 - slow, see `_run`
-    from helios_gateway.certificates import CertificateError  # noqa: PLC0415 - slow, see `_run`
     from helios_gateway.config_reading import ConfigError  # noqa: PLC0415 - slow, see `_run`
     from helios_gateway.service import SourceError, open_simulated, serve  # noqa: PLC0415 - slow, see `_run`
 

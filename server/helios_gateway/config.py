@@ -7,7 +7,7 @@ from msgspec import Meta, Struct
 
 from helios_gateway.accounts.auth import TokenLifetimes
 from helios_gateway.admission.limits import Limits
-from helios_gateway.simulation.simulation import MAX_NODES
+from helios_gateway.demo.simulation.simulation import MAX_NODES
 
 LogLevel = Literal["debug", "info", "warning", "error"]
 LogFormat = Literal["text", "json"]

@@ -22,11 +22,11 @@ from urllib.parse import urlsplit
 
 import msgspec
 
-from helios_desktop.root import UntrustedError, check_trusted
+from helios_desktop.core.system.root import UntrustedError, check_trusted
 from helios_gateway.accounts.account_database import may_exist
 from helios_gateway.admission.rates import MAX_PORT, is_loopback
 from helios_gateway.config import PATH_KEYS, Config, KeyPath
-from helios_gateway.simulation.simulation import MAX_NODES
+from helios_gateway.demo.simulation.simulation import MAX_NODES
 
 _DOCSTRING_ENTRY: Final = re.compile(r"^(?P<names>\w+(?:, \w+)*): +(?P<text>\S.*(?:\n {2,}\S.*)*)", re.MULTILINE)
 _NOT_AS_ROOT: Final = "run the gateway as that user, or move the file to a folder that only root can change"

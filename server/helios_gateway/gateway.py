@@ -16,23 +16,23 @@ from urllib.parse import quote
 from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler, Middleware
 
-from helios_desktop.protocol.rest import LOGIN_PATHS
-from helios_desktop.tasks import Tasks
-from helios_gateway.access import AccessPolicy, AccessRules
+from helios_desktop.core.sources.helios.rest import LOGIN_PATHS
+from helios_desktop.core.system.tasks import Tasks
 from helios_gateway.accounts.accounts import Account, AccountRole, Accounts, FixedAccounts
 from helios_gateway.accounts.auth import AuthService, TokenLifetimes
 from helios_gateway.admission import http_protocol
+from helios_gateway.admission.access import AccessPolicy, AccessRules
 from helios_gateway.admission.connections import ClientLimits, Port, PortError
 from helios_gateway.admission.http_protocol import HttpConnection
 from helios_gateway.admission.limits import Limits
-from helios_gateway.api_documents import ApiDocuments
-from helios_gateway.clusters.cluster import ClusterBackend, NodeRemoved, NodeStarted, NodeStopped, Notice
-from helios_gateway.clusters.simulated import SimulatedCluster
-from helios_gateway.health import PROBE_PATHS, GatewayHealth, HealthRoutes
+from helios_gateway.backend import ClusterBackend, NodeRemoved, NodeStarted, NodeStopped, Notice
+from helios_gateway.demo.simulated import SimulatedCluster
+from helios_gateway.demo.simulation.simulation import Simulation
+from helios_gateway.http.api_documents import ApiDocuments
+from helios_gateway.http.health import PROBE_PATHS, GatewayHealth, HealthRoutes
+from helios_gateway.http.page import PageRoutes
+from helios_gateway.http.rest import AdminRoutes, FaultRoutes, LoginRoutes, RecordingRoute
 from helios_gateway.metrics import Gauges, Metrics, RejectionReason
-from helios_gateway.page import PageRoutes
-from helios_gateway.rest import AdminRoutes, FaultRoutes, LoginRoutes, RecordingRoute
-from helios_gateway.simulation.simulation import Simulation
 from helios_gateway.sockets.frames import Envelopes
 from helios_gateway.sockets.hub import Hub
 from helios_gateway.sockets.socket import SocketRoute

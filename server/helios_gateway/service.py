@@ -15,15 +15,14 @@ from typing import Any, Final
 
 import msgspec
 
-from helios_desktop.tasks import run_until_first_end
+from helios_desktop.core.system.tasks import run_until_first_end
 from helios_gateway import logs
-from helios_gateway.access import AccessRules
 from helios_gateway.accounts.account_database import AccountFile, AccountFileError, DemoOrStoredAccounts, default_path
+from helios_gateway.admission.access import AccessRules
+from helios_gateway.admission.certificates import CertificateError, Certificates
 from helios_gateway.admission.connections import Port
 from helios_gateway.admission.rates import is_loopback
-from helios_gateway.certificates import CertificateError, Certificates
-from helios_gateway.clusters.cluster import ClusterBackend
-from helios_gateway.clusters.simulated import SimulatedCluster
+from helios_gateway.backend import ClusterBackend
 from helios_gateway.config import RELOADABLE_KEYS, ClusterSettings, Config, KeyPath, ServerSettings
 from helios_gateway.config_reading import (
     ANY_ADDRESS,
@@ -34,8 +33,9 @@ from helios_gateway.config_reading import (
     check_exposure,
     value_of,
 )
+from helios_gateway.demo.simulated import SimulatedCluster
+from helios_gateway.demo.simulation.simulation import Simulation
 from helios_gateway.gateway import Gateway, GatewayOptions
-from helios_gateway.simulation.simulation import Simulation
 
 _SEND_TIMEOUT_S: Final = 0.1
 _PINGS_PER_DEADLINE: Final = 2

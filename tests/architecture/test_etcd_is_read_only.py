@@ -3,8 +3,8 @@
 import ast
 from pathlib import Path
 
-from helios_desktop.sources import etcd
-from helios_desktop.sources.etcd.client import Request
+from helios_desktop.core.sources import etcd
+from helios_desktop.core.sources.etcd.client import Request
 
 FOLDER = Path(etcd.__file__).parent
 NETWORK = frozenset({"aiohttp", "http", "requests", "socket", "subprocess", "urllib"})

@@ -10,13 +10,13 @@ ROOT: Final = Path(__file__).parents[2]
 SOURCES: Final = [path for folder in ("helios_desktop", "server") for path in (ROOT / folder).rglob("*.py")]
 STARTERS: Final = frozenset({"create_task", "ensure_future", "run_coroutine_threadsafe", "Task", "Thread", "submit"})
 WATCHED_ELSEWHERE: Final = {
-    "helios_desktop/tasks.py: start": "`_end` reports its exception",
+    "helios_desktop/core/system/tasks.py: start": "`_end` reports its exception",
     "helios_desktop/cli/watch.py: run": "`_on_monitor_done` passes its exception to the command",
-    "helios_desktop/config/secrets.py: _call_in_thread": "the thread catches every exception",
-    "helios_desktop/journal/recorder.py: open": "the thread's failure is logged, and raises the alert `not_recording`",
+    "helios_desktop/core/config/secrets.py: _call_in_thread": "the thread catches every exception",
+    "helios_desktop/core/journal/recorder.py: open": "its failure is logged, and raises the alert `not_recording`",
     "helios_desktop/qt/event_rows.py: __init__": "the thread passes every exception to the loop, and continues",
     "helios_desktop/qt/history/overview_loader.py: _load_next": "the receiver of `_done` takes the result",
-    "helios_desktop/sources/helios/session.py: _perform": "`_run_socket` awaits it, in the task group",
+    "helios_desktop/core/sources/helios/session.py: _perform": "`_run_socket` awaits it, in the task group",
 }
 
 

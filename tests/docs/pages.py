@@ -4,7 +4,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
-from helios_desktop.config.settings import Settings
+from helios_desktop.core.config.settings import Settings
 from tests.docs import performance
 from tests.docs.commands import commands_page
 from tests.docs.settings import settings_page

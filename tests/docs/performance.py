@@ -9,8 +9,8 @@ from typing import Final
 from jinja2 import Environment, FileSystemLoader, StrictUndefined
 
 from helios_desktop.qt.style.theme import DARK, LIGHT
-from tests.benchmarks.results import Results, load
-from tests.benchmarks.words import COLUMNS, amount, cells, narrowest, verdict
+from tests.tools.benchmarks.results import Results, load
+from tests.tools.benchmarks.words import COLUMNS, amount, cells, narrowest, verdict
 
 HERE: Final = Path(__file__).parent
 DOCS: Final = HERE.parents[1] / "docs"

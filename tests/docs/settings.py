@@ -2,7 +2,7 @@
 
 from msgspec import Struct
 
-from helios_desktop.config.setting_schema import Setting, declared
+from helios_desktop.core.config.setting_schema import Setting, declared
 
 _HEAD = """\
 # Settings

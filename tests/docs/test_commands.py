@@ -14,13 +14,14 @@ from typing import Final
 
 import pytest
 
-from helios_desktop.app import commands, main
+from helios_desktop.cli import main
+from helios_desktop.cli import targets as commands
 from helios_desktop.cli.arguments import parse
+from helios_desktop.cli.diagnostics import WindowFacts
 from helios_desktop.cli.options import Command
-from helios_desktop.config.saved_clusters import Profile, Profiles
-from helios_desktop.doctor.crash_log import CrashLog
-from helios_desktop.doctor.diagnostics import WindowFacts
-from helios_desktop.journal.reader import JournalReader
+from helios_desktop.core.config.saved_clusters import Profile, Profiles
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.system.crash_log import CrashLog
 from helios_gateway import cli
 from helios_gateway.gateway import embedded_gateway
 from tests.e2e.conftest import own_gateway

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from helios_desktop.observation import Cause
-from helios_desktop.sources.helios.failures import explain
+from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.sources.failures import explain
 from tests.docs.pages import DOCS, PAGES
 from tests.docs.troubleshooting import GROUPS
 

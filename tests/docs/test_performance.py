@@ -10,11 +10,11 @@ from xml.etree import ElementTree as ET
 
 import pytest
 
-from tests.benchmarks import __main__ as bench
-from tests.benchmarks import results
-from tests.benchmarks.figure import Figure, Peer
-from tests.benchmarks.results import BenchmarkResult
 from tests.docs import performance
+from tests.tools.benchmarks import __main__ as bench
+from tests.tools.benchmarks import results
+from tests.tools.benchmarks.figure import Figure, Peer
+from tests.tools.benchmarks.results import BenchmarkResult
 
 FAST: Final = Figure("decode", 900.0, "messages/s", least=3, peer=Peer("json", 250.0))
 SLOW: Final = Figure("start", 1.2, "s", most=2, peer=Peer("a bare window", 0.5))

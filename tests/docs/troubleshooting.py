@@ -2,8 +2,8 @@
 
 from typing import Final
 
-from helios_desktop.observation import Cause
-from helios_desktop.sources.helios.failures import explain
+from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.sources.failures import explain
 
 HEAD: Final = """\
 # Troubleshooting

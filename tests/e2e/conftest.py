@@ -18,10 +18,10 @@ import pytest
 DEADLINE_S = 180.0
 LOADED_PROGRAM = """
 import json, os, sys, time
-import helios_desktop.app.main
-import helios_desktop.app.run_command
-import helios_desktop.monitor.check_steps
-import helios_desktop.sources.helios.session
+import helios_desktop.cli.main
+import helios_desktop.cli.run_command
+import helios_desktop.core.sources.helios.check_steps
+import helios_desktop.core.sources.helios.session
 import helios_gateway.gateway
 from helios_desktop.__main__ import main
 

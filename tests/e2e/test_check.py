@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from helios_desktop.monitor.check import CheckStep, step_name
+from helios_desktop.core.sources.check import CheckStep, step_name
 
 Shell = Any  # the class is in conftest, which cannot be imported
 STEPS = [
@@ -32,7 +32,7 @@ PASSWORD = {"HELIOS_PASSWORD": "admin123"}
 @pytest.fixture
 def go_gateway() -> Iterator[str]:
     """The address of the stub."""
-    command = [sys.executable, "-W", "error", "-m", "tests.real_gateway", "--port", "0"]
+    command = [sys.executable, "-W", "error", "-m", "tests.tools.go_gateway", "--port", "0"]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
         assert process.stdout is not None
         yield process.stdout.readline().split()[-1]

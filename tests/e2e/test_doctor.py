@@ -5,13 +5,13 @@ import subprocess
 import sys
 from pathlib import Path
 
-from helios_desktop.doctor.crash_log import CrashLog
+from helios_desktop.core.system.crash_log import CrashLog
 from tests.e2e.test_without_qt_or_display import WITHOUT_QT, run
 
 FAILING = """
 import sys
 from helios_desktop import __main__
-from helios_desktop.app import run_command
+from helios_desktop.cli import run_command
 
 async def fail(options, faults):
     raise LookupError("hunter2")

@@ -5,6 +5,6 @@ import sys
 
 
 def test_whatever_is_done_to_the_window_nothing_fails_hangs_or_is_left() -> None:
-    command = [sys.executable, "-m", "tests.monkey", "--seed", "1", "--minutes", "0.1"]
+    command = [sys.executable, "-m", "tests.tools.monkey", "--seed", "1", "--minutes", "0.1"]
     played = subprocess.run(command, capture_output=True, text=True, timeout=180, check=False)
     assert played.returncode == 0, played.stdout + played.stderr

@@ -11,20 +11,20 @@ from pathlib import Path
 
 import pytest
 
-from helios_desktop.cluster.checkpoint import FOLD_VERSION
-from helios_desktop.events.event import Event
-from helios_desktop.export.report import write_report
-from helios_desktop.journal.recorder import Recorder
-from helios_desktop.journal.writer_thread import RecorderRun
-from helios_desktop.monitor.clock import make_clock
-from helios_desktop.monitor.cluster_config import ClusterConfig, DemoAccess
-from helios_desktop.monitor.monitor import Monitor
-from helios_desktop.observation import Observation
-from helios_desktop.sources.helios.address import parse_address
-from helios_desktop.sources.helios.credentials import Credentials
+from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
+from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
+from helios_desktop.core.export.report import write_report
+from helios_desktop.core.journal.recorder import Recorder
+from helios_desktop.core.journal.writer_thread import RecorderRun
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.sources.address import parse_address
+from helios_desktop.core.sources.credentials import Credentials
 from helios_gateway.gateway import embedded_gateway
-from tests.page.browser import find_chromium
-from tests.unit.export.reported import Element, read_page, section, sentences
+from tests.core.export.reported import Element, read_page, section, sentences
+from tests.gateway.http.browser import find_chromium
 
 MEASURE = """<!DOCTYPE html><title>measuring</title>
 <iframe src="{url}" style="width:{width}px;height:800px;border:0"></iframe>

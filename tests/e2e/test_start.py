@@ -14,7 +14,7 @@ print(sorted({"argparse", "asyncio", "msgspec", "numpy", "PySide6"} & set(sys.mo
 
 MODULES = """
 import sys
-import helios_desktop.app.desktop, helios_desktop.app.run_command
+import helios_desktop.qt.app.desktop, helios_desktop.cli.run_command
 
 print(sorted({"aiohttp"} & set(sys.modules)))
 """

@@ -18,7 +18,7 @@ class NoQt:
         return None
 
 sys.meta_path.insert(0, NoQt())
-from helios_desktop.app.main import main
+from helios_desktop.cli.main import main
 sys.exit(main(sys.argv[1:]))
 """
 
@@ -62,9 +62,9 @@ WITH_LIBRARIES = """
 import sys
 
 # Machines differ in the libraries that they have: here all are installed but the first argument.
-from helios_desktop.doctor import system_libraries
+from helios_desktop.core.system import system_libraries
 system_libraries._can_load = lambda library: library != sys.argv[1]
-from helios_desktop.app.main import main
+from helios_desktop.cli.main import main
 sys.exit(main(["--demo"]))
 """
 
@@ -134,8 +134,8 @@ def test_tail_works_without_a_home_directory_and_passwd_entry(tmp_path: Path, ho
 
 SHORT_DEMO = """
 import sys
-from helios_desktop.app import desktop
-from helios_desktop.app.main import main
+from helios_desktop.qt.app import desktop
+from helios_desktop.cli.main import main
 desktop.WITHOUT_TERMINAL_S, desktop.PICTURE_INTERVAL_S = float(sys.argv[1]), 1.0
 sys.exit(main(["--demo", "--or-terminal"]))
 """
@@ -164,8 +164,8 @@ def test_screenshot_needs_no_display(tmp_path: Path) -> None:
 PRINT_FONTS = """
 from PySide6.QtCore import QTimer
 from PySide6.QtWidgets import QWidget
-from helios_desktop.app import desktop
-from helios_desktop.doctor.crash_log import CrashLog
+from helios_desktop.qt.app import desktop
+from helios_desktop.core.system.crash_log import CrashLog
 from helios_desktop.cli.arguments import parse
 
 def print_fonts(window):

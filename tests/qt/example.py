@@ -9,12 +9,12 @@ import tempfile
 from importlib.resources import files
 from pathlib import Path
 
-from helios_desktop.cluster.checkpoint import FOLD_VERSION
-from helios_desktop.journal.recorder import Recorder
-from helios_desktop.journal.retention import DAY_S, RetentionLimits
-from helios_desktop.journal.writer_thread import RecorderRun
-from helios_desktop.monitor.recordings import Maker, save
-from helios_gateway.simulation.faults import Partition
+from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
+from helios_desktop.core.journal.recorder import Recorder
+from helios_desktop.core.journal.retention import DAY_S, RetentionLimits
+from helios_desktop.core.journal.writer_thread import RecorderRun
+from helios_desktop.core.recordings.saving import Maker, save
+from helios_gateway.demo.simulation.faults import Partition
 from tests.qt.scene import NS, START_S
 from tests.qt.simulated import SimulatedStory
 

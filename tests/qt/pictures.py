@@ -18,24 +18,24 @@ from PySide6.QtCore import QPoint, QRect, QSettings
 from PySide6.QtGui import QPixmap
 from PySide6.QtWidgets import QApplication, QLineEdit
 
-from helios_desktop.cluster.checkpoint import FOLD_VERSION
-from helios_desktop.config.saved_clusters import Profile
-from helios_desktop.journal.recorder import Recorder
-from helios_desktop.journal.retention import DAY_S, RetentionLimits
-from helios_desktop.journal.writer_thread import RecorderRun
-from helios_desktop.observation import Cause, Phase
+from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
+from helios_desktop.core.config.saved_clusters import Profile
+from helios_desktop.core.journal.recorder import Recorder
+from helios_desktop.core.journal.retention import DAY_S, RetentionLimits
+from helios_desktop.core.journal.writer_thread import RecorderRun
+from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.qt import loop
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.style.theme import DARK, Theme, load_fonts
 from helios_desktop.qt.window.main_window import MainWindow
-from helios_gateway.simulation.faults import Partition, Start, Stop, Transfer
+from helios_gateway.demo.simulation.faults import Partition, Start, Stop, Transfer
+from tests.core.cluster.scene import START_S as CAPTURED_S
+from tests.core.sources.etcd.captures import START_NS as ETCD_START_NS
+from tests.core.sources.etcd.captures import observations
 from tests.qt.real_cluster import GATEWAYS, RealCluster, replay
 from tests.qt.scene import NS, START_S, FakeDemo, FakeHost, Story
 from tests.qt.simulated import SimulatedStory
 from tests.qt.small_png import save_small
-from tests.unit.cluster.scene import START_S as CAPTURED_S
-from tests.unit.sources.etcd_captures import START_NS as ETCD_START_NS
-from tests.unit.sources.etcd_captures import observations
 
 SIZE_PX: Final = (1280, 720)
 LARGE_PX: Final = (1440, 900)

@@ -8,12 +8,12 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
-from helios_desktop.observation import Cause, Kind, Observation, Phase
-from helios_desktop.protocol.rest import RestCall
-from helios_desktop.protocol.subscription import PING_FRAME
+from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase
+from helios_desktop.core.sources.helios.rest import RestCall
+from helios_desktop.core.sources.helios.subscription import PING_FRAME
 from helios_desktop.qt.wording.times import TimeStyle, moment
+from tests.core.cluster.scene import START_S, captured
 from tests.qt.scene import NS, Story
-from tests.unit.cluster.scene import START_S, captured
 
 CAPTURES: Final = Path(__file__).parents[1] / "fixtures" / "captures"
 GATEWAYS: Final = {"node-1": "10.20.0.11:8443", "node-2": "10.20.0.12:8443", "node-3": "10.20.0.13:8443"}

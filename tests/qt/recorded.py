@@ -3,15 +3,15 @@
 from collections.abc import Callable, Iterable
 from pathlib import Path
 
-from helios_desktop.cluster.event_log import EventLog
-from helios_desktop.cluster.series import SeriesBook
-from helios_desktop.cluster.state import ClusterState
-from helios_desktop.events.event import Event
-from helios_desktop.journal.database import open_journal
-from helios_desktop.journal.writer import RecordedObservation, Writer
-from helios_desktop.journal.writer_thread import RecordingStatus
-from helios_desktop.monitor.cluster_config import ClusterConfig
-from helios_desktop.monitor.cluster_source import Listener
+from helios_desktop.core.cluster.event_log import EventLog
+from helios_desktop.core.cluster.projection import Listener
+from helios_desktop.core.cluster.series import SeriesBook
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.journal.database import open_journal
+from helios_desktop.core.journal.writer import Writer
+from helios_desktop.core.journal.writer_thread import RecordingStatus
+from helios_desktop.core.model.event import Event, RecordedObservation
 
 START_NS = 1_700_000_000_000_000_000
 _BATCH = 1_000

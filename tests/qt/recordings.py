@@ -3,14 +3,14 @@
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 
-from helios_desktop.cluster.checkpoint import FOLD_VERSION
-from helios_desktop.events.event_filter import EventFilter
-from helios_desktop.journal.reader import JournalReader
-from helios_desktop.journal.recorder import Recorder
-from helios_desktop.journal.retention import DAY_S, RetentionLimits
-from helios_desktop.journal.search import latest_events
-from helios_desktop.journal.writer_thread import RecorderRun
-from helios_desktop.observation import Cause, Phase
+from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.journal.recorder import Recorder
+from helios_desktop.core.journal.retention import DAY_S, RetentionLimits
+from helios_desktop.core.journal.search import latest_events
+from helios_desktop.core.journal.writer_thread import RecorderRun
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.observation import Cause, Phase
 from tests.qt.scene import NS, START_S, Story
 
 NODES = ("node1", "node2", "node3")

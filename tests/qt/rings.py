@@ -1,8 +1,8 @@
 """Clusters of any size, reported by gateways with the documented API."""
 
-from helios_desktop.observation import Phase
+from helios_desktop.core.model.observation import Phase
+from tests.core.cluster.scene import latency, peer
 from tests.qt.scene import Story
-from tests.unit.cluster.scene import latency, peer
 
 
 class Ring:

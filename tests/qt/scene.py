@@ -7,25 +7,33 @@ from collections.abc import Callable, Container, Mapping
 from pathlib import Path
 from typing import Any
 
-from helios_desktop.config.saved_clusters import Profile, Profiles
-from helios_desktop.config.secrets import Secrets
-from helios_desktop.config.settings_file import SettingsFile
-from helios_desktop.doctor.crash_log import CrashLog
-from helios_desktop.doctor.diagnostics import Machine, WindowFacts, versions
-from helios_desktop.journal.recorder import Recorder
-from helios_desktop.monitor.cluster_config import ClusterConfig, DemoAccess
-from helios_desktop.monitor.fleet import OpenCluster
-from helios_desktop.monitor.monitor import Monitor
-from helios_desktop.observation import Cause, ConnectionChange, Kind, Observation, Phase, connection_observation, tick
-from helios_desktop.protocol.rest import RestCall
-from helios_desktop.protocol.subscription import Topic, subscribe_frame
+from helios_desktop.cli.diagnostics import Machine, WindowFacts, versions
+from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
+from helios_desktop.core.config.saved_clusters import Profile, Profiles
+from helios_desktop.core.config.secrets import Secrets
+from helios_desktop.core.config.settings_file import SettingsFile
+from helios_desktop.core.journal.recorder import Recorder
+from helios_desktop.core.model.observation import (
+    Cause,
+    ConnectionChange,
+    Kind,
+    Observation,
+    Phase,
+    connection_observation,
+    tick,
+)
+from helios_desktop.core.monitor.fleet import OpenCluster
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.sources.address import parse_address
+from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.helios.rest import RestCall
+from helios_desktop.core.sources.helios.subscription import Topic, subscribe_frame
+from helios_desktop.core.system.crash_log import CrashLog
+from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.wording.times import TimeStyle
-from helios_desktop.sources.helios.address import parse_address
-from helios_desktop.sources.helios.credentials import Credentials
-from helios_desktop.tasks import Tasks
 
 NS = 1_000_000_000
 START_S = 1_700_000_000

@@ -2,15 +2,15 @@
 
 from typing import Any
 
-from helios_desktop.journal.recorder import Recorder
-from helios_desktop.observation import Kind, Observation, Phase
-from helios_desktop.protocol.codec import encode
-from helios_desktop.protocol.messages import PeerChange, Snapshot, StateChange
+from helios_desktop.core.journal.recorder import Recorder
+from helios_desktop.core.model.messages import PeerChange, Snapshot, StateChange
+from helios_desktop.core.model.observation import Kind, Observation, Phase
+from helios_desktop.core.sources.helios.codec import encode
 from helios_desktop.qt.wording.times import TimeStyle, moment
-from helios_gateway.clusters.cluster import NO_STATUS, NodeEvent, NodeStarted, NodeStopped, Notice
-from helios_gateway.clusters.simulated import SimulatedCluster
-from helios_gateway.simulation.faults import AdvanceTime, Fault
-from helios_gateway.simulation.simulation import Simulation
+from helios_gateway.backend import NO_STATUS, NodeEvent, NodeStarted, NodeStopped, Notice
+from helios_gateway.demo.simulated import SimulatedCluster
+from helios_gateway.demo.simulation.faults import AdvanceTime, Fault
+from helios_gateway.demo.simulation.simulation import Simulation
 from tests.qt.scene import START_S, Story
 
 STEPS_A_SECOND = 10

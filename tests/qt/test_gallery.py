@@ -36,12 +36,12 @@ from helios_desktop.qt.widgets.flat_button import FlatButton
 from helios_desktop.qt.widgets.labels import ElidedLabel
 from helios_desktop.qt.window.demo_panel import DemoPanel
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.gallery.access import disordered, nameless, unreachable
-from tests.gallery.contrast import faint
-from tests.gallery.painted import listening
-from tests.gallery.panels import SHOWN
-from tests.gallery.structure import faults
 from tests.qt.scene import FakeHost
+from tests.tools.gallery.access import disordered, nameless, unreachable
+from tests.tools.gallery.contrast import faint
+from tests.tools.gallery.painted import listening
+from tests.tools.gallery.panels import SHOWN
+from tests.tools.gallery.structure import faults
 
 ROOT: Final = Path(__file__).parents[2]
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
@@ -224,7 +224,7 @@ def test_every_panel_and_every_dialog_is_in_the_gallery(
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize(("scale", "state"), [(1, "long"), (1, "large"), (2, "no-quorum")])
 def test_nothing_is_cut_hidden_or_too_faint_in_the_worst_states(scale: int, state: str) -> None:
-    command = [sys.executable, "-m", "tests.gallery", "--check", "--scale", str(scale), "--states", state]
+    command = [sys.executable, "-m", "tests.tools.gallery", "--check", "--scale", str(scale), "--states", state]
     taken = subprocess.run([*command, "--themes", "light"], stdout=subprocess.PIPE, check=True, cwd=ROOT)
     pictures = [json.loads(line) for line in taken.stdout.splitlines()]
     assert len(pictures) >= 14

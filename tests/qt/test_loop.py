@@ -12,8 +12,8 @@ import pytest
 from PySide6.QtCore import QEventLoop, QTimer
 from PySide6.QtWidgets import QApplication, QDialog
 
+from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.widgets.dialogs import show_dialog
-from helios_desktop.tasks import Tasks
 from tests.qt.recordings import Until
 
 

@@ -8,9 +8,9 @@ from PySide6.QtCore import QElapsedTimer
 from PySide6.QtWidgets import QVBoxLayout, QWidget
 from pytestqt.qtbot import QtBot
 
-from helios_desktop.cluster.inferred_events import inferred
-from helios_desktop.events.event import MonitorSuspended
-from helios_desktop.observation import Kind, Observation, tick
+from helios_desktop.core.cluster.inferred_events import inferred
+from helios_desktop.core.model.event import MonitorSuspended
+from helios_desktop.core.model.observation import Kind, Observation, tick
 from helios_desktop.qt import pacer as pacer_module
 from helios_desktop.qt.pacer import FEW, FRAME_MS, Pacer, UpdateNotifier
 

@@ -6,10 +6,10 @@ from datetime import datetime
 from msgspec import Struct
 from PySide6.QtCore import QObject, Signal
 
-from helios_desktop.cluster.event_log import event_of_alert
-from helios_desktop.events.event import Alert
-from helios_desktop.monitor.alerting import ClusterAlerting, FindLimits, local_time
-from helios_desktop.monitor.fleet import Fleet, OpenCluster
+from helios_desktop.core.cluster.event_log import event_of_alert
+from helios_desktop.core.model.event import Alert
+from helios_desktop.core.monitor.alerting import ClusterAlerting, FindLimits, local_time
+from helios_desktop.core.monitor.fleet import Fleet, OpenCluster
 from helios_desktop.qt.live_settings import LiveSettings
 
 

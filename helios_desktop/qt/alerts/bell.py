@@ -26,7 +26,7 @@ from PySide6.QtWidgets import (
     QVBoxLayout,
 )
 
-from helios_desktop.i18n import plural
+from helios_desktop.core.model.sentences import plural
 from helios_desktop.qt.alerts.alerting import ClusterAlert
 from helios_desktop.qt.alerts.notifications import account, lasted_text, level_of, times_text, title_of
 from helios_desktop.qt.commands.actions import Action, MenuSection, something_shown

@@ -15,8 +15,8 @@ from jeepney.io.common import RouterClosed
 from jeepney.low_level import HeaderFields, Message
 from jeepney.wrappers import DBusAddress, DBusErrorResponse, new_method_call, new_signal, unwrap_msg
 
+from helios_desktop.core.system.tasks import Tasks, keep_running
 from helios_desktop.qt.alerts.notifications import NoServiceError, Notice
-from helios_desktop.tasks import Tasks, keep_running
 
 NAME: Final = "org.freedesktop.Notifications"
 LAUNCHER: Final = "com.canonical.Unity.LauncherEntry"

@@ -7,16 +7,16 @@ from typing import Any, Final, Literal, Protocol
 from msgspec import Struct
 from PySide6.QtCore import QObject, Signal
 
-from helios_desktop.cluster.alerts import BLIND_NS
-from helios_desktop.cluster.health import Health
-from helios_desktop.events.event import Alert, AlertKind
-from helios_desktop.events.event_types import Severity
-from helios_desktop.i18n import plural
-from helios_desktop.monitor.fleet import OpenCluster
+from helios_desktop.core.cluster.alerts import BLIND_NS
+from helios_desktop.core.cluster.health import Health
+from helios_desktop.core.model.event import Alert, AlertKind
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.monitor.fleet import OpenCluster
+from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.alerts.alerting import Alerting, ClusterAlert
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.wording.times import TimeStyle, clock_text, span_text
-from helios_desktop.tasks import Tasks
 
 LONGEST: Final = 400
 """Signs of a text that a server may have a part in."""

@@ -8,9 +8,9 @@ from PySide6.QtCore import QObject, QPointF, QRectF, Qt, QTimer, Signal
 from PySide6.QtGui import QIcon, QPainter, QPen, QPixmap, QPolygonF
 from PySide6.QtWidgets import QMenu, QSystemTrayIcon
 
-from helios_desktop.cluster.health import Health
-from helios_desktop.i18n import plural
-from helios_desktop.monitor.fleet import OpenCluster
+from helios_desktop.core.cluster.health import Health
+from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.qt.alerts.notifications import Notice
 from helios_desktop.qt.clusters.open_clusters import state_of
 from helios_desktop.qt.style.theme import DARK, LEVEL_GLYPHS, TILE

@@ -8,9 +8,10 @@ from PySide6.QtCore import QPointF, QRectF, QSize, Signal
 from PySide6.QtGui import QAction, QFontMetricsF, QPainter, QPaintEvent
 from PySide6.QtWidgets import QAbstractButton, QMenu, QSizePolicy, QVBoxLayout, QWidget
 
-from helios_desktop.cluster.health import Health, assess
-from helios_desktop.config.saved_clusters import Profile
-from helios_desktop.monitor.fleet import OpenCluster
+from helios_desktop.core.cluster.health import Health, assess
+from helios_desktop.core.config.saved_clusters import Profile
+from helios_desktop.core.monitor.fleet import OpenCluster
+from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.commands.actions import Action, MenuSection, something_live
 from helios_desktop.qt.commands.commands import Commands
 from helios_desktop.qt.connect.connect_controller import ConnectController
@@ -22,7 +23,6 @@ from helios_desktop.qt.style.theme import Theme, ui_font
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.painting import draw_focus, draw_ground, draw_text
 from helios_desktop.qt.wording.connection_text import gateways_text
-from helios_desktop.tasks import Tasks
 
 LEAST_WINDOW_PX: Final = 1_440
 _BUTTON_PX: Final = 48

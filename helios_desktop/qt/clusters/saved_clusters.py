@@ -8,12 +8,12 @@ from msgspec import Struct
 from PySide6.QtCore import QPointF, QRectF, QSettings, Qt
 from PySide6.QtGui import QPainter, QPaintEvent
 
-from helios_desktop.cluster.health import Health, age_text, assess
-from helios_desktop.config.saved_clusters import Profile
-from helios_desktop.i18n import plural
-from helios_desktop.journal.database import SUFFIX, size_of
-from helios_desktop.journal.recording import RecordingError, opened, read_manifest
-from helios_desktop.monitor.state_at import state_at
+from helios_desktop.core.cluster.health import Health, age_text, assess
+from helios_desktop.core.config.saved_clusters import Profile
+from helios_desktop.core.journal.database import SUFFIX, size_of
+from helios_desktop.core.journal.recording import RecordingError, opened, read_manifest
+from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.recordings.state_at import state_at
 from helios_desktop.qt.style.icons import draw_symbol
 from helios_desktop.qt.style.measures import MARGIN, OUTDENT
 from helios_desktop.qt.view import ViewContext

@@ -7,7 +7,7 @@ import msgspec
 from PySide6.QtCore import QSettings
 from PySide6.QtWidgets import QMainWindow
 
-from helios_desktop.config.saved_clusters import Profile
+from helios_desktop.core.config.saved_clusters import Profile
 from helios_desktop.qt.commands.actions import Action, MenuSection, Shortcuts
 from helios_desktop.qt.commands.commands import Commands, Menus
 from helios_desktop.qt.commands.palette import Palette

@@ -20,7 +20,7 @@ from PySide6.QtWidgets import (
     QWidget,
 )
 
-from helios_desktop.config.saved_clusters import Profile
+from helios_desktop.core.config.saved_clusters import Profile
 from helios_desktop.qt.commands.actions import Action, ActionContext, MenuSection, Shortcuts, plain_title
 from helios_desktop.qt.widgets.labels import show_tip
 from helios_desktop.qt.wording.connection_text import gateways_text

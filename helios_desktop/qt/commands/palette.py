@@ -20,7 +20,7 @@ from PySide6.QtWidgets import (
 )
 from shiboken6 import isValid
 
-from helios_desktop.i18n import plural
+from helios_desktop.core.model.sentences import plural
 from helios_desktop.qt.commands.palette_entries import PaletteEntry, Source, Titles, fold
 from helios_desktop.qt.style.icons import draw_symbol
 from helios_desktop.qt.style.theme import Theme

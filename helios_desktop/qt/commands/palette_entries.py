@@ -7,12 +7,12 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Final, NamedTuple
 
-from helios_desktop.config.filters import FiltersError, SavedFilters
-from helios_desktop.config.saved_clusters import Profile
-from helios_desktop.events.event_filter import EventFilter
-from helios_desktop.journal.notes import Note
-from helios_desktop.monitor.cluster_source import ClusterSource
-from helios_desktop.monitor.fleet import OpenCluster
+from helios_desktop.core.config.filters import FiltersError, SavedFilters
+from helios_desktop.core.config.saved_clusters import Profile
+from helios_desktop.core.journal.notes import Note
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.monitor.cluster_source import ClusterSource
+from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.qt.commands.commands import Commands, group_names, menu_names
 from helios_desktop.qt.style.icons import ROLE_SYMBOLS
 from helios_desktop.qt.style.theme import role_word

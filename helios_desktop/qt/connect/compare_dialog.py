@@ -4,10 +4,10 @@ from typing import Final
 
 from PySide6.QtWidgets import QPushButton, QWidget
 
-from helios_desktop.monitor.monitor import Monitor
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.widgets.dialogs import ModalDialog
 from helios_desktop.qt.widgets.labels import make_label
-from helios_desktop.tasks import Tasks
 
 _WIDTH_PX: Final = 560
 

@@ -8,18 +8,18 @@ from msgspec.structs import replace
 from PySide6.QtWidgets import QWidget
 from shiboken6 import isValid
 
-from helios_desktop.config.saved_clusters import Profile, ProfileError
-from helios_desktop.monitor.cluster_config import ClusterConfig, kept_credentials
-from helios_desktop.monitor.monitor import Monitor
+from helios_desktop.core.config.cluster_config import ClusterConfig, kept_credentials
+from helios_desktop.core.config.saved_clusters import Profile, ProfileError
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.sources.address import AddressError, parse_addresses
+from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.commands.actions import Action, MenuSection, a_cluster, comparable_data
 from helios_desktop.qt.connect.compare_dialog import CompareDialog
 from helios_desktop.qt.connect.connect_dialog import Answer, ConnectDialog
 from helios_desktop.qt.connect.targets import TargetError, make_target, unsaved_profile
 from helios_desktop.qt.host import AppInterface
 from helios_desktop.qt.widgets.dialogs import show_dialog
-from helios_desktop.sources.helios.address import AddressError, parse_addresses
-from helios_desktop.sources.helios.credentials import Credentials
-from helios_desktop.tasks import Tasks
 
 Command = Callable[[], Coroutine[Any, Any, str | None]]
 """Runs a command. Returns None, or a sentence with the reason for a failure."""

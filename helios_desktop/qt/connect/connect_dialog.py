@@ -6,18 +6,18 @@ from typing import Final
 from msgspec.structs import replace
 from PySide6.QtWidgets import QCheckBox, QHBoxLayout, QLabel, QLineEdit, QPushButton, QVBoxLayout, QWidget
 
-from helios_desktop.config.saved_clusters import Profile, ProfileError, Profiles
-from helios_desktop.monitor.check import CheckStep
-from helios_desktop.monitor.cluster_config import ClusterConfig, needs_login
+from helios_desktop.core.config.cluster_config import ClusterConfig, needs_login
+from helios_desktop.core.config.saved_clusters import Profile, ProfileError, Profiles
+from helios_desktop.core.sources.address import Address, AddressError, parse_addresses
+from helios_desktop.core.sources.check import CheckStep
+from helios_desktop.core.sources.credentials import Credentials, clean_token
+from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.connect.connection_test import INDENT, Check, ConnectionTest, check_briefly
 from helios_desktop.qt.connect.fields import AddressField, MoreFields
 from helios_desktop.qt.connect.targets import TargetError, make_target, plain_text_warning
 from helios_desktop.qt.widgets.dialogs import GUTTER, PADDING, ModalDialog, add_row, make_form, stacked
 from helios_desktop.qt.widgets.fields import Segments
 from helios_desktop.qt.widgets.labels import make_note, show_text, show_tip
-from helios_desktop.sources.helios.address import Address, AddressError, parse_addresses
-from helios_desktop.sources.helios.credentials import Credentials, clean_token
-from helios_desktop.tasks import Tasks
 
 _FIELD_PX: Final = 280
 _BETWEEN_PX: Final = 32

@@ -8,16 +8,16 @@ from PySide6.QtCore import QPointF, QSize, Signal
 from PySide6.QtGui import QGuiApplication, QPainter, QPaintEvent
 from PySide6.QtWidgets import QFrame, QPushButton, QSizePolicy, QVBoxLayout, QWidget
 
-from helios_desktop.monitor.check import CheckResult, CheckStep, Outcome, check, step_name
-from helios_desktop.monitor.clock import make_clock
-from helios_desktop.monitor.cluster_config import ClusterConfig
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.core.sources.address import Address
+from helios_desktop.core.sources.check import CheckResult, CheckStep, Outcome, check, step_name
+from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.style.icons import draw_symbol
 from helios_desktop.qt.style.theme import theme_of
 from helios_desktop.qt.widgets.labels import ElidedLabel, make_note, plain_tip, show_text
 from helios_desktop.qt.widgets.painting import draw_text, draw_text_before
 from helios_desktop.qt.wording.quantities import tick_latency_text
-from helios_desktop.sources.helios.address import Address
-from helios_desktop.tasks import Tasks
 
 Check = Callable[[ClusterConfig, Address], AsyncIterator[CheckResult]]
 """Tries one gateway of a target, a result a step."""

@@ -16,13 +16,13 @@ from PySide6.QtWidgets import (
     QWidget,
 )
 
-from helios_desktop.protocol.rest import OPAQUE_TOKEN_LIFE_S
+from helios_desktop.core.sources.address import split_addresses
+from helios_desktop.core.sources.helios.rest import OPAQUE_TOKEN_LIFE_S
 from helios_desktop.qt.style.style_sheet import GAP
 from helios_desktop.qt.widgets.dialogs import add_row, file_to_open, stacked
 from helios_desktop.qt.widgets.fields import ColourButton
 from helios_desktop.qt.widgets.flat_button import FlatButton
 from helios_desktop.qt.widgets.labels import make_label, make_note, show_text, show_tip
-from helios_desktop.sources.helios.address import split_addresses
 
 _FEWEST_LINES: Final = 3
 _MOST_LINES: Final = 5

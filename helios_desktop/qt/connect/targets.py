@@ -5,9 +5,8 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Literal
 
-from helios_desktop.cluster.state import ClusterState
-from helios_desktop.config.saved_clusters import Profile
-from helios_desktop.monitor.cluster_config import (
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.config.cluster_config import (
     CertificateFiles,
     ClusterConfig,
     TrustError,
@@ -15,8 +14,9 @@ from helios_desktop.monitor.cluster_config import (
     needs_login,
     trust,
 )
-from helios_desktop.sources.helios.address import Address, AddressError, parse_addresses, parse_server_name, short_name
-from helios_desktop.sources.helios.credentials import Credentials
+from helios_desktop.core.config.saved_clusters import Profile
+from helios_desktop.core.sources.address import Address, AddressError, parse_addresses, parse_server_name, short_name
+from helios_desktop.core.sources.credentials import Credentials
 
 Field = Literal["address", "ca_file", "tls_server_name", "plain_text", "token"]
 

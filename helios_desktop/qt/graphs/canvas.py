@@ -10,10 +10,10 @@ from PySide6.QtCore import QRect, QRectF, QSettings, Qt, QTimer, Signal
 from PySide6.QtGui import QColor, QPainter, QPaintEvent, QPen, QResizeEvent, QShowEvent
 from PySide6.QtWidgets import QWidget
 
-from helios_desktop.cluster.series import SeriesKey
-from helios_desktop.cluster.state import Role
-from helios_desktop.events.event import PROBLEMS, IncidentCause
-from helios_desktop.monitor.cluster_source import ClusterSource
+from helios_desktop.core.cluster.series import SeriesKey
+from helios_desktop.core.cluster.state import Role
+from helios_desktop.core.model.event import PROBLEMS, IncidentCause
+from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.qt.graphs.definitions import (
     COMMIT_RATE,
     DISK,

@@ -8,8 +8,8 @@ from typing import Final, NamedTuple
 
 from msgspec import Struct
 
-from helios_desktop.cluster.problems import IN_FLIGHT_LAG, NEARLY_FULL
-from helios_desktop.cluster.series import (
+from helios_desktop.core.cluster.problems import IN_FLIGHT_LAG, NEARLY_FULL
+from helios_desktop.core.cluster.series import (
     HYSTERESIS,
     Sampled,
     SeriesBook,
@@ -19,10 +19,10 @@ from helios_desktop.cluster.series import (
     catch_up_s,
     crossings,
 )
-from helios_desktop.cluster.state import ClusterState
-from helios_desktop.events.event import Condition
-from helios_desktop.events.event_types import Severity
-from helios_desktop.monitor.cluster_source import ClusterSource
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.event import Condition
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.qt.graphs.samples import FRESH_S, growth, value_at
 from helios_desktop.qt.wording.absences import (
     beat_absence,

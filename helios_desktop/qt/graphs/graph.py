@@ -8,9 +8,9 @@ import numpy as np
 from PySide6.QtCore import QRectF
 from PySide6.QtGui import QColor, QFont, QPainter
 
-from helios_desktop.cluster.health import age_text
-from helios_desktop.cluster.series import Sampled
-from helios_desktop.cluster.state import ClusterState
+from helios_desktop.core.cluster.health import age_text
+from helios_desktop.core.cluster.series import Sampled
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.qt.graphs.definitions import COMMIT_RATE, GraphDefinition, GraphLine
 from helios_desktop.qt.graphs.history import Outage, Period
 from helios_desktop.qt.graphs.painting import (

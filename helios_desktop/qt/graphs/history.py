@@ -6,15 +6,15 @@ from functools import partial
 from pathlib import Path
 from typing import Final, NamedTuple, Protocol
 
-from helios_desktop.cluster.event_log import EventLog
-from helios_desktop.cluster.series import CAPACITY, Sampled, SeriesBook, SeriesKey
-from helios_desktop.cluster.state import ClusterState
-from helios_desktop.events.event import Event, Incident, IncidentCause
-from helios_desktop.events.event_filter import EventFilter
-from helios_desktop.journal.reader import JournalReader
-from helios_desktop.journal.search import latest_events
-from helios_desktop.monitor.cluster_source import ClusterSource
-from helios_desktop.monitor.state_at import place_at
+from helios_desktop.core.cluster.event_log import EventLog
+from helios_desktop.core.cluster.series import CAPACITY, Sampled, SeriesBook, SeriesKey
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.journal.search import latest_events
+from helios_desktop.core.model.event import Event, Incident, IncidentCause
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.monitor.cluster_source import ClusterSource
+from helios_desktop.core.recordings.state_at import place_at
 from helios_desktop.qt.event_rows import JournalWorker, Priority
 from helios_desktop.qt.graphs.samples import Samples, polyline
 from helios_desktop.qt.graphs.time_axis import TimeScale

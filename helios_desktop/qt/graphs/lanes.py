@@ -10,12 +10,12 @@ from msgspec.structs import replace
 from PySide6.QtCore import QPointF, QRectF
 from PySide6.QtGui import QPainter
 
-from helios_desktop.cluster.event_log import EventLog
-from helios_desktop.cluster.health import LOST, ClusterHealth
-from helios_desktop.cluster.role_history import LeadershipInterval, RoleStretch, leads, stretches
-from helios_desktop.cluster.state import ClusterState, Role
-from helios_desktop.events.event import LOSSES
-from helios_desktop.observation import STATUS_PERIOD_NS
+from helios_desktop.core.cluster.event_log import EventLog
+from helios_desktop.core.cluster.health import LOST, ClusterHealth
+from helios_desktop.core.cluster.role_history import LeadershipInterval, RoleStretch, leads, stretches
+from helios_desktop.core.cluster.state import ClusterState, Role
+from helios_desktop.core.model.event import LOSSES
+from helios_desktop.core.model.observation import STATUS_PERIOD_NS
 from helios_desktop.qt.graphs.history import Period
 from helios_desktop.qt.graphs.painting import draw_dashes, draw_hatch, draw_level, draw_text, text_width
 from helios_desktop.qt.graphs.time_axis import TimeScale

@@ -7,7 +7,7 @@ from typing import Final, NamedTuple
 import numpy as np
 import numpy.typing as npt
 
-from helios_desktop.cluster.series import Sampled
+from helios_desktop.core.cluster.series import Sampled
 
 NS: Final = 1_000_000_000
 FRESH_S: Final = 20.0

@@ -8,8 +8,8 @@ from typing import Final
 from PySide6.QtCore import QObject, QSettings, Qt, Signal
 from PySide6.QtWidgets import QLineEdit, QMenu, QPushButton, QWidget
 
-from helios_desktop.i18n import plural
-from helios_desktop.monitor.time_arguments import InstantError, parse_instant, resolve
+from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.recordings.time_arguments import InstantError, parse_instant, resolve
 from helios_desktop.qt.commands.actions import Action, MenuSection, something_shown
 from helios_desktop.qt.graphs.samples import Span
 from helios_desktop.qt.widgets.dialogs import ModalDialog, add_row, make_form

@@ -7,12 +7,18 @@ from PySide6.QtCore import QAbstractTableModel, QModelIndex, Qt, Signal
 from PySide6.QtGui import QGuiApplication
 from PySide6.QtWidgets import QGridLayout, QHeaderView, QPushButton, QWidget
 
-from helios_desktop.cluster.health import assess
-from helios_desktop.cluster.state import ClusterState
-from helios_desktop.events.event_types import Severity
-from helios_desktop.export.changes import ChangeRow, change_lines, change_rows, closing_sentences, missing_data_warning
-from helios_desktop.export.formatting import Clock
-from helios_desktop.monitor.state_at import Comparison
+from helios_desktop.core.cluster.health import assess
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.export.changes import (
+    ChangeRow,
+    change_lines,
+    change_rows,
+    closing_sentences,
+    missing_data_warning,
+)
+from helios_desktop.core.export.formatting import Clock
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.recordings.state_at import Comparison
 from helios_desktop.qt.style.style_sheet import PAD, SPACE
 from helios_desktop.qt.style.theme import LEVEL_GLYPHS, Theme
 from helios_desktop.qt.widgets.dialogs import DialogTable, FramedDialog, Index

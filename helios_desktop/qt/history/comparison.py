@@ -9,24 +9,24 @@ from typing import Final
 from PySide6.QtCore import QObject, QTimer, Signal
 from PySide6.QtWidgets import QWidget
 
-from helios_desktop.cluster.diff import FactChange
-from helios_desktop.cluster.state import ClusterState
-from helios_desktop.events.event import Event
-from helios_desktop.i18n import plural
-from helios_desktop.journal.database import FAILURES, in_thread
-from helios_desktop.journal.notes import Note
-from helios_desktop.journal.reader import JournalReader
-from helios_desktop.journal.recording import unreadable
-from helios_desktop.monitor.cluster_source import ClusterSource
-from helios_desktop.monitor.replay import Replay, opened_recording
-from helios_desktop.monitor.state_at import NOW, Comparison, EmptyError, compare, telling_event
-from helios_desktop.monitor.time_arguments import BeforeEnd, Instant, InstantError
+from helios_desktop.core.cluster.diff import FactChange
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.journal.database import FAILURES, in_thread
+from helios_desktop.core.journal.notes import Note
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.journal.recording import unreadable
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.monitor.cluster_source import ClusterSource
+from helios_desktop.core.recordings.replay import Replay, opened_recording
+from helios_desktop.core.recordings.state_at import NOW, Comparison, EmptyError, compare, telling_event
+from helios_desktop.core.recordings.time_arguments import BeforeEnd, Instant, InstantError
+from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.history.changes_dialog import ChangesDialog
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.widgets.dialogs import bring_up
 from helios_desktop.qt.widgets.fields import Choice
 from helios_desktop.qt.wording.times import TimeStyle, second_text, watch_text, zone_of
-from helios_desktop.tasks import Tasks
 
 AGAIN_MS: Final = 5_000
 """How often a comparison with the present is repeated: once per status period."""

@@ -17,10 +17,10 @@ from PySide6.QtGui import (
 )
 from PySide6.QtWidgets import QMenu, QToolTip, QWidget
 
-from helios_desktop.journal.notes import Note
-from helios_desktop.monitor.cluster_source import ClusterSource
-from helios_desktop.monitor.recording_overview import Survey
-from helios_desktop.monitor.replay import Replay
+from helios_desktop.core.journal.notes import Note
+from helios_desktop.core.monitor.cluster_source import ClusterSource
+from helios_desktop.core.recordings.overview import Survey
+from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.qt.graphs.time_axis import LEAST_SPAN_NS, TimeScale
 from helios_desktop.qt.history.history_painting import HistoryLook, Range, paint_history
 from helios_desktop.qt.history.history_table import HistoryTable, time_words

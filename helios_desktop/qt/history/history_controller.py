@@ -5,10 +5,11 @@ from pathlib import Path
 
 from PySide6.QtWidgets import QWidget
 
-from helios_desktop.events.event import Event
-from helios_desktop.journal.notes import Note
-from helios_desktop.monitor.cluster_source import ClusterSource
-from helios_desktop.monitor.replay import Replay
+from helios_desktop.core.journal.notes import Note
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.monitor.cluster_source import ClusterSource
+from helios_desktop.core.recordings.replay import Replay
+from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.commands.actions import Action, MenuSection, a_history, a_replay, something_shown
 from helios_desktop.qt.history.comparison import ComparisonController
 from helios_desktop.qt.history.history_bar import HistoryBar
@@ -17,7 +18,6 @@ from helios_desktop.qt.history.replay_controller import ReplayController
 from helios_desktop.qt.history.saving_dialogs import SaveController
 from helios_desktop.qt.host import AppInterface
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.tasks import Tasks
 
 
 class HistoryController:

@@ -8,8 +8,8 @@ import numpy as np
 from PySide6.QtCore import QAbstractTableModel, QModelIndex, Qt, Signal
 from PySide6.QtWidgets import QHeaderView, QPushButton, QWidget
 
-from helios_desktop.journal.notes import Note
-from helios_desktop.monitor.recording_overview import Blind, Missing, Survey
+from helios_desktop.core.journal.notes import Note
+from helios_desktop.core.recordings.overview import Blind, Missing, Survey
 from helios_desktop.qt.graphs.time_axis import TimeScale
 from helios_desktop.qt.widgets.dialogs import DialogTable, FramedDialog, Index
 from helios_desktop.qt.widgets.labels import make_label, plain_tip

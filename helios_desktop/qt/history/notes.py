@@ -12,21 +12,21 @@ from PySide6.QtCore import Qt
 from PySide6.QtGui import QKeyEvent
 from PySide6.QtWidgets import QDialog, QPlainTextEdit, QPushButton, QWidget
 
-from helios_desktop.events.event import summary
-from helios_desktop.journal.database import FAILURES, in_thread
-from helios_desktop.journal.notes import MAX_CHARACTERS, Note, new_note, tidy_text
-from helios_desktop.journal.reader import JournalReader
-from helios_desktop.journal.recorder import add_note, remove_note
-from helios_desktop.journal.recording import RecordingError, unreadable
-from helios_desktop.monitor.cluster_source import ClusterSource
-from helios_desktop.monitor.monitor import Monitor
+from helios_desktop.core.journal.database import FAILURES, in_thread
+from helios_desktop.core.journal.notes import MAX_CHARACTERS, Note, new_note, tidy_text
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.journal.recorder import add_note, remove_note
+from helios_desktop.core.journal.recording import RecordingError, unreadable
+from helios_desktop.core.model.event import summary
+from helios_desktop.core.monitor.cluster_source import ClusterSource
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.history.notes_dialog import NotesDialog, note_about
 from helios_desktop.qt.style.style_sheet import PAD
 from helios_desktop.qt.widgets.dialogs import ModalDialog, bring_up, show_dialog
 from helios_desktop.qt.widgets.labels import make_label, make_note
 from helios_desktop.qt.wording.quantities import count_text
 from helios_desktop.qt.wording.times import TimeStyle, full_text, instant_text
-from helios_desktop.tasks import Tasks
 
 _WIDTH_PX = 560
 _TEXT_PX = 96

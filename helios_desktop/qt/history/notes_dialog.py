@@ -8,7 +8,7 @@ from PySide6.QtCore import QAbstractTableModel, QModelIndex, Qt, Signal
 from PySide6.QtGui import QKeySequence, QShortcut
 from PySide6.QtWidgets import QHeaderView, QPushButton, QWidget
 
-from helios_desktop.journal.notes import Note
+from helios_desktop.core.journal.notes import Note
 from helios_desktop.qt.style.style_sheet import PAD
 from helios_desktop.qt.widgets.dialogs import DialogTable, FramedDialog, Index
 from helios_desktop.qt.widgets.labels import make_note, plain_tip, show_text

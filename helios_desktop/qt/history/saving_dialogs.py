@@ -11,7 +11,13 @@ from typing import Final
 from PySide6.QtCore import Qt
 from PySide6.QtWidgets import QButtonGroup, QCheckBox, QRadioButton, QWidget
 
-from helios_desktop.export.atomic_file import (
+from helios_desktop.core.journal.database import RECORDING_SUFFIX
+from helios_desktop.core.journal.recording import CancelledError, Manifest, RecordingError
+from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.monitor.cluster_source import ClusterSource
+from helios_desktop.core.recordings.replay import opened_recording
+from helios_desktop.core.recordings.saving import Maker, save
+from helios_desktop.core.system.atomic_file import (
     BREATH_S,
     ExportCancelled,
     ExportError,
@@ -19,12 +25,8 @@ from helios_desktop.export.atomic_file import (
     Progress,
     in_background,
 )
-from helios_desktop.i18n import plural
-from helios_desktop.journal.database import RECORDING_SUFFIX
-from helios_desktop.journal.recording import CancelledError, Manifest, RecordingError
-from helios_desktop.monitor.cluster_source import ClusterSource
-from helios_desktop.monitor.recordings import Maker, save
-from helios_desktop.monitor.replay import opened_recording
+from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.core.system.version import program_version
 from helios_desktop.qt.widgets.dialogs import add_row, make_form
 from helios_desktop.qt.widgets.labels import make_label, make_note
 from helios_desktop.qt.widgets.writing_dialog import Write, WritingDialog, WritingError, first_path, radio_rows
@@ -38,8 +40,6 @@ from helios_desktop.qt.wording.times import (
     zone_label,
     zone_of,
 )
-from helios_desktop.tasks import Tasks
-from helios_desktop.version import program_version
 
 Span = tuple[int | None, int | None]
 """The start (inclusive) and the end (exclusive) in ns; None for no limit."""
@@ -255,7 +255,7 @@ async def _report(
 ) -> str:
     def work(report_progress: Progress, is_unwanted: IsCancelled) -> None:
         # What makes the page takes long to load, and few ask for one.
-        from helios_desktop.export.report import write_report  # noqa: PLC0415 - see above
+        from helios_desktop.core.export.report import write_report  # noqa: PLC0415 - see above
 
         since_ns, until_ns = order.span
         write_report(

@@ -4,16 +4,16 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import Final
 
-from helios_desktop.cluster.advice import ADVICE
-from helios_desktop.cluster.health import LAG_WORTH_A_WORD, LOST, ClusterHealth, Health, side_text
-from helios_desktop.cluster.state import ClusterState, ObserverState, find_reporters
-from helios_desktop.events.event import Incident, IncidentCause
-from helios_desktop.events.event_types import explanation
-from helios_desktop.i18n import names_text
-from helios_desktop.observation import RECEIVING, Cause
+from helios_desktop.core.cluster.advice import ADVICE
+from helios_desktop.core.cluster.health import LAG_WORTH_A_WORD, LOST, ClusterHealth, Health, side_text
+from helios_desktop.core.cluster.state import ClusterState, ObserverState, find_reporters
+from helios_desktop.core.model.event import Incident, IncidentCause
+from helios_desktop.core.model.event_types import explanation
+from helios_desktop.core.model.observation import RECEIVING, Cause
+from helios_desktop.core.model.sentences import names_text
+from helios_desktop.core.sources.failures import explain
 from helios_desktop.qt.inspector.details_page import short_time
 from helios_desktop.qt.wording.times import TimeStyle, clock_style
-from helios_desktop.sources.helios.failures import explain
 
 MAX_STEPS: Final = 5
 Step = tuple[str, str]

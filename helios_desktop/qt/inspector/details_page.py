@@ -24,8 +24,8 @@ from PySide6.QtGui import (
 )
 from PySide6.QtWidgets import QFrame, QHBoxLayout, QTextBrowser, QVBoxLayout, QWidget
 
-from helios_desktop.cluster.health import Health, age_text
-from helios_desktop.cluster.state import ClusterState
+from helios_desktop.core.cluster.health import Health, age_text
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.qt.style.measures import MARGIN, measures_for
 from helios_desktop.qt.style.theme import Theme, page_style, ui_font
 from helios_desktop.qt.view import ViewContext

@@ -9,15 +9,16 @@ from typing import Final
 import msgspec
 from PySide6.QtCore import Signal
 
-from helios_desktop.cluster.event_log import AROUND_NS, Neighbour, Relation, near_in
-from helios_desktop.events.event import Event, Incident
-from helios_desktop.events.event_types import explanation
-from helios_desktop.export.changes import change_rows
-from helios_desktop.export.event_json import event_record
-from helios_desktop.i18n import as_sentence
-from helios_desktop.journal.database import FAILURES, in_thread
-from helios_desktop.journal.reader import JournalReader
-from helios_desktop.monitor.state_at import EventContext, event_context
+from helios_desktop.core.cluster.event_log import AROUND_NS, Neighbour, Relation, near_in
+from helios_desktop.core.export.changes import change_rows
+from helios_desktop.core.export.event_json import event_record
+from helios_desktop.core.journal.database import FAILURES, in_thread
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.model.event import Event, Incident
+from helios_desktop.core.model.event_types import explanation
+from helios_desktop.core.model.sentences import as_sentence
+from helios_desktop.core.recordings.state_at import EventContext, event_context
+from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.event_rows import row_of
 from helios_desktop.qt.inspector.advice import Step, incident_steps
 from helios_desktop.qt.inspector.details_page import (
@@ -36,7 +37,6 @@ from helios_desktop.qt.wording.connection_text import title_of
 from helios_desktop.qt.wording.event_text import evidence_text, happened_text, origin_text, severity_name
 from helios_desktop.qt.wording.quantities import UNKNOWN
 from helios_desktop.qt.wording.times import NS, TimeStyle, clock_text, exact_text, full_text, watch_text
-from helios_desktop.tasks import Tasks
 
 MAX_CHANGES: Final = 8
 MAX_EVIDENCE: Final = 12

@@ -11,17 +11,18 @@ import numpy as np
 from PySide6.QtCore import QPointF, QRectF, QSize, Qt
 from PySide6.QtGui import QColor, QFontMetricsF, QImage, QPainter, QPen
 
-from helios_desktop.cluster.health import LOST, ClusterHealth, Health
-from helios_desktop.cluster.replication import Link, LinkHealth, find_links
-from helios_desktop.cluster.series import SeriesKey
-from helios_desktop.cluster.state import ClusterState, Role
-from helios_desktop.events.event_filter import EventFilter
-from helios_desktop.export.incident_story import STORY_TYPES, RecordedPart, compared, read_story
-from helios_desktop.export.incident_story import lines as story_lines
-from helios_desktop.journal.database import FAILURES, in_thread
-from helios_desktop.journal.reader import JournalReader
-from helios_desktop.monitor.cluster_source import ClusterSource
-from helios_desktop.monitor.state_at import EmptyError, state_then
+from helios_desktop.core.cluster.health import LOST, ClusterHealth, Health
+from helios_desktop.core.cluster.replication import Link, LinkHealth, find_links
+from helios_desktop.core.cluster.series import SeriesKey
+from helios_desktop.core.cluster.state import ClusterState, Role
+from helios_desktop.core.export.incident_story import STORY_TYPES, RecordedPart, compared, read_story
+from helios_desktop.core.export.incident_story import lines as story_lines
+from helios_desktop.core.journal.database import FAILURES, in_thread
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.monitor.cluster_source import ClusterSource
+from helios_desktop.core.recordings.state_at import EmptyError, state_then
+from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.inspector.advice import cluster_steps
 from helios_desktop.qt.inspector.details_page import (
     DetailLine,
@@ -40,7 +41,6 @@ from helios_desktop.qt.style.theme import Theme, ui_font
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.wording.quantities import amount_text, latency_text
 from helios_desktop.qt.wording.times import NS, clock_style
-from helios_desktop.tasks import Tasks
 
 MAX_NODES: Final = 7
 """With more nodes, the lines would cross the names."""

@@ -8,16 +8,18 @@ from typing import Final
 
 from PySide6.QtGui import QGuiApplication
 
-from helios_desktop.cluster.health import MemberHealth, age_text, disagreement_text, loss_cause
-from helios_desktop.cluster.problems import forecast_text, size_text
-from helios_desktop.cluster.replication import LinkHealth, find_links
-from helios_desktop.cluster.state import ClusterState, NodeReport, NodeState, ObserverState, Role, find_reporters
-from helios_desktop.events.event import Disagreement
-from helios_desktop.monitor.check import CheckResult, Outcome, check, step_name
-from helios_desktop.monitor.clock import make_clock
-from helios_desktop.monitor.cluster_config import ClusterConfig
-from helios_desktop.protocol.messages import StorageReport
-from helios_desktop.protocol.timestamps import NS, format_timestamp
+from helios_desktop.core.cluster.health import MemberHealth, age_text, disagreement_text, loss_cause
+from helios_desktop.core.cluster.problems import forecast_text, size_text
+from helios_desktop.core.cluster.replication import LinkHealth, find_links
+from helios_desktop.core.cluster.state import ClusterState, NodeReport, NodeState, ObserverState, Role, find_reporters
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.model.event import Disagreement
+from helios_desktop.core.model.messages import StorageReport
+from helios_desktop.core.model.timestamps import NS, format_timestamp
+from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.core.sources.address import Address, parse_address
+from helios_desktop.core.sources.check import CheckResult, Outcome, check, step_name
+from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.inspector.advice import node_steps
 from helios_desktop.qt.inspector.details_page import (
     DetailLine,
@@ -34,8 +36,6 @@ from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.wording.connection_text import phase_words
 from helios_desktop.qt.wording.quantities import UNKNOWN, amount_text, bytes_text, latency_text
 from helios_desktop.qt.wording.times import TimeStyle, instant_text, span_text
-from helios_desktop.sources.helios.address import Address, parse_address
-from helios_desktop.tasks import Tasks
 
 MAX_HISTORY: Final = 5
 _TEST_S: Final = 1.0

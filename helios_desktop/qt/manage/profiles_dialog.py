@@ -23,7 +23,7 @@ from PySide6.QtWidgets import (
     QWidget,
 )
 
-from helios_desktop.config.saved_clusters import (
+from helios_desktop.core.config.saved_clusters import (
     Profile,
     ProfileError,
     Row,
@@ -34,8 +34,9 @@ from helios_desktop.config.saved_clusters import (
     rows_of,
     step,
 )
-from helios_desktop.config.text_file import write_whole
-from helios_desktop.monitor.profile_export import Incoming, exported, merged, read_incoming
+from helios_desktop.core.config.text_file import write_whole
+from helios_desktop.core.monitor.profile_export import Incoming, exported, merged, read_incoming
+from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.manage.profiles_model import ProfileColumn, ProfilesModel
 from helios_desktop.qt.style.style_sheet import GAP, PAD, SPACE
 from helios_desktop.qt.style.theme import Theme
@@ -43,7 +44,6 @@ from helios_desktop.qt.widgets.dialogs import Index, ModalDialog, file_to_open, 
 from helios_desktop.qt.widgets.labels import ElidedLabel, make_note, show_text
 from helios_desktop.qt.widgets.painting import draw_environment
 from helios_desktop.qt.wording.connection_text import gateways_text
-from helios_desktop.tasks import Tasks
 
 _HEIGHT_PX: Final = 560
 _IMPORT_PX: Final = (640, 420)

@@ -7,7 +7,7 @@ from typing import Any, Final
 from PySide6.QtCore import QAbstractTableModel, QMimeData, QModelIndex, QSize, Qt, Signal
 from PySide6.QtGui import QFont
 
-from helios_desktop.config.saved_clusters import Profile, Row
+from helios_desktop.core.config.saved_clusters import Profile, Row
 from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.widgets.dialogs import Index
 from helios_desktop.qt.widgets.labels import plain_tip

@@ -5,13 +5,13 @@ from typing import TYPE_CHECKING
 
 from PySide6.QtWidgets import QWidget
 
-from helios_desktop.config.settings_file import SettingsError
+from helios_desktop.core.config.settings_file import SettingsError
+from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.commands.actions import Action, MenuSection
 from helios_desktop.qt.connect.connect_controller import ConnectController
 from helios_desktop.qt.host import AppInterface
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.widgets.dialogs import bring_up
-from helios_desktop.tasks import Tasks
 
 if TYPE_CHECKING:
     from helios_desktop.qt.manage.profiles_dialog import ProfilesDialog
@@ -108,7 +108,7 @@ class SettingsController:
     def show_profiles(self) -> None:
         """The saved clusters."""
         if self.profiles is None:
-            from helios_desktop.config.saved_clusters import SavedClusters  # noqa: PLC0415 - see above
+            from helios_desktop.core.config.saved_clusters import SavedClusters  # noqa: PLC0415 - see above
             from helios_desktop.qt.manage.profiles_dialog import ProfilesDialog  # noqa: PLC0415
 
             shelf = SavedClusters(self._host.profiles, self._host.secrets)

@@ -21,7 +21,7 @@ from PySide6.QtWidgets import (
     QWidget,
 )
 
-from helios_desktop.config.setting_schema import Setting, bare, first_value
+from helios_desktop.core.config.setting_schema import Setting, bare, first_value
 from helios_desktop.qt.style.style_sheet import GAP, SPACE
 from helios_desktop.qt.widgets.fields import Segments, Switch
 from helios_desktop.qt.widgets.labels import make_label

@@ -20,10 +20,11 @@ from PySide6.QtWidgets import (
     QWidget,
 )
 
-from helios_desktop.config.setting_schema import Section, Setting, declared
-from helios_desktop.config.settings import Settings
-from helios_desktop.config.settings_file import SettingsError
-from helios_desktop.monitor.notifications import Notifier, target_name
+from helios_desktop.core.config.setting_schema import Section, Setting, declared
+from helios_desktop.core.config.settings import Settings
+from helios_desktop.core.config.settings_file import SettingsError
+from helios_desktop.core.monitor.notifications import Notifier, target_name
+from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.manage.settings_controls import control_for, opener
 from helios_desktop.qt.style.style_sheet import GAP, PAD
@@ -32,7 +33,6 @@ from helios_desktop.qt.widgets.dialogs import PADDING, Index, ModalDialog
 from helios_desktop.qt.widgets.fields import ClearableField, Switch
 from helios_desktop.qt.widgets.labels import make_label, make_note, make_rule, show_text
 from helios_desktop.qt.widgets.painting import draw_ground, draw_text, draw_text_before
-from helios_desktop.tasks import Tasks
 
 _HEIGHT_PX: Final = 582
 _SECTIONS_PX: Final = 184

@@ -8,8 +8,8 @@ from PySide6.QtCore import QByteArray, QPointF, QRectF, Qt
 from PySide6.QtGui import QColor, QIcon, QPainter, QPixmap
 from PySide6.QtSvg import QSvgRenderer
 
-from helios_desktop.cluster.health import Health
-from helios_desktop.cluster.state import Role
+from helios_desktop.core.cluster.health import Health
+from helios_desktop.core.cluster.state import Role
 
 ICON_PX: Final = 16
 _RATIOS: Final = (1, 2, 3)

@@ -10,13 +10,13 @@ from typing import Final
 import numpy as np
 from PySide6.QtCore import QObject, QTimer, Signal
 
-from helios_desktop.cluster.event_log import EventLog
-from helios_desktop.events.event import summary
-from helios_desktop.events.event_filter import EventFilter, Finder, PatternError, phrases
-from helios_desktop.events.event_types import severity_of
-from helios_desktop.journal.reader import JournalReader
-from helios_desktop.journal.search import Search, SearchPage
-from helios_desktop.monitor.cluster_source import ClusterSource
+from helios_desktop.core.cluster.event_log import EventLog
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.journal.search import Search, SearchPage
+from helios_desktop.core.model.event import summary
+from helios_desktop.core.model.event_filter import EventFilter, Finder, PatternError, phrases
+from helios_desktop.core.model.event_types import severity_of
+from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.qt.event_rows import EventRowCache, JournalWorker, OpenFile, Priority, at_once
 from helios_desktop.qt.timeline.event_model import TimelineModel
 

@@ -11,12 +11,12 @@ from PySide6.QtCore import QItemSelectionModel
 from PySide6.QtGui import QGuiApplication
 from PySide6.QtWidgets import QMenu, QWidget
 
-from helios_desktop.events.event import Event
-from helios_desktop.events.event_filter import EventFilter
-from helios_desktop.export.event_json import event_record
-from helios_desktop.export.events_file import json_line
-from helios_desktop.journal.reader import JournalRow
-from helios_desktop.protocol.timestamps import format_timestamp
+from helios_desktop.core.export.event_json import event_record
+from helios_desktop.core.export.events_file import json_line
+from helios_desktop.core.journal.reader import JournalRow
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.timestamps import format_timestamp
 from helios_desktop.qt.commands.actions import Action, MenuSection, a_history, something_shown
 from helios_desktop.qt.commands.commands import shown_keys
 from helios_desktop.qt.timeline.event_model import TimelineModel

@@ -10,10 +10,10 @@ from typing import Any, Final
 from PySide6.QtCore import QAbstractListModel, QModelIndex, QObject, Qt
 from PySide6.QtGui import QColor
 
-from helios_desktop.cluster.event_log import EventLog
-from helios_desktop.events.event import Event
-from helios_desktop.events.event_types import Severity
-from helios_desktop.journal.reader import JournalRow
+from helios_desktop.core.cluster.event_log import EventLog
+from helios_desktop.core.journal.reader import JournalRow
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.event_types import Severity
 from helios_desktop.qt.event_rows import BLOCK, EventRowCache
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.timeline.row_delegate import PaintedRow

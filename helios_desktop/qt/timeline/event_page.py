@@ -9,10 +9,10 @@ from PySide6.QtCore import QTimer, Signal
 from PySide6.QtGui import QResizeEvent, QShowEvent
 from PySide6.QtWidgets import QAbstractItemView, QVBoxLayout, QWidget
 
-from helios_desktop.events.event_filter import EventFilter, PatternError
-from helios_desktop.journal.reader import JournalReader
-from helios_desktop.journal.search import Search, SearchPage, next_of
-from helios_desktop.monitor.cluster_source import ClusterSource
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.journal.search import Search, SearchPage, next_of
+from helios_desktop.core.model.event_filter import EventFilter, PatternError
+from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.qt.event_rows import Priority
 from helios_desktop.qt.timeline.event_feed import AHEAD, FIRST, NEWEST, Feed
 from helios_desktop.qt.timeline.event_model import TimelineModel

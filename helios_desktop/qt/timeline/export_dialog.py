@@ -19,16 +19,7 @@ from PySide6.QtWidgets import (
     QWidget,
 )
 
-from helios_desktop.events.event_filter import EventFilter
-from helios_desktop.export.atomic_file import (
-    BREATH_S,
-    ExportCancelled,
-    ExportError,
-    IsCancelled,
-    Progress,
-    in_background,
-)
-from helios_desktop.export.events_file import (
+from helios_desktop.core.export.events_file import (
     Format,
     Wanted,
     check_format,
@@ -40,8 +31,18 @@ from helios_desktop.export.events_file import (
     frame_line,
     write_export,
 )
-from helios_desktop.export.source import EventSource, source_of
-from helios_desktop.monitor.cluster_source import ClusterSource
+from helios_desktop.core.export.source import EventSource, source_of
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.monitor.cluster_source import ClusterSource
+from helios_desktop.core.system.atomic_file import (
+    BREATH_S,
+    ExportCancelled,
+    ExportError,
+    IsCancelled,
+    Progress,
+    in_background,
+)
+from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.dialogs import add_row, make_form
 from helios_desktop.qt.widgets.fields import Segments
@@ -49,7 +50,6 @@ from helios_desktop.qt.widgets.labels import make_label
 from helios_desktop.qt.widgets.writing_dialog import Write, WritingDialog, WritingError, first_path, radio_rows, row_of
 from helios_desktop.qt.wording.quantities import bytes_text, count_text
 from helios_desktop.qt.wording.times import TimeStyle
-from helios_desktop.tasks import Tasks
 
 MAX_COPIED: Final = 2_000
 """Events that fit into the clipboard."""

@@ -10,13 +10,13 @@ from typing import Any, Final
 from msgspec import Struct
 from PySide6.QtWidgets import QHBoxLayout, QMenu, QWidget
 
-from helios_desktop.cluster.state import ObserverState, Sourced
-from helios_desktop.events.event_filter import EventFilter, Finder
-from helios_desktop.events.event_types import EVENT_TYPES, Severity
-from helios_desktop.monitor.monitor import Monitor
-from helios_desktop.observation import Phase
-from helios_desktop.protocol.subscription import Topic, types_of
-from helios_desktop.protocol.timestamps import format_timestamp, parse_timestamp
+from helios_desktop.core.cluster.state import ObserverState, Sourced
+from helios_desktop.core.model.event_filter import EventFilter, Finder
+from helios_desktop.core.model.event_types import EVENT_TYPES, Severity
+from helios_desktop.core.model.observation import Phase
+from helios_desktop.core.model.timestamps import format_timestamp, parse_timestamp
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.sources.helios.subscription import Topic, types_of
 from helios_desktop.qt.style.icons import line_icon
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import FlatButton

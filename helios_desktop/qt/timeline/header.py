@@ -10,9 +10,9 @@ from PySide6.QtCore import QObject, QPoint, QStringListModel, Qt, QTimer, Signal
 from PySide6.QtGui import QFocusEvent, QFont, QResizeEvent
 from PySide6.QtWidgets import QButtonGroup, QCompleter, QHBoxLayout, QLineEdit, QMenu, QWidget, QWidgetAction
 
-from helios_desktop.config.filters import FiltersError, SavedFilters
-from helios_desktop.events.event_filter import EventFilter, PatternError
-from helios_desktop.events.incidents import INCIDENT_TYPES
+from helios_desktop.core.config.filters import FiltersError, SavedFilters
+from helios_desktop.core.model.event_filter import EventFilter, PatternError
+from helios_desktop.core.model.incident_list import INCIDENT_TYPES
 from helios_desktop.qt.style.measures import MARGIN, measures_for
 from helios_desktop.qt.timeline.filters import FilterTextError, TopicSwitches, completions, filter_text, parse_filter
 from helios_desktop.qt.timeline.incidents import CHANGES

@@ -8,12 +8,12 @@ from msgspec.structs import replace
 from PySide6.QtCore import QAbstractItemModel, QModelIndex, QObject, QPersistentModelIndex, Qt
 from PySide6.QtGui import QColor
 
-from helios_desktop.cluster.event_log import EventLog
-from helios_desktop.cluster.health import age_text
-from helios_desktop.events.event import Event
-from helios_desktop.events.event_filter import EventFilter, Finder
-from helios_desktop.journal.reader import JournalRow
-from helios_desktop.monitor.cluster_source import ClusterSource
+from helios_desktop.core.cluster.event_log import EventLog
+from helios_desktop.core.cluster.health import age_text
+from helios_desktop.core.journal.reader import JournalRow
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.event_filter import EventFilter, Finder
+from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.qt.event_rows import JournalWorker, Priority, row_of
 from helios_desktop.qt.timeline.event_model import sentence_of
 from helios_desktop.qt.timeline.incidents import (

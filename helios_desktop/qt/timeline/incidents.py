@@ -7,14 +7,14 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from helios_desktop.cluster.health import age_text
-from helios_desktop.events.event import PROBLEMS, Event, Incident, IncidentCause, MonitorSuspended
-from helios_desktop.events.event_filter import EventFilter, Finder, PatternError, finds_event
-from helios_desktop.events.event_types import PERIODIC_TYPES, Severity
-from helios_desktop.events.incidents import INCIDENT_TYPES, IncidentRow, incident_rows
-from helios_desktop.journal.reader import JournalReader, JournalRow
-from helios_desktop.journal.search import Search
-from helios_desktop.protocol.messages import PeerChange
+from helios_desktop.core.cluster.health import age_text
+from helios_desktop.core.journal.reader import JournalReader, JournalRow
+from helios_desktop.core.journal.search import Search
+from helios_desktop.core.model.event import PROBLEMS, Event, Incident, IncidentCause, MonitorSuspended
+from helios_desktop.core.model.event_filter import EventFilter, Finder, PatternError, finds_event
+from helios_desktop.core.model.event_types import PERIODIC_TYPES, Severity
+from helios_desktop.core.model.incident_list import INCIDENT_TYPES, IncidentRow, incident_rows
+from helios_desktop.core.model.messages import PeerChange
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.wording.quantities import count_text
 from helios_desktop.qt.wording.times import NS, row_text

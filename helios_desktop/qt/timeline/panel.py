@@ -7,10 +7,11 @@ from PySide6.QtCore import QPoint, Qt, Signal
 from PySide6.QtGui import QResizeEvent
 from PySide6.QtWidgets import QMenu, QStackedWidget, QVBoxLayout, QWidget
 
-from helios_desktop.cluster.health import Health
-from helios_desktop.config.filters import SavedFilters
-from helios_desktop.events.event_filter import EventFilter
-from helios_desktop.export.source import EVERYTHING
+from helios_desktop.core.cluster.health import Health
+from helios_desktop.core.config.filters import SavedFilters
+from helios_desktop.core.export.source import EVERYTHING
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.commands.actions import Action, MenuSection, something_shown
 from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for
 from helios_desktop.qt.timeline.event_menu import Copying, event_menu
@@ -23,7 +24,6 @@ from helios_desktop.qt.timeline.incident_model import IncidentModel
 from helios_desktop.qt.timeline.incidents import clock
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.wording.quantities import count_text
-from helios_desktop.tasks import Tasks
 
 
 class TimelinePanel(QWidget):

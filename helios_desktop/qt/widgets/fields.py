@@ -20,7 +20,7 @@ from PySide6.QtWidgets import (
     QToolButton,
 )
 
-from helios_desktop.monitor.time_arguments import Instant, InstantError, parse_instant
+from helios_desktop.core.recordings.time_arguments import Instant, InstantError, parse_instant
 from helios_desktop.qt.style.icons import line_icon
 from helios_desktop.qt.style.theme import BADGES, theme_of, ui_font
 from helios_desktop.qt.widgets.labels import show_tip

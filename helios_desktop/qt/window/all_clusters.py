@@ -7,12 +7,12 @@ from PySide6.QtCore import QPointF, QRectF, Qt, Signal
 from PySide6.QtGui import QPainter, QPaintEvent, QPen, QResizeEvent
 from PySide6.QtWidgets import QAbstractButton, QScrollArea, QWidget
 
-from helios_desktop.cluster.health import Health, assess
-from helios_desktop.cluster.series import SeriesKey
-from helios_desktop.events.event import Incident, IncidentCause
-from helios_desktop.events.event_filter import EventFilter
-from helios_desktop.monitor.cluster_source import ClusterSource, environment_of
-from helios_desktop.monitor.fleet import OpenCluster
+from helios_desktop.core.cluster.health import Health, assess
+from helios_desktop.core.cluster.series import SeriesKey
+from helios_desktop.core.model.event import Incident, IncidentCause
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.monitor.cluster_source import ClusterSource, environment_of
+from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.qt.host import AppInterface
 from helios_desktop.qt.style.icons import draw_symbol
 from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for

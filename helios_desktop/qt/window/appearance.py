@@ -5,8 +5,8 @@ from functools import partial
 from PySide6.QtCore import QObject, Qt, Signal
 from PySide6.QtWidgets import QApplication
 
-from helios_desktop.config.settings import ThemeChoice
-from helios_desktop.config.settings_file import SettingsError
+from helios_desktop.core.config.settings import ThemeChoice
+from helios_desktop.core.config.settings_file import SettingsError
 from helios_desktop.qt.commands.actions import Action, MenuSection
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK, LIGHT, Theme, apply_colours, system_theme

@@ -8,10 +8,10 @@ from PySide6.QtCore import QPointF, Qt, Signal
 from PySide6.QtGui import QFont, QGuiApplication, QPainter, QPaintEvent
 from PySide6.QtWidgets import QHBoxLayout, QLabel, QLineEdit, QSizePolicy, QWidget
 
-from helios_desktop.cluster.health import LOST, Health
-from helios_desktop.i18n import names_text
-from helios_desktop.monitor.monitor import Monitor
-from helios_desktop.observation import Cause, Phase
+from helios_desktop.core.cluster.health import LOST, Health
+from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.model.sentences import names_text
+from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.qt.connect.targets import guess_gateways
 from helios_desktop.qt.style.icons import ICON_PX, LEVEL_SYMBOLS, draw_symbol
 from helios_desktop.qt.style.measures import MARGIN

@@ -6,11 +6,11 @@ from PySide6.QtCore import QPoint, Qt, Signal
 from PySide6.QtGui import QFont, QKeyEvent, QMouseEvent, QShowEvent
 from PySide6.QtWidgets import QHBoxLayout, QToolButton, QWidget
 
-from helios_desktop.cluster.health import ClusterHealth, Health, assess
-from helios_desktop.cluster.series import SeriesBook, SeriesKey
-from helios_desktop.cluster.state import ClusterState
-from helios_desktop.monitor.cluster_source import ClusterSource
-from helios_desktop.monitor.replay import Replay
+from helios_desktop.core.cluster.health import ClusterHealth, Health, assess
+from helios_desktop.core.cluster.series import SeriesBook, SeriesKey
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.monitor.cluster_source import ClusterSource
+from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.qt.graphs.samples import FRESH_S
 from helios_desktop.qt.pacer import Pacer
 from helios_desktop.qt.style.icons import line_icon

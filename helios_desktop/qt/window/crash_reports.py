@@ -12,13 +12,13 @@ from PySide6.QtWidgets import (
 )
 from shiboken6 import isValid
 
-from helios_desktop.cluster.health import Health
+from helios_desktop.core.cluster.health import Health
+from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.commands.actions import Action, MenuSection
 from helios_desktop.qt.host import AppInterface
 from helios_desktop.qt.style.style_sheet import GAP, PAD, SPACE
 from helios_desktop.qt.style.theme import LEVEL_GLYPHS, Theme
 from helios_desktop.qt.widgets.labels import fill, make_label, show_text, tint
-from helios_desktop.tasks import Tasks
 
 if TYPE_CHECKING:
     from helios_desktop.qt.window.report_dialog import ReportDialog
@@ -121,7 +121,7 @@ class CrashReportController:
 
     async def _open(self, *, shows_faults: bool) -> None:
         # Imported here because it is rarely needed, and would delay the first window.
-        from helios_desktop.doctor.diagnostics import examine  # noqa: PLC0415 - see above
+        from helios_desktop.cli.diagnostics import examine  # noqa: PLC0415 - see above
         from helios_desktop.qt.window.report_dialog import ReportDialog  # noqa: PLC0415 - see above
 
         machine = self._host.machine()

@@ -8,14 +8,14 @@ from PySide6.QtCore import QRectF, QSize, Qt
 from PySide6.QtGui import QFont, QGuiApplication, QPainter, QPaintEvent, QPen
 from PySide6.QtWidgets import QAbstractButton, QFrame, QGridLayout, QScrollArea, QSizePolicy, QVBoxLayout, QWidget
 
-from helios_desktop.cluster.state import Role
-from helios_desktop.monitor.cluster_config import DemoAccess
+from helios_desktop.core.cluster.state import Role
+from helios_desktop.core.config.cluster_config import DemoAccess
+from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.style.measures import MARGIN
 from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.labels import make_label, make_note, show_text, tint
 from helios_desktop.qt.window.header import lasting_text
-from helios_desktop.tasks import Tasks
 
 SLOW_MS: Final = 200
 LOSS: Final = 0.3

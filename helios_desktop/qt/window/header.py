@@ -7,12 +7,12 @@ from PySide6.QtCore import QPointF, QRectF, Qt, Signal
 from PySide6.QtGui import QColor, QFont, QFontMetricsF, QPainter, QPaintEvent, QPen, QResizeEvent
 from PySide6.QtWidgets import QHBoxLayout, QWidget
 
-from helios_desktop.cluster.health import ClusterHealth, Health, assess, health_since_ns
-from helios_desktop.cluster.replication import SLOW_MS, commit_latency_ms
-from helios_desktop.cluster.state import ClusterState
-from helios_desktop.i18n import plural
-from helios_desktop.monitor.cluster_source import environment_of
-from helios_desktop.observation import Phase
+from helios_desktop.core.cluster.health import ClusterHealth, Health, assess, health_since_ns
+from helios_desktop.core.cluster.replication import SLOW_MS, commit_latency_ms
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.observation import Phase
+from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.monitor.cluster_source import environment_of
 from helios_desktop.qt.alerts.bell import AlertBell
 from helios_desktop.qt.style.icons import LEVEL_SYMBOLS, draw_symbol
 from helios_desktop.qt.style.measures import MARGIN, measures_for

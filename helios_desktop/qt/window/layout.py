@@ -6,8 +6,8 @@ from typing import Final, NamedTuple
 from PySide6.QtCore import QByteArray, QPoint, QSettings, Qt
 from PySide6.QtWidgets import QMainWindow, QWidget
 
-from helios_desktop.monitor.cluster_source import ClusterSource, environment_of
-from helios_desktop.monitor.replay import Replay
+from helios_desktop.core.monitor.cluster_source import ClusterSource, environment_of
+from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.qt.style.measures import HISTORY, Measures
 from helios_desktop.qt.widgets.dialogs import resize_to_screen
 

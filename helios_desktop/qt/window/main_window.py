@@ -20,13 +20,15 @@ from PySide6.QtWidgets import (
     QWidget,
 )
 
-from helios_desktop.config.filters import SavedFilters
-from helios_desktop.config.saved_clusters import ProfileError
-from helios_desktop.monitor.cluster_config import ClusterConfig
-from helios_desktop.monitor.cluster_source import ClusterSource
-from helios_desktop.monitor.fleet import OpenCluster
-from helios_desktop.monitor.monitor import Monitor
-from helios_desktop.monitor.replay import Replay
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.config.filters import SavedFilters
+from helios_desktop.core.config.saved_clusters import ProfileError
+from helios_desktop.core.monitor.cluster_source import ClusterSource
+from helios_desktop.core.monitor.fleet import OpenCluster
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.recordings.replay import Replay
+from helios_desktop.core.sources.address import LinkError, address_in
+from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.alerts.alerting import ClusterAlert
 from helios_desktop.qt.clusters.open_clusters import Clusters, Rail
 from helios_desktop.qt.commands.actions import (
@@ -61,8 +63,6 @@ from helios_desktop.qt.window.panels import Panels
 from helios_desktop.qt.window.start_page import StartPage
 from helios_desktop.qt.window.wall import WallDisplay
 from helios_desktop.qt.wording.times import TimeStyle
-from helios_desktop.sources.helios.address import LinkError, address_in
-from helios_desktop.tasks import Tasks
 
 ORGANISATION: Final = "helios-desktop"
 

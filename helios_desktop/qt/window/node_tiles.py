@@ -6,7 +6,7 @@ from PySide6.QtCore import QPointF, QRectF, Qt
 from PySide6.QtGui import QColor, QFont, QFontMetricsF, QPainter, QPaintEvent, QPen, QResizeEvent
 from PySide6.QtWidgets import QAbstractButton, QWidget
 
-from helios_desktop.cluster.health import (
+from helios_desktop.core.cluster.health import (
     LOST,
     ClusterHealth,
     Health,
@@ -16,8 +16,8 @@ from helios_desktop.cluster.health import (
     loss_cause,
     lost_since_ns,
 )
-from helios_desktop.cluster.replication import SLOW_MS
-from helios_desktop.cluster.state import ClusterState, NodeState, Role
+from helios_desktop.core.cluster.replication import SLOW_MS
+from helios_desktop.core.cluster.state import ClusterState, NodeState, Role
 from helios_desktop.qt.style.icons import ROLE_SYMBOLS, draw_symbol
 from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for
 from helios_desktop.qt.style.theme import role_word, ui_font

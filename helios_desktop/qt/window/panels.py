@@ -5,9 +5,10 @@ from PySide6.QtCore import QSettings, Signal
 from PySide6.QtGui import QResizeEvent
 from PySide6.QtWidgets import QGridLayout, QHBoxLayout, QVBoxLayout, QWidget
 
-from helios_desktop.config.filters import SavedFilters
-from helios_desktop.events.event import Event
-from helios_desktop.monitor.cluster_config import DemoAccess
+from helios_desktop.core.config.cluster_config import DemoAccess
+from helios_desktop.core.config.filters import SavedFilters
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.commands.commands import Commands
 from helios_desktop.qt.graphs.actions import GraphActions
 from helios_desktop.qt.graphs.panel import GraphsPanel
@@ -28,7 +29,6 @@ from helios_desktop.qt.window.layout import share_height
 from helios_desktop.qt.window.node_tiles import NodeTiles
 from helios_desktop.qt.window.quality_dialog import QualityDialog
 from helios_desktop.qt.window.side_panel import SidePanel
-from helios_desktop.tasks import Tasks
 
 
 class Panels(QWidget):

@@ -8,8 +8,8 @@ from PySide6.QtCore import QAbstractTableModel, QModelIndex, Qt, QTimer
 from PySide6.QtGui import QFont, QHideEvent, QShowEvent
 from PySide6.QtWidgets import QHeaderView, QPushButton, QStackedWidget, QWidget
 
-from helios_desktop.cluster.state import ClusterState, ObserverState
-from helios_desktop.export.meta import dialect, is_numbered
+from helios_desktop.core.cluster.state import ClusterState, ObserverState
+from helios_desktop.core.export.meta import dialect, is_numbered
 from helios_desktop.qt.style.style_sheet import PAD
 from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.view import ViewContext

@@ -15,9 +15,9 @@ from PySide6.QtWidgets import (
     QWidget,
 )
 
-from helios_desktop.doctor.bundle import FAULTS, BundleFile, entries, write_bundle
-from helios_desktop.doctor.diagnostics import DiagnosticResult, Machine
-from helios_desktop.export.atomic_file import ExportError
+from helios_desktop.cli.bundle import FAULTS, BundleFile, entries, write_bundle
+from helios_desktop.cli.diagnostics import DiagnosticResult, Machine
+from helios_desktop.core.system.atomic_file import ExportError
 from helios_desktop.qt.style.style_sheet import PAD
 from helios_desktop.qt.widgets.dialogs import FramedDialog
 from helios_desktop.qt.widgets.labels import make_note, show_text

@@ -7,7 +7,8 @@ from pathlib import Path
 
 from PySide6.QtCore import QSettings
 
-from helios_desktop.config.saved_clusters import Profile
+from helios_desktop.core.config.saved_clusters import Profile
+from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.clusters.saved_clusters import add_recording
 from helios_desktop.qt.connect.connect_controller import ConnectController
 from helios_desktop.qt.history.replay_controller import ReplayController
@@ -16,7 +17,6 @@ from helios_desktop.qt.manage.settings_controller import SettingsController
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.example import unpack_example
 from helios_desktop.qt.window.welcome import Welcome
-from helios_desktop.tasks import Tasks
 
 
 class StartPage:

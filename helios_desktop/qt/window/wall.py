@@ -7,9 +7,9 @@ from PySide6.QtCore import QEvent, QObject, QPointF, QRectF, Qt
 from PySide6.QtGui import QKeyEvent, QMouseEvent, QPainter, QPaintEvent, QPen
 from PySide6.QtWidgets import QMainWindow, QWidget
 
-from helios_desktop.cluster.health import Health
-from helios_desktop.cluster.role_history import leads
-from helios_desktop.monitor.cluster_source import environment_of
+from helios_desktop.core.cluster.health import Health
+from helios_desktop.core.cluster.role_history import leads
+from helios_desktop.core.monitor.cluster_source import environment_of
 from helios_desktop.qt.graphs.time_axis import tick_text
 from helios_desktop.qt.style.icons import LEVEL_SYMBOLS, draw_symbol
 from helios_desktop.qt.view import ViewContext

@@ -10,8 +10,9 @@ from PySide6.QtCore import QPoint, QPointF, QRectF, QSettings, Qt, Signal
 from PySide6.QtGui import QPainter, QPaintEvent, QResizeEvent, QShowEvent
 from PySide6.QtWidgets import QHBoxLayout, QMenu, QScrollArea, QVBoxLayout, QWidget
 
-from helios_desktop.config.saved_clusters import Profile
-from helios_desktop.journal.database import in_thread
+from helios_desktop.core.config.saved_clusters import Profile
+from helios_desktop.core.journal.database import in_thread
+from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.clusters.saved_clusters import (
     RecordingRow,
     SavedClusterRow,
@@ -35,7 +36,6 @@ from helios_desktop.qt.widgets.painting import (
     scale_of,
 )
 from helios_desktop.qt.window.example import LEAST_HEIGHT, Example
-from helios_desktop.tasks import Tasks
 
 _TOP_PX: Final = 10
 """Between the headline's area and what is below it, as on the page of a cluster."""

@@ -1,9 +1,9 @@
 """Explains why a graph is empty, and what to do about it. Pure functions of the state."""
 
-from helios_desktop.cluster.state import ClusterState, ObserverState, Role
-from helios_desktop.observation import STATUS_PERIOD_S, Cause, Phase
-from helios_desktop.protocol.subscription import Topic
-from helios_desktop.protocol.timestamps import NS
+from helios_desktop.core.cluster.state import ClusterState, ObserverState, Role
+from helios_desktop.core.model.observation import STATUS_PERIOD_S, Cause, Phase
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.sources.helios.subscription import Topic
 from helios_desktop.qt.wording.connection_text import (
     badness,
     cause_of,

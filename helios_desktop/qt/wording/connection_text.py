@@ -6,17 +6,17 @@ from typing import Final
 
 from msgspec import Struct
 
-from helios_desktop.cluster.connection_stats import is_reported_down, silence
-from helios_desktop.cluster.health import Health
-from helios_desktop.cluster.state import STALE_AFTER_S, ClusterState, NodeState, ObserverState, Role
-from helios_desktop.config.saved_clusters import Profile
-from helios_desktop.monitor.cluster_source import ClusterSource
-from helios_desktop.observation import Cause, Phase
-from helios_desktop.protocol.subscription import Topic
+from helios_desktop.core.cluster.connection_stats import is_reported_down, silence
+from helios_desktop.core.cluster.health import Health
+from helios_desktop.core.cluster.state import STALE_AFTER_S, ClusterState, NodeState, ObserverState, Role
+from helios_desktop.core.config.saved_clusters import Profile
+from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.monitor.cluster_source import ClusterSource
+from helios_desktop.core.sources.address import AddressError, parse_addresses, short_name
+from helios_desktop.core.sources.failures import explain
+from helios_desktop.core.sources.helios.subscription import Topic
 from helios_desktop.qt.wording.quantities import bytes_text
 from helios_desktop.qt.wording.times import NS, span_text
-from helios_desktop.sources.helios.address import AddressError, parse_addresses, short_name
-from helios_desktop.sources.helios.failures import explain
 
 
 def observer_title(observer: ObserverState) -> str:

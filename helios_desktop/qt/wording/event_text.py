@@ -2,11 +2,11 @@
 
 from PySide6.QtGui import QColor
 
-from helios_desktop.events.event import Event
-from helios_desktop.events.event_types import Severity
-from helios_desktop.i18n import plural
-from helios_desktop.observation import Kind, Observation
-from helios_desktop.protocol.codec import decode
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.observation import Kind, Observation
+from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.sources.helios.codec import decode
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.wording.times import TimeStyle, clock_text, interval_text
 

@@ -2,10 +2,10 @@
 
 from typing import Final
 
-from helios_desktop.cluster.health import assess, is_state_old
-from helios_desktop.cluster.role_history import LeadershipInterval, leaderless_since_ns
-from helios_desktop.cluster.state import ClusterState, ObserverState, Role
-from helios_desktop.events.event import ConflictKind
+from helios_desktop.core.cluster.health import assess, is_state_old
+from helios_desktop.core.cluster.role_history import LeadershipInterval, leaderless_since_ns
+from helios_desktop.core.cluster.state import ClusterState, ObserverState, Role
+from helios_desktop.core.model.event import ConflictKind
 from helios_desktop.qt.style.theme import GLYPHS
 from helios_desktop.qt.wording.connection_text import has_no_data
 from helios_desktop.qt.wording.quantities import UNKNOWN, count_text

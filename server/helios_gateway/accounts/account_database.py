@@ -16,7 +16,7 @@ from typing import Final
 
 import platformdirs
 
-from helios_desktop.root import check_opened, is_root, is_trusted, resolve_output
+from helios_desktop.core.system.root import check_opened, is_root, is_trusted, resolve_output
 from helios_gateway.accounts.accounts import (
     DEMO_ACCOUNTS,
     Account,

@@ -19,7 +19,7 @@ from typing import Final
 import jwt
 import msgspec
 
-from helios_desktop.protocol.rest import LoginAnswer
+from helios_desktop.core.sources.helios.rest import LoginAnswer
 from helios_gateway.accounts.accounts import Account, AccountRole, Accounts, LoginFailure
 from helios_gateway.metrics import Metrics
 

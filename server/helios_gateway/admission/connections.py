@@ -14,7 +14,7 @@ from typing import Final, NamedTuple, cast
 
 from aiohttp import web
 
-from helios_desktop.tasks import Tasks, keep_running
+from helios_desktop.core.system.tasks import Tasks, keep_running
 from helios_gateway.accounts.accounts import Accounts
 from helios_gateway.admission.http_protocol import RETRY_WHEN_FULL_S, HttpConnection, RejectionLog
 from helios_gateway.admission.limits import Limits, SocketQuota

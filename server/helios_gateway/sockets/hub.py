@@ -7,12 +7,12 @@ from collections.abc import Callable, Collection
 from functools import partial
 from typing import Final
 
-from helios_desktop.protocol.messages import Metric, PeerChange, ServerError, Snapshot, StateChange
-from helios_desktop.protocol.subscription import Topic
-from helios_desktop.tasks import keep_running
+from helios_desktop.core.model.messages import Metric, PeerChange, ServerError, Snapshot, StateChange
+from helios_desktop.core.sources.helios.subscription import Topic
+from helios_desktop.core.system.tasks import keep_running
 from helios_gateway.accounts.auth import AuthService, SessionState
 from helios_gateway.admission.limits import Limits
-from helios_gateway.clusters.cluster import (
+from helios_gateway.backend import (
     ClusterBackend,
     NodeEvent,
     NodeRemoved,

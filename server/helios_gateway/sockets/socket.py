@@ -7,8 +7,8 @@ from typing import Final, cast
 
 from aiohttp import HttpVersion11, hdrs, web
 
-from helios_desktop.protocol.rest import SOCKET_PATH
-from helios_desktop.protocol.subscription import (
+from helios_desktop.core.sources.helios.rest import SOCKET_PATH
+from helios_desktop.core.sources.helios.subscription import (
     Ignored,
     Ping,
     Refused,
@@ -17,9 +17,9 @@ from helios_desktop.protocol.subscription import (
     Unsubscribe,
     decode_request,
 )
-from helios_gateway.access import AccessPolicy, header_token
 from helios_gateway.accounts.auth import AuthService, TokenClaims
 from helios_gateway.admission import http_protocol
+from helios_gateway.admission.access import AccessPolicy, header_token
 from helios_gateway.admission.connections import ClientLimits
 from helios_gateway.admission.http_protocol import HttpConnection
 from helios_gateway.admission.limits import LimitExceeded, MessageLimits

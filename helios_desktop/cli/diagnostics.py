@@ -1,0 +1,415 @@
+"""Checks that this machine has everything the program needs, and says what to do if not.
+
+The results go into bug reports that others read. So they quote nothing that the user wrote, and paths begin with `~`.
+"""
+
+import asyncio
+import ctypes
+import os
+import platform
+import re
+import subprocess
+import sys
+import time
+from collections.abc import AsyncIterator, Awaitable, Callable
+from datetime import datetime
+from enum import StrEnum
+from importlib.metadata import PackageNotFoundError, requires, version
+from pathlib import Path
+from typing import Final
+
+import msgspec
+from msgspec import Struct
+from msgspec.structs import replace
+
+from helios_desktop.core.config.saved_clusters import ProfileError, Profiles
+from helios_desktop.core.config.secrets import Secrets
+from helios_desktop.core.config.settings_file import SettingsFile
+from helios_desktop.core.journal.database import SUFFIX, size_of
+from helios_desktop.core.journal.retention import GIB, free_bytes
+from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.sources.check import Finding, Outcome, note, ok, skipped
+from helios_desktop.core.system.crash_log import CrashLog, files_in
+from helios_desktop.core.system.system_libraries import install_command, missing_libraries
+from helios_desktop.core.system.version import DISTRIBUTION, program_version
+
+LOOK: Final = "--probe-display"
+"""The hidden option of `doctor` that makes a process write its `WindowFacts` as JSON (`cli/run_command.py`)."""
+PROBE_TIMEOUT_S: Final = 20.0
+KEYRING_TIMEOUT_S: Final = 10.0
+_OPTIONAL: Final = frozenset({"gui", "parquet", "uvloop"})
+"""Optional dependencies that the program can use."""
+_PACKAGE_NAME: Final = re.compile(r"[A-Za-z0-9._-]+")
+_EXTRA: Final = re.compile(r"extra == ['\"](\w+)['\"]")
+_TIME_ERROR: Final = 5
+"""The result of `adjtimex` on Linux if the clock is not synchronised."""
+_TIMEX_BYTES: Final = 512
+"""More than `struct timex` needs on any architecture. All zeros means to read only."""
+
+
+class DiagnosticStep(StrEnum):
+    """The checks in their order. Programs read the values."""
+
+    VERSIONS = "versions"
+    WINDOWS = "windows"
+    DISPLAY = "display"
+    FONTS = "fonts"
+    DRAWING = "drawing"
+    KEYRING = "keyring"
+    SETTINGS = "settings"
+    FOLDERS = "folders"
+    DISK = "disk"
+    CLOCK = "clock"
+    CRASHES = "crashes"
+
+
+_STEP_NAMES: Final = {
+    DiagnosticStep.VERSIONS: "Versions",
+    DiagnosticStep.WINDOWS: "Qt",
+    DiagnosticStep.DISPLAY: "Display",
+    DiagnosticStep.FONTS: "Fonts",
+    DiagnosticStep.DRAWING: "Drawing",
+    DiagnosticStep.KEYRING: "Keyring",
+    DiagnosticStep.SETTINGS: "Settings",
+    DiagnosticStep.FOLDERS: "Folders",
+    DiagnosticStep.DISK: "Disk",
+    DiagnosticStep.CLOCK: "Clock",
+    DiagnosticStep.CRASHES: "Crash reports",
+}
+
+
+class DiagnosticResult(Struct, frozen=True):
+    """The result of one check. `text` is a whole sentence; `advice` is the next step, or ""."""
+
+    step: DiagnosticStep
+    outcome: Outcome
+    took_s: float
+    text: str
+    advice: str = ""
+
+
+class Versions(Struct, frozen=True):
+    """Versions of the program and of the packages that it can use.
+
+    packages: version by name; "" if not installed
+    needed:   names of the required packages
+    """
+
+    program: str
+    python: str
+    system: str
+    packages: dict[str, str]
+    needed: frozenset[str]
+
+    @property
+    def missing(self) -> tuple[str, ...]:
+        """Required packages that are not installed."""
+        return tuple(name for name in sorted(self.needed) if not self.packages[name])
+
+
+class Screen(Struct, frozen=True):
+    """One screen: its size in logical pixels, and the number of physical pixels per logical pixel."""
+
+    width: int
+    height: int
+    scale: float
+
+
+class WindowFacts(Struct, frozen=True, kw_only=True):
+    """What Qt can do on this machine. Everything is empty if Qt cannot be loaded.
+
+    missing:      the Python package that is not installed; "" if Qt is
+    libraries:    the system libraries that are missing, if Qt failed, and the Debian package of each
+    qt:           its version
+    platform:     Qt's platform plugin, like `xcb` or `wayland`
+    has_display:  whether windows can be shown, and not only drawn into files
+    font_problem: why the program's own fonts cannot be loaded
+    draws:        whether a test image was drawn
+    failure:      why the process that tried it failed
+    """
+
+    missing: str = ""
+    libraries: dict[str, str] = {}
+    qt: str = ""
+    platform: str = ""
+    has_display: bool = False
+    screens: tuple[Screen, ...] = ()
+    font_problem: str = ""
+    draws: bool = False
+    failure: str = ""
+
+
+class Machine(Struct, frozen=True):
+    """What the checks examine.
+
+    look_at_windows: can take seconds, so it is called in a thread
+    """
+
+    versions: Callable[[], Versions]
+    look_at_windows: Callable[[], WindowFacts]
+    secrets: Secrets
+    settings: SettingsFile
+    profiles: Profiles
+    journals: Path
+    faults: CrashLog
+
+
+def step_name(step: DiagnosticStep) -> str:
+    """Return the name of a check."""
+    return _STEP_NAMES[step]
+
+
+async def examine(machine: Machine) -> AsyncIterator[DiagnosticResult]:
+    """Run all checks, and yield each result as soon as it is known. Changes nothing, and does not use the network."""
+    windows: list[WindowFacts] = []
+
+    async def check_qt() -> Finding:
+        windows.append(await asyncio.to_thread(machine.look_at_windows))
+        return _check_qt(windows[0])
+
+    checks: dict[DiagnosticStep, Callable[[], Finding | Awaitable[Finding]]] = {
+        DiagnosticStep.VERSIONS: lambda: _check_versions(machine.versions()),
+        DiagnosticStep.WINDOWS: check_qt,
+        DiagnosticStep.DISPLAY: lambda: _check_display(windows[0]),
+        DiagnosticStep.FONTS: lambda: _check_fonts(windows[0]),
+        DiagnosticStep.DRAWING: lambda: _check_drawing(windows[0]),
+        DiagnosticStep.KEYRING: lambda: _check_keyring(machine.secrets),
+        DiagnosticStep.SETTINGS: lambda: _check_settings(machine.settings, machine.profiles),
+        DiagnosticStep.FOLDERS: lambda: _check_folders(machine),
+        DiagnosticStep.DISK: lambda: _check_disk(machine),
+        DiagnosticStep.CLOCK: _check_clock,
+        DiagnosticStep.CRASHES: lambda: _check_crashes(machine.faults),
+    }
+    for step, run_check in checks.items():
+        started = time.monotonic()
+        result = run_check()
+        finding = result if isinstance(result, Finding) else await result
+        duration_s = 0.0 if finding.outcome is Outcome.SKIPPED else time.monotonic() - started
+        yield DiagnosticResult(step, finding.outcome, duration_s, finding.text, finding.advice)
+
+
+def _failed(text: str, advice: str) -> Finding:
+    return Finding(Outcome.FAILED, text, advice)
+
+
+def versions() -> Versions:
+    """Return the versions of the installed packages."""
+    try:
+        requirements = requires(DISTRIBUTION) or []
+    except PackageNotFoundError:
+        requirements = []
+    packages, needed = {}, set()
+    for line in requirements:
+        extra = _EXTRA.search(line)
+        name = _PACKAGE_NAME.match(line)
+        if name is None or (extra is not None and extra[1] not in _OPTIONAL):
+            continue
+        try:
+            packages[name[0]] = version(name[0])
+        except PackageNotFoundError:
+            packages[name[0]] = ""
+        if extra is None:
+            needed.add(name[0])
+    return Versions(
+        program_version(),
+        f"{platform.python_implementation()} {platform.python_version()}",
+        platform.platform(),
+        dict(sorted(packages.items(), key=lambda item: item[0].lower())),
+        frozenset(needed),
+    )
+
+
+def _check_versions(found: Versions) -> Finding:
+    text = f"Helios Desktop {found.program}, {found.python}, {found.system}."
+    if found.missing:
+        missing = f"{text} Missing: {', '.join(found.missing)}."
+        return _failed(missing, "To reinstall the program, run in the project's folder: pip install '.'")
+    return ok(text)
+
+
+def look_at_windows() -> WindowFacts:
+    """Find out in another process what Qt can do, because Qt ends the process if it finds no display.
+
+    Takes about a second, so call it in a thread.
+    """
+    facts = _facts_of_process()
+    return facts if facts.qt else replace(facts, libraries=missing_libraries())
+
+
+def _facts_of_process() -> WindowFacts:
+    program = [sys.executable] if getattr(sys, "frozen", False) else [sys.executable, "-m", "helios_desktop"]
+    command = [*program, "doctor", LOOK]
+    try:
+        done = subprocess.run(command, capture_output=True, timeout=PROBE_TIMEOUT_S, check=False)  # noqa: S603 - fixed
+    except subprocess.TimeoutExpired:
+        return WindowFacts(failure=f"no response within {PROBE_TIMEOUT_S:.0f} s")
+    except OSError as error:
+        return WindowFacts(failure=error.strerror or str(error))
+    try:
+        return msgspec.json.decode(done.stdout, type=WindowFacts)
+    except msgspec.DecodeError:
+        messages = done.stderr.decode(errors="replace").strip().splitlines()
+        return WindowFacts(failure=messages[0] if messages else f"exit code {done.returncode}")
+
+
+def _check_qt(windows: WindowFacts) -> Finding:
+    missing, advice = [*windows.libraries], list[str]()
+    if windows.missing:
+        missing.insert(0, windows.missing)
+        advice.append("For the desktop app, run in the project's folder: pip install '.[gui]'")
+    if windows.libraries:
+        command = install_command(windows.libraries.values())
+        advice.append(f"On Debian or Ubuntu: {command}")
+    if missing:
+        return note(
+            f"Qt cannot be loaded (missing: {', '.join(missing)}). The desktop app is not available; "
+            "all other commands work.",
+            ". ".join(advice),
+        )
+    if windows.failure:
+        return _failed(
+            f"Qt crashed: {windows.failure}",
+            "Set QT_QPA_PLATFORM to xcb or wayland, or reinstall Qt.",
+        )
+    return ok(f"Qt {windows.qt}, platform “{windows.platform}”.")
+
+
+def _skipped_without_qt() -> Finding:
+    return skipped("Skipped: Qt is not available.")
+
+
+def _check_display(windows: WindowFacts) -> Finding:
+    if not windows.qt:
+        return _skipped_without_qt()
+    if not windows.has_display:
+        return note(
+            "No display found.",
+            "Use “helios-desktop tail” in this terminal, or --screenshot FILE for a picture.",
+        )
+    screens = ", ".join(f"{screen.width}×{screen.height} @ {screen.scale:g}" for screen in windows.screens)
+    return ok(f"One screen: {screens}." if len(windows.screens) == 1 else f"{len(windows.screens)} screens: {screens}.")
+
+
+def _check_fonts(windows: WindowFacts) -> Finding:
+    if not windows.qt:
+        return _skipped_without_qt()
+    if windows.font_problem:
+        return _failed(
+            f"Cannot load the program's fonts: {windows.font_problem}.",
+            "Reinstall Helios Desktop.",
+        )
+    return ok("Fonts OK.")
+
+
+def _check_drawing(windows: WindowFacts) -> Finding:
+    if not windows.qt:
+        return _skipped_without_qt()
+    if not windows.draws:
+        return _failed("Qt draws empty windows.", "Reinstall Qt, or install another version of it.")
+    return ok("Software rendering; no GPU needed.")
+
+
+async def _check_keyring(secrets: Secrets) -> Finding:
+    try:
+        async with asyncio.timeout(KEYRING_TIMEOUT_S):
+            await secrets.prepare()
+    except TimeoutError:
+        return note("The keyring does not respond.", "Unlock it; it may be waiting for its password.")
+    if secrets.is_persistent:
+        return ok(secrets.where)
+    return note(
+        secrets.where,
+        "Install and unlock one (GNOME Keyring, KWallet), or use --password-file or --token-file.",
+    )
+
+
+def _check_settings(file: SettingsFile, profiles: Profiles) -> Finding:
+    _settings, mistakes = file.read()
+    if mistakes:
+        lines = ", ".join(str(line) for line in sorted({mistake.line for mistake in mistakes}))
+        return note(
+            f"{file.path.name} has errors (lines: {lines}); these settings are ignored.",
+            "See Settings… in the desktop app for details.",
+        )
+    try:
+        count = len(profiles.list())
+    except ProfileError:
+        return _failed(
+            f"Cannot read {profiles.path.name}, so there are no saved clusters.",
+            "The desktop app shows the error and its line.",
+        )
+    return ok(f"Settings OK, {plural(count, 'saved cluster')}.")
+
+
+def _check_folders(machine: Machine) -> Finding:
+    folders = (machine.settings.path.parent, machine.journals, machine.faults.folder)
+    for folder in folders:
+        if not os.access(_existing(folder), os.W_OK | os.X_OK):
+            return _failed(
+                f"Cannot write to {short_path(folder)}: permission denied.",
+                "Check its permissions and its owner.",
+            )
+    return ok(
+        f"Settings in {short_path(folders[0])}, recordings in {short_path(folders[1])}, crash reports in "
+        f"{short_path(folders[2])}."
+    )
+
+
+def short_path(path: Path) -> str:
+    """Return the path, with `~` for the home folder, so that it does not contain the user's name."""
+    home = Path.home()
+    return f"~/{path.relative_to(home).as_posix()}" if path.is_relative_to(home) else str(path)
+
+
+def _existing(folder: Path) -> Path:
+    """Return the folder, or its nearest parent that exists."""
+    # Before Python 3.14 `Path.exists` raises PermissionError.
+    return next(path for path in (folder, *folder.parents) if os.access(path, os.F_OK))
+
+
+def _check_disk(machine: Machine) -> Finding:
+    min_free_gb = machine.settings.read()[0].recording.free_gb
+    free_gb = free_bytes(_existing(machine.journals)) / GIB
+    used_gb = sum(size_of(path) for path in files_in(machine.journals, f"*{SUFFIX}")) / GIB
+    text = f"{free_gb:.1f} GB free; recordings use {used_gb:.1f} GB."
+    if free_gb < min_free_gb:
+        return _failed(
+            f"{text} Recording stops below {min_free_gb:g} GB.",
+            "Free some space.",
+        )
+    return ok(text)
+
+
+def _check_clock() -> Finding:
+    zone = f"{datetime.now().astimezone():%Z, %z}"
+    match is_clock_synchronised():
+        case None:
+            return skipped(f"Skipped: this system does not report time synchronisation ({zone}).")
+        case False:
+            return note(
+                f"No time synchronisation (NTP) detected ({zone}).",
+                "“helios-desktop check” shows the clock skew to a cluster.",
+            )
+        case True:
+            return ok(f"The clock is synchronised ({zone}).")
+
+
+def is_clock_synchronised() -> bool | None:
+    """Return whether the system synchronises its clock; None if it does not say."""
+    if sys.platform != "linux":
+        return None
+    try:
+        state = ctypes.CDLL(None).adjtimex(ctypes.create_string_buffer(_TIMEX_BYTES))
+    except (OSError, AttributeError):
+        return None
+    return None if state < 0 else state != _TIME_ERROR
+
+
+def _check_crashes(faults: CrashLog) -> Finding:
+    reports = faults.reports()
+    if not reports:
+        return ok("No crash reports.")
+    return note(
+        f"{plural(len(reports), 'crash report')} in {short_path(faults.folder)}.",
+        "Create a bug report: helios-desktop doctor --bundle report.zip",
+    )

@@ -1,0 +1,258 @@
+"""Finds the conditions that are worth an alert, about once per second, and turns them into alerts.
+
+Conditions are incidents of the cluster, and what concerns the monitor itself.
+"""
+
+from collections.abc import Container, Iterable, Iterator, Mapping
+from types import MappingProxyType
+from typing import Final
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.advice import alert_severity
+from helios_desktop.core.cluster.connection_stats import is_reported_down
+from helios_desktop.core.cluster.health import LOST, ClusterHealth, Health, Reachability, assess
+from helios_desktop.core.cluster.state import ClusterState, ObserverState
+from helios_desktop.core.model.event import (
+    PROBLEMS,
+    Alert,
+    AlertKey,
+    AlertKind,
+    Condition,
+    Event,
+    Incident,
+    IncidentCause,
+)
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.observation import RECEIVING, Phase
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.sources.helios.subscription import Topic
+
+_NOT_WANTED: Final = frozenset({Phase.IDLE, Phase.CLOSED})
+
+
+class EndedCondition(Struct, frozen=True, gc=False):
+    """A condition that is over, with its final text."""
+
+    text: str
+    until_ns: int
+
+
+class ConditionReport(Struct, frozen=True, gc=False):
+    """The present conditions.
+
+    unknown: kinds that may have further conditions, because data is missing
+    ended:   what is known about conditions that ended since the last report
+    """
+
+    conditions: tuple[Condition, ...] = ()
+    unknown: frozenset[AlertKind] = frozenset()
+    ended: Mapping[AlertKey, EndedCondition] = MappingProxyType({})
+
+
+def find_conditions(
+    state: ClusterState, events: Iterable[Event] = (), data_losses: Iterable[Incident] = ()
+) -> ConditionReport:
+    """Find the conditions as of the last tick. Unknown data neither starts nor ends a condition.
+
+    events:      those of the last tick, for the final causes of incidents
+    data_losses: earlier incidents of this cause. They end immediately, but still need attention
+    """
+    wanted = [observer for observer in state.observers.values() if observer.phase not in _NOT_WANTED]
+    missing = [observer for observer in wanted if _is_missing(observer)]
+    is_blind = len(missing) == len(wanted)
+    unknown: set[AlertKind] = set()
+    if is_blind and (wanted or not state.observers):
+        unknown.add("observer_lost")  # if all gateways are lost together, that is one condition
+    if missing:
+        unknown.add("threshold")  # a value that is no longer reported may still be too high
+    if not state.members:
+        unknown.add("incident")
+    nodes = {incident.node for incident in state.open_incidents.incidents if incident.cause not in PROBLEMS}
+    conditions = (
+        *_lost_gateways(missing, nodes, is_blind=is_blind),
+        *map(_data_loss, data_losses),
+        *_open_incidents(state),
+    )
+    return ConditionReport(conditions, frozenset(unknown), dict(_ended_incidents(events)))
+
+
+def _data_loss(loss: Incident) -> Condition:
+    subject = f"{loss.cause.value}:{loss.node}"
+    return Condition("incident", subject, loss.sentence, Severity.CRITICAL, loss.since_ns)
+
+
+def _open_incidents(state: ClusterState) -> Iterator[Condition]:
+    incidents = state.open_incidents.incidents
+    if not incidents:
+        return
+    health = assess(state)
+    last = next((incident for incident in reversed(incidents) if incident.cause not in PROBLEMS), None)
+    for incident in incidents:
+        if incident.cause in PROBLEMS:
+            urgency = alert_severity(incident)
+            if urgency is not None:
+                yield Condition("incident", incident.subject, incident.sentence, urgency, incident.since_ns)
+            continue
+        member = health.members.get(incident.node)
+        text, severity = incident.sentence, Severity.WARNING
+        # An incident is open until its final cause is known, and as long as the state of its node is not.
+        is_back = member is not None and member.reachability is Reachability.REACHABLE
+        if member is not None and member.reachability not in LOST:
+            present = "It is reachable again." if is_back else "Its present state is unknown."
+            text = f"{replace(incident, until_ns=state.now_ns).sentence} {present}"
+        if incident.cause is IncidentCause.SPLIT_BRAIN:
+            severity = Severity.CRITICAL
+        elif incident is last:
+            # Of several lost members, the last one has stopped the writes.
+            if _are_writes_stopped(health):
+                text, severity = f"{text} {'Writes are stopped.'}", Severity.CRITICAL
+            elif health.level is Health.DEGRADED:
+                text = f"{text} {health.detail}"
+        yield Condition("incident", incident.subject, text, severity, incident.since_ns, is_back)
+
+
+def _are_writes_stopped(health: ClusterHealth) -> bool:
+    leader = health.members.get(health.leader or "")
+    is_deaf = leader is not None and leader.reachability in LOST
+    return health.is_quorum_lost or health.has_leader is False or is_deaf
+
+
+def _ended_incidents(events: Iterable[Event]) -> Iterator[tuple[AlertKey, EndedCondition]]:
+    for event in events:
+        if isinstance(event.body, Incident) and event.body.until_ns is not None:
+            yield ("incident", event.body.subject), EndedCondition(event.body.sentence, event.body.until_ns)
+
+
+def _is_reporting(observer: ObserverState) -> bool:
+    """Return whether the gateway reports on its node at present, even if only that the node is stopped."""
+    return observer.phase in RECEIVING and (not observer.is_stale or is_reported_down(observer))
+
+
+def _is_missing(observer: ObserverState) -> bool:
+    """Return whether reports should arrive and do not. A gateway that never sent a status may have none to send."""
+    if _is_reporting(observer):
+        return False
+    is_due = observer.topics[Topic.STATUS].requested and observer.last_status_ns is not None
+    return observer.phase not in RECEIVING or is_due
+
+
+def _lost_gateways(missing: list[ObserverState], nodes: Container[str], *, is_blind: bool) -> Iterator[Condition]:
+    """Find the gateways that are lost. `nodes` are those that have an incident."""
+    if is_blind and missing:
+        last_ns = max((observer.last_ns for observer in missing if observer.last_ns is not None), default=None)
+        text = "No data from any gateway: the state of the cluster is unknown."
+        yield Condition("observer_lost", "", text, Severity.WARNING, last_ns)
+        return
+    for observer in missing:
+        if observer.node in nodes:
+            continue  # the incident explains it
+        name = observer.name if observer.node in (None, observer.name) else f"{observer.name} ({observer.node})"
+        text = f"No status from gateway {name}."
+        since_ns = observer.last_ns if observer.phase not in RECEIVING else observer.last_status_ns
+        yield Condition("observer_lost", observer.name, text, Severity.WARNING, since_ns)
+
+
+MAX_OVER: Final = 200
+"""Resolved alerts that are kept."""
+DELAYS_S: Final[Mapping[AlertKind, float]] = MappingProxyType(
+    {"incident": 3.0, "observer_lost": 15.0, "not_recording": 10.0, "threshold": 10.0}
+)
+"""How long a condition must last before there is an alert."""
+BLIND_NS: Final = 5 * NS
+"""If two checks are further apart, the time between them is unknown: this machine was asleep."""
+REPEAT_NS: Final = 600 * NS
+"""A condition that comes back within this time continues the old alert."""
+_CALM_S: Final = (3, 12, 60)
+"""How long a condition must be gone until its alert is resolved: the first time, the second time, and from then on."""
+
+
+class Alerts(Struct, frozen=True, gc=False):
+    """The alerts of one cluster, as of the last check.
+
+    lasting: active alerts, in the order in which they began
+    over:    resolved alerts, oldest first
+    waiting: since when there are conditions, or a higher severity, that have not lasted long enough yet
+    gone:    since when the conditions of active alerts are gone
+    last:    the number of the latest alert, 0 before the first
+    """
+
+    looked_ns: int = 0
+    lasting: Mapping[AlertKey, Alert] = MappingProxyType({})
+    over: tuple[Alert, ...] = ()
+    waiting: Mapping[AlertKey, int] = MappingProxyType({})
+    gone: Mapping[AlertKey, int] = MappingProxyType({})
+    last: int = 0
+
+
+def check_alerts(alerts: Alerts, found: ConditionReport, now_ns: int) -> tuple[Alerts, tuple[Alert, ...]]:
+    """Return the present alerts, and those that began, got a higher severity or were resolved with this check.
+
+    An alert neither begins nor ends while its condition is unknown. After this machine was asleep, a condition that had
+    not led to an alert yet must last for the whole time again.
+    """
+    conditions = {condition.key: condition for condition in found.conditions}
+    lasting: dict[AlertKey, Alert] = {}
+    gone: dict[AlertKey, int] = {}
+    waiting: dict[AlertKey, int] = {}
+    changed: list[Alert] = []
+    is_blind = now_ns - alerts.looked_ns > BLIND_NS
+
+    def seen_ns(key: AlertKey) -> int:
+        return now_ns if is_blind else alerts.waiting.get(key, now_ns)
+
+    def has_lasted(key: AlertKey) -> bool:
+        if now_ns - seen_ns(key) >= DELAYS_S[key[0]] * NS:
+            return True
+        waiting[key] = seen_ns(key)
+        return False
+
+    for key, alert in alerts.lasting.items():
+        condition = conditions.pop(key, None)
+        if condition is not None:
+            times = alert.times + (key in alerts.gone)
+            lasting[key] = replace(alert, text=condition.text, after_ns=now_ns, times=times)
+            if condition.severity > alert.severity and has_lasted(key):
+                lasting[key] = replace(lasting[key], severity=condition.severity)
+                changed.append(lasting[key])
+        elif alert.kind in found.unknown:
+            lasting[key] = alert  # the time until it is resolved begins again
+        else:
+            ended = found.ended.get(key, EndedCondition(alert.text, now_ns))
+            gone_ns = alerts.gone.get(key, ended.until_ns)
+            over = replace(alert, text=ended.text, after_ns=min(alert.after_ns, gone_ns))
+            if now_ns - gone_ns < _CALM_S[min(alert.times, len(_CALM_S)) - 1] * NS:
+                lasting[key], gone[key] = over, gone_ns
+            else:
+                changed.append(replace(over, until_ns=gone_ns))
+    over_alerts = [*alerts.over, *(alert for alert in changed if alert.until_ns is not None)]
+    number = alerts.last
+    for key, condition in conditions.items():
+        if condition.is_ending or not has_lasted(key):
+            continue
+        number += 1
+        before = _earlier_alert(over_alerts, key, now_ns - REPEAT_NS)
+        if before is not None:
+            over_alerts.remove(before)
+        lasting[key] = _new_alert(number, condition, seen_ns(key), now_ns, before)
+        changed.append(lasting[key])
+    return Alerts(now_ns, lasting, tuple(over_alerts[-MAX_OVER:]), waiting, gone, number), tuple(changed)
+
+
+def _earlier_alert(over: list[Alert], key: AlertKey, since_ns: int) -> Alert | None:
+    """Return the last alert for the same condition, if it was resolved after `since_ns`."""
+    return next((alert for alert in over if alert.key == key and (alert.until_ns or 0) > since_ns), None)
+
+
+def _new_alert(number: int, condition: Condition, seen_ns: int, now_ns: int, before: Alert | None) -> Alert:
+    return Alert(
+        number,
+        condition.kind,
+        condition.subject,
+        condition.text,
+        condition.severity,
+        since_ns=seen_ns if condition.since_ns is None else min(condition.since_ns, seen_ns),
+        after_ns=now_ns,
+        times=1 if before is None else before.times + 1,
+    )

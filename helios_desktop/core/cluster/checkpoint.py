@@ -1,0 +1,162 @@
+"""Checkpoints: the state as bytes, so that a replay does not have to begin at the start of the recording.
+
+`restore(store(state))` equals `state`, except that pending events have lost what they complete themselves, which no
+later step of the fold needs, and that a state above `MAX_STATE_BYTES` has lost the ends of its long texts.
+"""
+
+import zlib
+from collections.abc import Mapping
+from types import MappingProxyType
+from typing import Any, Final
+
+import msgspec
+from msgspec import Struct
+from msgspec.structs import fields, replace
+
+from helios_desktop.core.cluster.state import ClusterState, PendingEvent, PendingKey
+from helios_desktop.core.model.event import Event, StoredFact, restore_fact, store_fact
+from helios_desktop.core.model.observation import Observation
+
+FOLD_VERSION: Final = 20
+"""Raise it whenever the same observations lead to another state, or the fields of the state change.
+
+Checkpoints of another version are ignored, and created again from the observations.
+"""
+MAX_STATE_BYTES: Final = 64 * 1024 * 1024
+"""The largest state that is restored, as JSON: a kilobyte of compressed zeros expands to a megabyte."""
+_SHORTENED_CHARACTERS: Final = 10_000
+_MAX_TIME_NS: Final = 9 * 10**18
+"""In the year 2255."""
+_REPORTED: Final = ("clock_offset_ns", "uptime_ns", "expires_at_ns")
+"""The ends of the names of fields whose values come from a server, not from this machine's clock."""
+_MAX_REPORTED_NS: Final = 10**26
+"""More than the largest int64 of milliseconds."""
+_COMPRESSION_LEVEL: Final = 1
+"""The texts repeat so much that a higher level gains nothing."""
+
+
+class CheckpointError(ValueError):
+    """The bytes are not a state of this version."""
+
+
+class _StoredPendingEvent(Struct, frozen=True, gc=False):
+    key: PendingKey
+    type: str
+    at_ns: int
+    timestamp: str
+    observer: str
+    node: str
+    fact: StoredFact
+    observation: Observation
+    evidence: tuple[Observation, ...]
+    after_ns: int | None
+    is_pushed: bool
+    missing: str
+
+
+_PLAIN_FIELDS: Final = [field for field in fields(ClusterState) if field.name != "pending_events"]
+"""All fields except the pending events, whose bodies have many types."""
+# The fields are taken from `ClusterState`, so that a new one is stored without a change here.
+_StoredState: Final[Any] = msgspec.defstruct(
+    "_StoredState",
+    [(field.name, field.type) for field in _PLAIN_FIELDS] + [("pending_events", tuple[_StoredPendingEvent, ...])],
+    frozen=True,
+    gc=False,
+)
+
+
+def _plain_mapping(value: object) -> object:
+    if isinstance(value, MappingProxyType):
+        return dict(value)
+    raise TypeError(f"{type(value).__name__} cannot be stored as JSON")
+
+
+def _has_absurd_time(value: object, limit_ns: int | None = None) -> bool:
+    """Return whether a field in nanoseconds has a value that no observation leads to. JSON allows any number."""
+    if isinstance(value, int):
+        return limit_ns is not None and abs(value) >= limit_ns
+    if isinstance(value, Struct):
+        return any(_has_absurd_time(getattr(value, name), _limit_of(name)) for name in value.__struct_fields__)
+    items = value if isinstance(value, tuple) else value.values() if isinstance(value, Mapping) else ()
+    return any(_has_absurd_time(item, limit_ns) for item in items)
+
+
+def _limit_of(field: str) -> int | None:
+    if field.endswith(_REPORTED):
+        return _MAX_REPORTED_NS
+    return _MAX_TIME_NS if field.endswith("_ns") else None
+
+
+def _shortened(value: object) -> object:
+    """Return a JSON value with the beginning of each long text. Only raw messages of servers are that long."""
+    if isinstance(value, dict):
+        return {key: _shortened(item) for key, item in value.items()}
+    if isinstance(value, list):
+        return [_shortened(item) for item in value]
+    return value[:_SHORTENED_CHARACTERS] if isinstance(value, str) else value
+
+
+_encode: Final = msgspec.json.Encoder(enc_hook=_plain_mapping).encode
+_decoder: Final = msgspec.json.Decoder(_StoredState)
+
+
+def store(state: ClusterState) -> bytes:
+    """Return the state as compressed JSON, about ten kilobytes per node."""
+    pending = tuple(_store_pending(key, known) for key, known in state.pending_events.items())
+    plain = {field.name: getattr(state, field.name) for field in _PLAIN_FIELDS}
+    text = _encode(_StoredState(**plain, pending_events=pending))
+    if len(text) >= MAX_STATE_BYTES:
+        text = _encode(_shortened(msgspec.json.decode(text)))
+    return zlib.compress(text, _COMPRESSION_LEVEL)
+
+
+def restore(stored: bytes) -> ClusterState:
+    """Return the stored state. Raises `CheckpointError`."""
+    try:
+        inflater = zlib.decompressobj()
+        text = inflater.decompress(stored, MAX_STATE_BYTES)
+        if not inflater.eof:
+            raise CheckpointError("the state is truncated or too long")
+        read = _decoder.decode(text)
+        pending = {kept.key: _restore_pending(kept) for kept in read.pending_events}
+    except (zlib.error, msgspec.MsgspecError, UnicodeDecodeError, RecursionError) as error:
+        raise CheckpointError(str(error)) from None
+    plain = {field.name: getattr(read, field.name) for field in _PLAIN_FIELDS}
+    state = replace(ClusterState(**plain), pending_events=pending)
+    if _has_absurd_time(state):
+        raise CheckpointError("the state has impossible times")
+    return state
+
+
+def _store_pending(key: PendingKey, known: PendingEvent) -> _StoredPendingEvent:
+    event = known.event
+    return _StoredPendingEvent(
+        key,
+        event.type,
+        event.at_ns,
+        event.timestamp,
+        event.observer,
+        event.node,
+        store_fact(event.body),
+        event.observation,
+        event.evidence,
+        event.after_ns,
+        event.is_pushed,
+        known.missing,
+    )
+
+
+def _restore_pending(stored: _StoredPendingEvent) -> PendingEvent:
+    event = Event(
+        stored.type,
+        stored.at_ns,
+        stored.timestamp,
+        stored.observer,
+        stored.node,
+        restore_fact(stored.fact),
+        stored.observation,
+        stored.evidence,
+        stored.after_ns,
+        is_pushed=stored.is_pushed,
+    )
+    return PendingEvent(event, stored.missing)

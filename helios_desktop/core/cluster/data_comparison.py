@@ -1,0 +1,87 @@
+"""What the hashes of the members' data prove. A difference counts only if two comparisons in a row show it."""
+
+from itertools import chain
+from typing import NamedTuple
+
+from helios_desktop.core.cluster.state import ClusterState, Sourced, find_reporters
+from helios_desktop.core.model.messages import DataHash
+from helios_desktop.core.model.sentences import names_text
+
+
+class ComparedData(NamedTuple):
+    """The result of one comparison.
+
+    groups:       the members with the same data, the largest group first; empty unless two hashes were comparable
+    incomparable: the members whose hash covers other revisions, because of a compaction
+    is_confirmed: the data differs, and the comparison before had the same groups
+    evidence:     the last of the comparable hashes
+    """
+
+    groups: tuple[tuple[str, ...], ...]
+    incomparable: tuple[str, ...]
+    is_confirmed: bool
+    evidence: Sourced[DataHash]
+
+    @property
+    def revision(self) -> int:
+        """The revision at which the data was compared."""
+        return self.evidence.value.revision
+
+    @property
+    def text(self) -> str:
+        """The result as a sentence, if there are `groups`."""
+        largest, *others = self.groups
+        names = names_text(sorted(chain.from_iterable(self.groups)))
+        if not others:
+            text = "The data of {names} is the same at revision {n}."
+        elif not self.is_confirmed:
+            text = "The hashes of {names} differed at revision {n}, but no second comparison confirmed that."
+        elif len(others[0]) == len(largest):
+            text = "The data of {names} differs at revision {n}."
+        else:
+            text = "The data of {names} differs from that of {others} at revision {n}."
+            names = names_text(list(chain.from_iterable(others)))
+        return text.format(names=names, others=names_text(largest), n=self.revision)
+
+
+def comparisons(state: ClusterState) -> dict[int, ComparedData]:
+    """Return the results of the last comparisons by their number, the oldest first. The last may still be running."""
+    hashes: dict[int, dict[str, Sourced[DataHash]]] = {}
+    for node, own in sorted(find_reporters(state.observers.values()).items()):
+        for known in own.report.data_hashes:
+            hashes.setdefault(known.value.comparison, {})[node] = known
+    results: dict[int, ComparedData] = {}
+    groups_before: tuple[tuple[str, ...], ...] = ()
+    for number in sorted(hashes):
+        results[number] = _compare(hashes[number], groups_before)
+        groups_before = results[number].groups or groups_before
+    return results
+
+
+def confirmed_difference(state: ClusterState) -> ComparedData | None:
+    """Return the last confirmed difference, unless a later comparison found the same data on all its sides."""
+    found = None
+    for compared in comparisons(state).values():
+        if compared.is_confirmed:
+            found = compared
+        elif found is not None and len(compared.groups) == 1:
+            same = set(compared.groups[0])
+            if not any(same.isdisjoint(side) for side in found.groups):
+                found = None
+    return found
+
+
+def _compare(hashes: dict[str, Sourced[DataHash]], groups_before: tuple[tuple[str, ...], ...]) -> ComparedData:
+    by_range: dict[tuple[int, str], list[str]] = {}
+    for node, known in hashes.items():
+        by_range.setdefault((known.value.revision, known.value.compact_revision), []).append(node)
+    comparable = max(by_range.values(), key=len)
+    latest = max((hashes[node] for node in comparable), key=lambda known: known.at_ns)
+    if len(comparable) < 2:
+        return ComparedData((), tuple(hashes) if len(hashes) > 1 else (), is_confirmed=False, evidence=latest)
+    by_hash: dict[str, list[str]] = {}
+    for node in comparable:
+        by_hash.setdefault(hashes[node].value.hash, []).append(node)
+    groups = tuple(map(tuple, sorted(by_hash.values(), key=len, reverse=True)))
+    incomparable = tuple(node for node in hashes if node not in comparable)
+    return ComparedData(groups, incomparable, len(groups) > 1 and groups == groups_before, latest)

@@ -1,0 +1,154 @@
+"""The stage of the fold that reports a change once, although a push and a status both show it.
+
+The second report does not become an event of its own but completes the first one: `Event.completes` names the event
+that it replaces in the event log and in the journal.
+"""
+
+from typing import Final
+
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.apply_message import PUSHED, role_of
+from helios_desktop.core.cluster.state import ClusterState, ObserverState, PendingEvent, PendingKey
+from helios_desktop.core.model.event import Event, Fact
+from helios_desktop.core.model.messages import Body, CustomMetrics, PeerChange, Snapshot, StateChange
+from helios_desktop.core.model.observation import Observation
+
+SAME_CHANGE_WITHIN_NS: Final = 15_000_000_000
+"""Three status periods. A later report is about another change."""
+MAX_PENDING: Final = 64
+
+
+def fill_push(state: ClusterState, observer: ObserverState, body: Body) -> tuple[Body, str]:
+    """Fill in what the server left out of a pushed change, as far as it is known.
+
+    Returns the body and what is still missing, which a later status may add: "term", "address" or "". The Go gateway
+    sends `old_state` "", `term` 0 and no address (wire.md §3). `observer` is the state of the gateway before the push.
+    """
+    if type(body) is StateChange:
+        old, known = body.old_state, observer.report.role
+        if not old and known is not None and known.value is not role_of(body.new_state):
+            old = known.value.value.capitalize()
+        if body.term > 0:
+            return (body if old == body.old_state else replace(body, old_state=old)), ""
+        return replace(body, old_state=old, term=observer.report.term or 0), "term"
+    if type(body) is PeerChange and not body.peer_address:
+        node = state.nodes.get(body.peer_id)
+        address = "" if node is None else node.address
+        return (replace(body, peer_address=address), "") if address else (body, "address")
+    return body, ""
+
+
+def merge_duplicate(state: ClusterState, event: Event, missing: str) -> Event:
+    """Return the event that completes an earlier one about the same change, or `event` itself if it is a new one.
+
+    missing: what `fill_push` could not fill in
+    """
+    key = _key(event) if state.pending_events else None
+    known = None if key is None else state.pending_events.get(key)
+    if known is None or event.at_ns - known.event.at_ns > SAME_CHANGE_WITHIN_NS:
+        return event
+    pushed = event
+    if missing == "term" and isinstance(event.body, StateChange):
+        # Another gateway of the node may have reported a later term than the one that was filled in here.
+        pushed = replace(event, body=replace(event.body, term=0))
+    earlier = known.event
+    if not _is_same_change(earlier, pushed):
+        return event
+    # A server's report takes precedence over an inferred event, whose interval and evidence are kept.
+    first, second = (pushed, earlier) if earlier.is_derived and not pushed.is_derived else (earlier, pushed)
+    return replace(
+        earlier,
+        body=_fill_body(first.body, second.body),
+        timestamp=first.timestamp,
+        evidence=(*earlier.evidence, event.observation),
+        completes=earlier,
+        is_pushed=True,
+    )
+
+
+def complete_pushes(state: ClusterState, after: ObserverState, observation: Observation) -> tuple[Event, ...]:
+    """Add what pushes left out from the status that arrived now: the term of a role, the address of a member."""
+    if after.report.status is None or after.node is None or not any(p.missing for p in state.pending_events.values()):
+        return ()
+    status = after.report.status.value
+    found: list[tuple[PendingEvent, Fact]] = []
+    role = state.pending_events.get(("state_change", after.node, role_of(status.state)))
+    if role is not None and role.missing == "term" and isinstance(role.event.body, StateChange) and status.term:
+        found.append((role, replace(role.event.body, term=status.term)))
+    for peer in status.peer_details:
+        added = state.pending_events.get(("peer_change", peer.id, "added"))
+        if (
+            added is not None
+            and added.missing == "address"
+            and isinstance(added.event.body, PeerChange)
+            and peer.address
+        ):
+            found.append((added, replace(added.event.body, peer_address=peer.address)))
+    return tuple(
+        replace(
+            known.event,
+            body=body,
+            evidence=(*known.event.evidence, observation),
+            completes=known.event,
+            is_pushed=True,
+        )
+        for known, body in found
+        if observation.received_ns - known.event.at_ns <= SAME_CHANGE_WITHIN_NS
+    )
+
+
+def remember_events(state: ClusterState, events: list[Event], missing: str) -> ClusterState:
+    """Remember the events that another report may complete; `missing` is what the pushed one of them lacks."""
+    kept: dict[PendingKey, PendingEvent] | None = None
+    for event in events:
+        key = _key(event) if event.body.__class__ in PUSHED else None
+        if key is None:
+            continue
+        is_derived = event.is_derived
+        lacks = "" if is_derived or event.completes is not None else missing
+        may_be_completed = is_derived or lacks or type(event.body) is PeerChange
+        if may_be_completed or key in state.pending_events:
+            kept = dict(state.pending_events) if kept is None else kept
+            kept.pop(key, None)
+            if may_be_completed:
+                kept[key] = PendingEvent(event, lacks)
+    if kept is None:
+        return state
+    while len(kept) > MAX_PENDING:
+        del kept[next(iter(kept))]
+    return replace(state, pending_events=kept)
+
+
+def _key(event: Event) -> PendingKey | None:
+    """Return what identifies the change; None for an event that only one kind of message reports."""
+    body = event.body
+    if type(body) is StateChange:
+        return "state_change", event.node, role_of(body.new_state)
+    if type(body) is PeerChange:
+        return "peer_change", body.peer_id, body.event_type.lower()
+    if type(body) is Snapshot:
+        return None if body.index is None else ("snapshot", event.node, body.index)
+    return ("custom_metrics", event.node, "") if type(body) is CustomMetrics else None
+
+
+def _is_same_change(earlier: Event, event: Event) -> bool:
+    """Return whether two events with the same key report one change."""
+    old, new = earlier.body, event.body
+    if earlier.is_derived is event.is_derived:
+        # Two pushes from one node are two changes, but every member pushes the same membership change.
+        sources = [observation.observer for observation in (earlier.observation, *earlier.evidence)]
+        return type(new) is PeerChange and event.observer not in sources
+    if isinstance(old, StateChange) and isinstance(new, StateChange):
+        return not (old.term and new.term) or old.term == new.term
+    if isinstance(old, CustomMetrics) and isinstance(new, CustomMetrics):
+        return not old.removed and all(new.metrics.get(name) == metric for name, metric in old.metrics.items())
+    return True
+
+
+def _fill_body(body: Fact, other: Fact) -> Fact:
+    if isinstance(body, StateChange) and isinstance(other, StateChange):
+        return replace(body, old_state=body.old_state or other.old_state, term=body.term or other.term)
+    if isinstance(body, PeerChange) and isinstance(other, PeerChange):
+        return replace(body, peer_address=body.peer_address or other.peer_address)
+    return body

@@ -1,0 +1,413 @@
+"""What changed in a cluster between two points in time.
+
+`known` turns a state into facts; stale facts are left out. `difference` compares the facts of two states. A fact
+that is known at only one of the times is reported as unknown, not as a change. Latency and lag always fluctuate: only a
+difference that is larger than noise counts as a change.
+"""
+
+from collections.abc import Iterator, Mapping
+from enum import StrEnum
+from typing import Final
+
+from msgspec import Struct
+
+from helios_desktop.core.cluster.health import LAG_WORTH_A_WORD
+from helios_desktop.core.cluster.merge import SAME_PERIOD_NS
+from helios_desktop.core.cluster.role_history import leaderless_ns, unknown_ns
+from helios_desktop.core.cluster.state import (
+    STALE_AFTER_NS,
+    ClusterState,
+    NodeState,
+    ObserverState,
+    Role,
+    find_reporters,
+)
+from helios_desktop.core.model.event_types import Severity, severity_of
+from helios_desktop.core.model.messages import Stats
+from helios_desktop.core.model.observation import Phase
+
+_LATENCY_VALID_NS: Final = 2 * STALE_AFTER_NS
+"""Latency is reported less often than the status."""
+LATENCY_RATIO: Final = 1.5
+"""Percentiles are over the last hundred RPCs, and the lower ones vary by less than this."""
+TAIL_RATIO: Final = 2.0
+"""The same for p99, which is the slowest RPC but one. The slowest one alone says nothing."""
+LEAST_LATENCY_MS: Final = 0.1
+LEAST_LAG: Final = 10
+_RESTART_TOLERANCE_NS: Final = 1_500_000_000
+"""Uptimes are rounded to seconds."""
+
+
+class FactKind(StrEnum):
+    """What a fact is about, most important first. The values are part of the JSON output."""
+
+    DISAGREEMENT = "disagreement"
+    LEADER = "leader"
+    STALL = "commit_stalled"
+    ROLE = "role"
+    MEMBER = "member"
+    RESTART = "restart"
+    CRASHES = "crashes"
+    TERM = "term"
+    LAG = "lag"
+    LATENCY = "latency"
+    CONNECTION = "connection"
+    COMMIT_INDEX = "commit_index"
+    APPLIED_INDEX = "last_applied"
+    SNAPSHOT = "snapshot"
+    METRIC = "metric"
+
+
+class ProcessRun(Struct, frozen=True, gc=False):
+    """One run of a node's process: its uptime when that was reported, and the number of the session."""
+
+    uptime_ns: int
+    session: int | None = None
+
+
+Value = bool | int | float | str | Stats | ProcessRun | None
+"""None means that there is none: no leader, not a member, no snapshot yet. For what is unknown there is no fact."""
+
+
+class FactKey(Struct, frozen=True, gc=False, order=True):
+    """Identifies a fact. `node` is "" for the cluster; `name` distinguishes several facts of one kind."""
+
+    aspect: FactKind
+    node: str = ""
+    name: str = ""
+
+
+class Fact(Struct, frozen=True, gc=False):
+    """A value, and when it was reported; 0 if it does not exist, which no gateway reports."""
+
+    value: Value
+    at_ns: int
+
+
+class Known(Struct, frozen=True, gc=False):
+    """The known facts about a cluster at one point in time. Stale facts are left out.
+
+    whole: kinds and nodes ("" for all) whose facts are complete, so that a missing one does not exist
+    """
+
+    facts: Mapping[FactKey, Fact]
+    whole: frozenset[tuple[FactKind, str]]
+
+    def get(self, key: FactKey) -> Fact | None:
+        """Return the fact; None if it is unknown."""
+        found = self.facts.get(key)
+        if found is None and ((key.aspect, key.node) in self.whole or (key.aspect, "") in self.whole):
+            return _ABSENT
+        return found
+
+
+_ABSENT: Final = Fact(None, 0)
+
+
+def is_old(fact: Fact, now_ns: int) -> bool:
+    """Return whether the fact was reported more than two status periods ago."""
+    return now_ns - fact.at_ns > STALE_AFTER_NS
+
+
+def has_data(state: ClusterState) -> bool:
+    """Return whether the cluster is known, and at least one gateway is sending its status."""
+    return bool(state.members or state.leaderships) and not (
+        state.blind_spans and state.blind_spans[-1].until_ns is None
+    )
+
+
+def known(state: ClusterState) -> Known:
+    """Return all facts that are known at `state.now_ns`."""
+    facts = dict(_connection_facts(state))
+    whole = {(FactKind.CONNECTION, "")}
+    if has_data(state):
+        facts.update(_cluster_facts(state))
+        whole.add((FactKind.DISAGREEMENT, ""))
+        if state.members:
+            whole.add((FactKind.MEMBER, ""))
+        own = find_reporters(state.observers.values())
+        for node in state.nodes.values():
+            facts.update(_node_facts(node, state.now_ns))
+            gateway = own.get(node.id)
+            if gateway is not None and not gateway.is_stale and node.role is not Role.UNREACHABLE:
+                facts.update(_process_facts(node, gateway))
+                if gateway.report.metrics is not None and gateway.report.metrics.value.is_complete:
+                    whole.add((FactKind.METRIC, node.id))
+    return Known(facts, frozenset(whole))
+
+
+def _connection_facts(state: ClusterState) -> Iterator[tuple[FactKey, Fact]]:
+    for observer in state.observers.values():
+        if observer.phase is not Phase.IDLE:
+            yield FactKey(FactKind.CONNECTION, name=observer.name), Fact(observer.phase.value, observer.since_ns or 0)
+
+
+def _cluster_facts(state: ClusterState) -> Iterator[tuple[FactKey, Fact]]:
+    now_ns = state.now_ns
+    for member in state.members:
+        yield FactKey(FactKind.MEMBER, member), Fact(True, now_ns)
+    for conflict in state.disagreements:
+        yield FactKey(FactKind.DISAGREEMENT, conflict.subject, conflict.kind.value), Fact(True, conflict.since_ns)
+    if state.leaderships and state.leaderships[-1].until_ns is None:
+        yield FactKey(FactKind.LEADER), Fact(state.leaderships[-1].leader, state.leaderships[-1].since_ns)
+    if state.cluster_term is not None:
+        yield FactKey(FactKind.TERM), Fact(state.cluster_term, now_ns)
+    if state.commit_index is not None:
+        yield FactKey(FactKind.STALL), Fact(state.is_commit_stalled, state.commit_moved_ns or now_ns)
+
+
+def _node_facts(node: NodeState, now_ns: int) -> Iterator[tuple[FactKey, Fact]]:
+    is_lost = node.role is Role.UNREACHABLE or node.is_reachable is False
+    reported_ns = node.reported_ns or now_ns
+    if is_lost:
+        yield FactKey(FactKind.ROLE, node.id), Fact(Role.UNREACHABLE.value, reported_ns)
+    elif node.role is not Role.UNKNOWN and not node.is_stale:
+        yield FactKey(FactKind.ROLE, node.id), Fact(node.role.value, reported_ns)
+    if not node.is_own_report_stale and node.role is not Role.UNREACHABLE:
+        own_report_ns = node.own_report_ns or now_ns
+        for aspect, index in ((FactKind.COMMIT_INDEX, node.commit_index), (FactKind.APPLIED_INDEX, node.last_applied)):
+            if index is not None:
+                yield FactKey(aspect, node.id), Fact(index, own_report_ns)
+        if node.snapshot is not None:
+            yield FactKey(FactKind.SNAPSHOT, node.id), Fact(node.snapshot.value.index, node.snapshot.at_ns)
+    if node.lag is not None and node.lag_ns is not None and not is_lost and now_ns - node.lag_ns <= STALE_AFTER_NS:
+        yield FactKey(FactKind.LAG, node.id), Fact(node.lag, node.lag_ns)
+    if (
+        node.latency is not None
+        and node.latency_ns is not None
+        and not is_lost
+        and now_ns - node.latency_ns <= _LATENCY_VALID_NS
+    ):
+        yield FactKey(FactKind.LATENCY, node.id), Fact(node.latency, node.latency_ns)
+
+
+def _process_facts(node: NodeState, gateway: ObserverState) -> Iterator[tuple[FactKey, Fact]]:
+    """Yield what only the node's own gateway reports."""
+    if gateway.report.uptime is not None and node.uptime_ns is not None:
+        run = ProcessRun(node.uptime_ns, gateway.report.uptime.value.total_sessions)
+        yield FactKey(FactKind.RESTART, node.id), Fact(run, gateway.report.uptime.at_ns)
+        statistics = gateway.report.uptime.value.statistics
+        if statistics is not None and statistics.total_crashes is not None:
+            yield FactKey(FactKind.CRASHES, node.id), Fact(statistics.total_crashes, gateway.report.uptime.at_ns)
+    if gateway.report.metrics is not None:
+        for name, metric in gateway.report.metrics.value.metrics.items():
+            yield FactKey(FactKind.METRIC, node.id, name), Fact(metric.value, gateway.report.metrics.at_ns)
+
+
+# --- Differences ------------------------------------------------------------------------------------------------------
+
+_COUNTED: Final = frozenset(
+    {FactKind.COMMIT_INDEX, FactKind.APPLIED_INDEX, FactKind.LAG, FactKind.METRIC, FactKind.SNAPSHOT}
+)
+"""These facts keep changing in a healthy cluster."""
+_MEASURED: Final = frozenset({FactKind.LAG, FactKind.LATENCY})
+"""Only a leader measures these, for its followers."""
+_OF_PROCESS: Final = frozenset({FactKind.RESTART, FactKind.CRASHES})
+"""These are reported once per minute or less often."""
+_ORDER: Final = {aspect: position for position, aspect in enumerate(FactKind)}
+
+
+class FactChange(Struct, frozen=True, gc=False):
+    """A fact that is different at the second point in time."""
+
+    key: FactKey
+    before: Fact
+    after: Fact
+
+    @property
+    def passed_ns(self) -> int:
+        """The time between the two reports, to compute how fast a counter rose."""
+        return self.after.at_ns - self.before.at_ns
+
+    @property
+    def severity(self) -> Severity:
+        """How severe the new value is."""
+        match self.key.aspect, self.after.value:
+            case FactKind.DISAGREEMENT, None:
+                return Severity.NOTICE
+            case FactKind.DISAGREEMENT, _:
+                return severity_of(self.key.name)
+            case (
+                (FactKind.LEADER, None)
+                | (FactKind.ROLE, Role.UNREACHABLE)
+                | (FactKind.STALL, True)
+                | (FactKind.CRASHES, _)
+            ):
+                return Severity.CRITICAL
+            case FactKind.RESTART, _:
+                return Severity.WARNING
+            case FactKind.CONNECTION, Phase.BACKOFF | Phase.REJECTED:
+                return Severity.WARNING
+            case FactKind.LAG, int(lag) if lag >= LAG_WORTH_A_WORD:
+                return Severity.WARNING
+            case FactKind.LATENCY, Stats() as stats if is_slower(self.before.value, stats):
+                return Severity.WARNING
+            case aspect, _:
+                return Severity.INFO if aspect in _COUNTED else Severity.NOTICE
+
+
+class UnknownFacts(Struct, frozen=True, gc=False):
+    """What is unknown at one of the two points in time.
+
+    node:             "" for the cluster
+    aspects:          empty if no gateway was sending a status
+    is_missing_first: whether it is unknown at the earlier time
+    """
+
+    node: str
+    aspects: tuple[FactKind, ...]
+    is_missing_first: bool
+
+
+class LeadershipSummary(Struct, frozen=True, gc=False):
+    """Statistics about the leaders between the two points in time.
+
+    begun:         how often a leader was elected, including the same node in a later term
+    leaderless_ns: how long there was no leader; unheard_ns: how long the leader was unknown
+    is_whole:      False if the state does not reach back to the first point in time, so that these can be too low
+    """
+
+    begun: int = 0
+    leaderless_ns: int = 0
+    unknown_ns: int = 0
+    is_whole: bool = True
+
+
+class Difference(Struct, frozen=True, gc=False):
+    """The result of a comparison. `same` lists what is known at both points in time and did not change."""
+
+    since_ns: int
+    until_ns: int
+    changes: tuple[FactChange, ...] = ()
+    unknown: tuple[UnknownFacts, ...] = ()
+    same: tuple[FactKind, ...] = ()
+    reigns: LeadershipSummary = LeadershipSummary()
+
+
+def difference(before: ClusterState, after: ClusterState) -> Difference:
+    """Compare a state with a later one of the same cluster."""
+    first, last = known(before), known(after)
+    reigns = _reigns(before, after)
+    keys = _comparable(first, last)
+    pairs = [(key, old, new) for key in keys if (old := first.get(key)) and (new := last.get(key))]
+    least_lag = _lag_noise(before, after)
+    changes = [
+        FactChange(key, old, new)
+        for key, old, new in pairs
+        if _has_changed(key.aspect, old, new, before.now_ns, least_lag)
+        or (key.aspect is FactKind.LEADER and reigns.begun)
+    ]
+    unsettled = {change.key.aspect for change in changes}
+    # A node that has just restarted may not have reported its new uptime yet.
+    unsettled |= {key.aspect for key, _old, new in pairs if key.aspect in _OF_PROCESS and is_old(new, after.now_ns)}
+    return Difference(
+        before.now_ns,
+        after.now_ns,
+        tuple(sorted(changes, key=_sort_key)),
+        tuple(_unknown_facts(before, after, first, last, keys)),
+        tuple(sorted({key.aspect for key, _old, _new in pairs} - unsettled, key=_ORDER.__getitem__)),
+        reigns,
+    )
+
+
+def _comparable(first: Known, last: Known) -> list[FactKey]:
+    """Return the keys of all facts to compare.
+
+    For an added or removed node, that is only its membership. Lag and latency of a leader are left out.
+    """
+    keys = sorted(first.facts.keys() | last.facts.keys())
+    leaders = [fact.value for side in (first, last) if (fact := side.get(FactKey(FactKind.LEADER))) is not None]
+    moved = {
+        key.node
+        for key in keys
+        if key.aspect is FactKind.MEMBER
+        if (old := first.get(key)) and (new := last.get(key)) and old.value != new.value
+    }
+    return [
+        key
+        for key in keys
+        if (key.aspect is FactKind.MEMBER or key.node not in moved)
+        and not (key.aspect in _MEASURED and key.node in leaders)
+    ]
+
+
+def _has_changed(aspect: FactKind, old: Fact, new: Fact, since_ns: int, least_lag: float) -> bool:
+    match old.value, new.value:
+        case ProcessRun() as run, ProcessRun() as later:
+            return _has_restarted(run, later, new.at_ns, since_ns)
+        case Stats() as stats, Stats() as later_stats:
+            return _is_beyond_noise(stats, later_stats)
+        case int(lag), int(later_lag) if aspect is FactKind.LAG:
+            return abs(later_lag - lag) >= least_lag
+        case value, other:
+            return value != other
+
+
+def _has_restarted(old: ProcessRun, new: ProcessRun, reported_ns: int, since_ns: int) -> bool:
+    if old.session is not None and new.session is not None:
+        return new.session != old.session
+    # The uptime does not rise while the node's machine is suspended, so it only shows a restart if it is too low.
+    return reported_ns - new.uptime_ns > since_ns + _RESTART_TOLERANCE_NS or (
+        new.uptime_ns < old.uptime_ns - _RESTART_TOLERANCE_NS
+    )
+
+
+def is_slower(old: Value, new: Stats) -> bool:
+    """Return whether the median rose; the average if a median is unknown."""
+    if not isinstance(old, Stats):
+        return False
+    was, now = old.p50_value_ms, new.p50_value_ms
+    return new.avg_value_ms > old.avg_value_ms if was is None or now is None else now > was
+
+
+def _is_beyond_noise(old: Stats, new: Stats) -> bool:
+    percentiles = (
+        (old.p50_value_ms, new.p50_value_ms, LATENCY_RATIO),
+        (old.p90_value_ms, new.p90_value_ms, LATENCY_RATIO),
+        (old.p99_value_ms, new.p99_value_ms, TAIL_RATIO),
+    )
+    known_pairs = [(was, now, ratio) for was, now, ratio in percentiles if was is not None and now is not None]
+    return any(
+        abs(now - was) >= LEAST_LATENCY_MS and max(was, now) >= ratio * min(was, now)
+        for was, now, ratio in known_pairs or [(old.avg_value_ms, new.avg_value_ms, LATENCY_RATIO)]
+    )
+
+
+def _lag_noise(before: ClusterState, after: ClusterState) -> float:
+    """Return the lag that a healthy follower seems to have, as its status and the leader's are not simultaneous."""
+    passed_ns = after.now_ns - before.now_ns
+    if before.commit_index is None or after.commit_index is None or passed_ns <= 0:
+        return LEAST_LAG
+    return max(LEAST_LAG, (after.commit_index - before.commit_index) / passed_ns * SAME_PERIOD_NS)
+
+
+def _reigns(before: ClusterState, after: ClusterState) -> LeadershipSummary:
+    since_ns, until_ns = before.now_ns, after.now_ns
+    spans = after.leaderships
+    # The first known leader was not necessarily elected at that time.
+    begun = sum(span.leader is not None and since_ns < span.since_ns <= until_ns for span in spans[1:])
+    return LeadershipSummary(
+        begun,
+        leaderless_ns(after, since_ns, until_ns),
+        unknown_ns(after, since_ns, until_ns),
+        is_whole=not spans or spans[0].since_ns <= since_ns,
+    )
+
+
+def _unknown_facts(
+    before: ClusterState, after: ClusterState, first: Known, last: Known, keys: list[FactKey]
+) -> Iterator[UnknownFacts]:
+    for one, other, state, is_missing_first in ((first, last, before, True), (last, first, after, False)):
+        missing: dict[str, set[FactKind]] = {}
+        for key in keys:
+            if one.get(key) is None and other.get(key) is not None:
+                missing.setdefault(key.node, set()).add(key.aspect)
+        if missing and not has_data(state):
+            missing = {"": set()}
+        for node, aspects in sorted(missing.items()):
+            yield UnknownFacts(node, tuple(sorted(aspects, key=_ORDER.__getitem__)), is_missing_first)
+
+
+def _sort_key(change: FactChange) -> tuple[int, int, FactKey]:
+    """Sort key: most severe first, then by kind."""
+    return -change.severity, _ORDER[change.key.aspect], change.key

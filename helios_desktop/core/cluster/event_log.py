@@ -1,0 +1,348 @@
+"""The latest events in memory: numbered, and with columns that can be filtered fast.
+
+From here an alert or a reason finds its event, and an event finds the related ones before and after it.
+"""
+
+from array import array
+from bisect import bisect_left, bisect_right
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+from enum import IntEnum
+from typing import Final, NamedTuple
+
+import numpy as np
+import numpy.typing as npt
+from msgspec import Struct
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.health import Reason
+from helios_desktop.core.model.event import (
+    Alert,
+    AlertKind,
+    CommitProgress,
+    Disagreement,
+    Event,
+    LeaderChange,
+    LeaderLost,
+    NodeReach,
+    summary,
+)
+from helios_desktop.core.model.event_filter import EventFilter, Finder, finds_event
+from helios_desktop.core.model.event_types import Severity
+
+Int64s = npt.NDArray[np.int64]
+Codes = npt.NDArray[np.uint16]
+
+DEFAULT_CAPACITY: Final = 50_000
+MAX_FACETS: Final = 65_534
+NOT_KEPT: Final = -1
+OTHER_TYPES: Final = "other"
+AROUND_NS: Final = 10_000_000_000
+"""Related events are at most two status periods apart."""
+MOST: Final = 8
+"""Related events that are shown."""
+LOOKED_AT: Final = 40
+"""Events that are examined before and after an event. In a flood the nearest ones are enough."""
+_MAX_NUMBERS_BACK: Final = 2_000
+NOTABLE: Final = EventFilter(severities=frozenset({Severity.NOTICE, Severity.WARNING, Severity.CRITICAL}))
+_ALERT_TYPES: Final[Mapping[AlertKind, frozenset[str]]] = {
+    "incident": frozenset({"incident", "outage"}),
+    "observer_lost": frozenset({"connection_lost", "connection_rejected", "status_timeout"}),
+}
+_ALERT_DELAY_NS: Final = 2_000_000_000
+"""Conditions are checked about once per second, so an alert can begin this long after its event."""
+_REACHABILITY_PAIRS: Final = frozenset({("node_unreachable", "node_reachable"), ("status_timeout", "status_resumed")})
+
+
+class Facet(NamedTuple):
+    """What the filter chips select by."""
+
+    type: str
+    node: str
+    observer: str
+
+
+class EventLog:
+    """The last `capacity` events, `first` to `end` - 1.
+
+    Their numbers begin at `start` and are never reused. If the events are recorded, the journal has the same numbers.
+    """
+
+    def __init__(self, capacity: int = DEFAULT_CAPACITY, start: int = 0) -> None:
+        self.capacity = capacity
+        self.start = start
+        self.revision = 0
+        """Rises with each event that replaced another."""
+        self._end = start
+        self._events: list[Event] = []
+        # Columns. `array` is faster than numpy at writing single values; numpy reads the same memory.
+        self._codes_written = array("H", bytes(2 * capacity))
+        self._codes = np.frombuffer(self._codes_written, dtype=np.uint16)
+        self._at_written = array("q", bytes(8 * capacity))
+        self._at_ns = np.frombuffer(self._at_written, dtype=np.int64)
+        self._facets: list[Facet] = []
+        self._code_of: dict[tuple[str, str, str], int] = {}
+
+    @property
+    def first(self) -> int:
+        """The number of the oldest event that is kept."""
+        return max(self.start, self._end - self.capacity)
+
+    @property
+    def dropped(self) -> int:
+        """How many events have been dropped."""
+        return self.first - self.start
+
+    @property
+    def end(self) -> int:
+        """The number that the next event gets."""
+        return self._end
+
+    def __getitem__(self, number: int) -> Event:
+        """Return the event with this number. Raises IndexError if it was dropped or does not exist yet."""
+        if not self.first <= number < self._end:
+            raise IndexError(f"event {number} is not kept: only {self.first} to {self._end - 1} are")
+        return self._events[self._slot(number)]
+
+    def events(self, since: int) -> list[Event]:
+        """Return a copy of the events from number `since` on, oldest first."""
+        first = max(since, self.first)
+        if first >= self._end:
+            return []
+        begin, end = self._slot(first), self._slot(self._end)
+        return self._events[begin:end] if begin < end else self._events[begin:] + self._events[:end]
+
+    def extend(self, events: Iterable[Event]) -> Sequence[int]:
+        """Append events, and drop the oldest ones if necessary. An event that completes an earlier one replaces it.
+
+        Returns the number of each event; `NOT_KEPT` if it completes an event that was dropped, and is dropped as well.
+        """
+        first = self._end
+        numbers: list[int] = []  # filled as soon as they are not simply consecutive
+        for event in events:
+            number = self._end
+            if event.completes is None:
+                self._end = number + 1
+            else:
+                numbers = numbers or list(range(first, number))
+                number = self._number_of(event.completes)
+            if numbers or event.completes is not None:
+                numbers.append(number)
+            if number == NOT_KEPT:
+                continue
+            slot = (number - self.start) % self.capacity
+            if slot == len(self._events):
+                self._events.append(event)
+            else:
+                self._events[slot] = event
+            # A plain tuple equals a named one, and is created faster.
+            code = self._code_of.get((event.type, event.node, event.observer))
+            if code is None:
+                code = self._code(Facet(event.type, event.node, event.observer))
+            self._codes_written[slot] = code
+            self._at_written[slot] = event.at_ns
+        return numbers or range(first, self._end)
+
+    def _slot(self, number: int) -> int:
+        return (number - self.start) % self.capacity
+
+    def _number_of(self, event: Event) -> int:
+        """Return the number of an event that is about to be replaced; `NOT_KEPT` if it was dropped."""
+        for number in range(self._end - 1, self.first - 1, -1):
+            if self._events[self._slot(number)] is event:
+                self.revision += 1
+                return number
+        return NOT_KEPT
+
+    def count_by_type(self) -> Mapping[str, int]:
+        """Return the number of kept events per type, without types that have none."""
+        counts: Counter[str] = Counter()
+        for facet, count in zip(self._facets, np.bincount(self._codes[: len(self._events)]).tolist(), strict=False):
+            counts[facet.type] += count
+        return +counts
+
+    @property
+    def facets(self) -> Sequence[Facet]:
+        """All facets. Their positions are the codes in `columns`."""
+        return self._facets
+
+    def columns(self, since: int, until: int | None = None) -> tuple[Int64s, Codes]:
+        """Return copies of the times (ns) and facet codes of the events in [since, until), oldest first."""
+        start, stop = max(since, self.first), min(self._end, self._end if until is None else until)
+        if start >= stop:
+            return np.empty(0, dtype=np.int64), np.empty(0, dtype=np.uint16)
+        slots = (np.arange(start, stop) - self.start) % self.capacity
+        return self._at_ns[slots], self._codes[slots]
+
+    def select(self, filter: EventFilter, since: int, limit_rows: int | None = None) -> list[int]:  # noqa: A002 - the best name for it
+        """Return the numbers of the matching events from `since` on, oldest first.
+
+        Raises `PatternError` if the filter's pattern is invalid.
+
+        limit_rows: check only so many events. A window that must not freeze calls again from `since + limit_rows` on.
+                    Only a search for text needs it; everything else takes a millisecond
+        """
+        start = max(since, self.first)
+        stop = self._end if limit_rows is None else min(self._end, since + limit_rows)
+        if start >= stop:
+            return []
+        admitted = np.array(
+            [
+                filter.admits_type(facet.type) and filter.admits_names(facet.node, facet.observer)
+                for facet in self._facets
+            ],
+            dtype=np.bool_,
+        )
+        at_ns, codes = self.columns(start, stop)
+        matches = admitted[codes]
+        if filter.since_ns is not None:
+            matches &= at_ns >= filter.since_ns
+        if filter.until_ns is not None:
+            matches &= at_ns < filter.until_ns
+        numbers: list[int] = (np.flatnonzero(matches) + start).tolist()
+        finder = Finder(filter)
+        if finder.is_idle and self._has_all_facets:
+            return numbers
+        candidates = ((number, self._events[self._slot(number)]) for number in numbers)
+        return [
+            number
+            for number, event in candidates
+            if filter.admits_names(event.node, event.observer) and finds_event(finder, event)
+        ]
+
+    @property
+    def _has_all_facets(self) -> bool:
+        return len(self._facets) <= MAX_FACETS
+
+    def _code(self, facet: Facet) -> int:
+        # A hostile server could invent a new type for each message. From some point on they all share the last code.
+        if len(self._facets) >= MAX_FACETS:
+            facet = Facet(OTHER_TYPES, "", "")
+            if facet in self._code_of:
+                return self._code_of[facet]
+        code = len(self._facets)
+        self._code_of[facet] = code
+        self._facets.append(facet)
+        return code
+
+
+# --- Find an event ----------------------------------------------------------------------------------------------------
+
+
+def event_of_reason(log: EventLog, reason: Reason) -> int | None:
+    """Return the number of the event that caused the reason, or that shows it; None if it was dropped."""
+    times_ns = (reason.at_ns, *(observation.received_ns for observation in reason.evidence))
+    at_ns, _facets = log.columns(log.first)
+    for time_ns in times_ns:
+        if time_ns is None:
+            continue
+        numbers = (np.flatnonzero(at_ns == time_ns) + log.first).tolist()
+        found = [number for number in numbers if _shows(log[number], reason)]
+        if found:
+            return max(found, key=lambda number: _relevance(log[number], reason))
+    return None
+
+
+def _shows(event: Event, reason: Reason) -> bool:
+    # Another gateway may have reported something at the same time.
+    return event.observation in reason.evidence or event.node == reason.about
+
+
+def _relevance(event: Event, reason: Reason) -> tuple[bool, Severity]:
+    return event.node == reason.about, event.severity
+
+
+def event_of_alert(log: EventLog, alert: Alert) -> int | None:
+    """Return the number of the latest event that shows the alert, or of the last one before it; None without events.
+
+    Call it when the alert begins, because a later event may be about another alert.
+    """
+    types = _ALERT_TYPES.get(alert.kind, frozenset[str]())
+    found = log.select(EventFilter(types=types, since_ns=alert.since_ns - _ALERT_DELAY_NS), log.first) if types else []
+    if found:
+        return next((number for number in reversed(found) if log[number].node == alert.subject), found[-1])
+    at_ns, _facets = log.columns(log.first)
+    before = int(np.searchsorted(at_ns, alert.since_ns, side="right"))
+    return log.first + max(0, before - 1) if len(at_ns) else None
+
+
+# --- Related events ---------------------------------------------------------------------------------------------------
+
+
+class Relation(IntEnum):
+    """How an event is related to another one. All values except `AROUND` follow from the evidence of the events."""
+
+    AROUND = 0  # only at about the same time
+    BASIS = 1  # the other event was inferred from this one's observation
+    CONSEQUENCE = 2  # this event was inferred from the other one's observation
+    TOGETHER = 3  # both are from the same observation
+    BEGINNING = 4  # this event began what the other one ended
+    END = 5  # this event ended what the other one began
+
+
+class Neighbour(Struct, frozen=True, gc=False):
+    """An event near another one, with its number."""
+
+    number: int
+    event: Event
+    relation: Relation
+
+
+def neighbours(event: Event, others: Iterable[tuple[int, Event]]) -> tuple[Neighbour, ...]:
+    """Return the `MOST` relevant of `others`, sorted by time: preferably related, then severe, then near ones.
+
+    Of events that one gateway repeats, only the nearest is returned.
+
+    others: numbers and events, without the event itself
+    """
+    found = [Neighbour(number, other, relation(event, other)) for number, other in others]
+    distinct: dict[tuple[str, str, str], Neighbour] = {}
+    for one in sorted(found, key=lambda one: _rank(event, one)):
+        distinct.setdefault((one.event.type, one.event.observer, summary(one.event)), one)
+    selected = list(distinct.values())[:MOST]
+    return tuple(sorted(selected, key=lambda one: (one.event.at_ns, one.number)))
+
+
+def near_in(log: EventLog, number: int) -> tuple[Neighbour, ...]:
+    """Return the neighbours of an event in the log. Raises IndexError if it is not there."""
+    event = log[number]
+    within = replace(NOTABLE, since_ns=event.at_ns - AROUND_NS, until_ns=event.at_ns + AROUND_NS)
+    found = log.select(within, max(log.first, number - _MAX_NUMBERS_BACK), 2 * _MAX_NUMBERS_BACK)
+    position = bisect_left(found, number)
+    near = found[max(0, position - LOOKED_AT) : position] + found[bisect_right(found, number) :][:LOOKED_AT]
+    return neighbours(event, [(other, log[other]) for other in near])
+
+
+def relation(event: Event, other: Event) -> Relation:
+    """Return how `other` is related to `event`."""
+    if other.observation == event.observation:
+        return Relation.TOGETHER
+    if _is_end(event, other):
+        return Relation.END
+    if _is_end(other, event):
+        return Relation.BEGINNING
+    if other.observation in event.evidence:
+        return Relation.BASIS
+    return Relation.CONSEQUENCE if event.observation in other.evidence else Relation.AROUND
+
+
+def _rank(event: Event, one: Neighbour) -> tuple[bool, int, int]:
+    return one.relation is Relation.AROUND, -one.event.severity, abs(one.event.at_ns - event.at_ns)
+
+
+def _is_end(began: Event, over: Event) -> bool:
+    """Return whether `over` reports the end of what `began` reports."""
+    if over.at_ns < began.at_ns:
+        return False
+    match began.body, over.body:
+        case LeaderLost(leader=lost), LeaderChange(old_leader=old):
+            return lost == old
+        case NodeReach() as lost, NodeReach() as found:
+            is_pair = (began.type, over.type) in _REACHABILITY_PAIRS
+            return is_pair and (lost.node_id, lost.since_ns) == (found.node_id, found.since_ns)
+        case CommitProgress(), CommitProgress():
+            return (began.type, over.type) == ("commit_stalled", "commit_resumed")
+        case Disagreement(until_ns=None) as conflict, Disagreement(until_ns=int()) as end:
+            return (conflict.kind, conflict.subject, conflict.since_ns) == (end.kind, end.subject, end.since_ns)
+        case _:
+            return False

@@ -1,0 +1,400 @@
+"""Problems of members that take part in the cluster, but need attention. Their own reports show them.
+
+Each is a reason for the health of the cluster while it lasts, and an incident with the same cause.
+"""
+
+from collections.abc import Callable, Iterator, Mapping
+from typing import Final
+
+from msgspec import Struct
+
+from helios_desktop.core.cluster.data_comparison import confirmed_difference
+from helios_desktop.core.cluster.state import ClusterState, NodeReport, ObserverState, Role, find_reporters
+from helios_desktop.core.model.event import Incident, IncidentCause
+from helios_desktop.core.model.messages import DiskWrites
+from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.timestamps import NS, format_timestamp
+
+STORAGE_VALID_NS: Final = 15 * NS
+"""How long a report about the disk is evidence for the present. The next one comes after ten seconds at the latest."""
+DEFRAGMENTING_VALID_NS: Final = 7 * NS
+"""While a member is being defragmented, this is asked every four seconds."""
+MIN_SLOW_WRITES: Final = 3
+"""So many slow writes within the reports that are kept are a slow disk. One can also be a process that was frozen."""
+NEARLY_FULL: Final = 0.8
+"""A database that has reached this share of its quota is nearly full."""
+_HAS_SPACE: Final = 0.75
+"""Below this share, it is not any more."""
+NEW_NS: Final = 2 * NS
+"""Only a report that is not older shows that a database has become nearly full: it may have been defragmented since."""
+MIN_GROWTH_NS: Final = 300 * NS
+"""A forecast needs to know the growth for at least this time."""
+_MAX_FORECAST_NS: Final = 60 * 86_400 * NS
+_DAY_NS: Final = 86_400 * NS
+EXPIRES_DAYS: Final = 30
+"""So many days before a certificate expires, that is worth a warning."""
+IN_FLIGHT_LAG: Final = 10
+"""A member that is only this many entries behind has caught up: they are being sent."""
+CAUGHT_UP_NS: Final = 60 * NS
+"""Many tools promote a learner by themselves. Only after this time, someone has to."""
+
+
+class Problem(Struct, frozen=True, gc=False, kw_only=True):
+    """Something that needs attention.
+
+    node:        the member, "" for the cluster
+    headline:    the same as long as the problem lasts
+    word:        the same without the member, for a place that names it
+    text:        a sentence with what was measured
+    consequence: a sentence about writes, if they are affected
+    detail:      what was measured in English, for the incident: `p99 WAL fsync 480 ms`
+    value:       the number in it, if it has one
+    since_ns:    when it began, or the time of the last report before that
+    is_critical: writes are refused, or data may be lost
+    is_minor:    the cluster is healthy nevertheless
+    """
+
+    cause: IncidentCause
+    headline: str
+    word: str
+    text: str
+    evidence: Observation
+    since_ns: int
+    node: str = ""
+    consequence: str = ""
+    detail: str = ""
+    value: float | None = None
+    is_critical: bool = False
+    is_minor: bool = False
+
+    def is_of(self, incident: Incident) -> bool:
+        """Return whether this is the incident of the problem."""
+        return (self.cause, self.node) == (incident.cause, incident.node)
+
+
+Reporters = Mapping[str, ObserverState]
+"""The observer of each member that the monitor connects to."""
+
+
+def find_problems(state: ClusterState, now_ns: int) -> tuple[Problem, ...]:
+    """Return the present problems, most important first."""
+    if not any(observer.is_member for observer in state.observers.values()):
+        return ()  # a gateway beside the member reports none of this
+    own = find_reporters(state.observers.values(), connected_only=True)
+    members = {node: own[node] for node in sorted(own.keys() & state.members)}
+    return tuple(problem for find in _FINDERS for problem in find(members, state, now_ns))
+
+
+def _is_open(cause: IncidentCause, node: str, state: ClusterState) -> bool:
+    """Return whether the problem was there before. It then ends at another limit than the one where it begins."""
+    return any((one.cause, one.node) == (cause, node) for one in state.open_incidents.incidents)
+
+
+# --- The disk ---------------------------------------------------------------------------------------------------------
+
+
+def has_valid_storage(observer: ObserverState | None, now_ns: int) -> bool:
+    """Return whether the member has reported about its disk lately."""
+    reports = () if observer is None else observer.report.storage
+    return bool(reports) and now_ns - reports[-1].at_ns <= STORAGE_VALID_NS
+
+
+def last_slow_write_ns(observer: ObserverState) -> int:
+    """Return when a member last reported a slow write, as far as its reports are kept."""
+    reports = observer.report.storage
+    slow = [report.at_ns for report in reports if any(_are_slow(writes) for writes in report.value.writes)]
+    return max(slow, default=reports[0].at_ns)
+
+
+def _are_slow(writes: DiskWrites) -> bool:
+    return writes.slow >= MIN_SLOW_WRITES
+
+
+def _find_slow_disks(members: Reporters, state: ClusterState, now_ns: int) -> Iterator[Problem]:
+    for node, own in members.items():
+        if has_valid_storage(own, now_ns):
+            names = dict.fromkeys(writes.name for report in own.report.storage for writes in report.value.writes)
+            yield from list(filter(None, (_slow_disk(node, own, name, state) for name in names)))[:1]
+
+
+def _slow_disk(node: str, own: ObserverState, name: str, state: ClusterState) -> Problem | None:
+    """Return the problem if writes of this kind are slow."""
+    reports = own.report.storage
+    found = [(report, writes) for report in reports for writes in report.value.writes if writes.name == name]
+    slow = [(report, writes) for report, writes in found if writes.slow]
+    count = sum(writes.slow for _report, writes in slow)
+    # One of a hundred, as in the 99th percentile that the documentation of sources recommends to watch.
+    if count < MIN_SLOW_WRITES or 100 * count < sum(writes.stats.count for _report, writes in found):
+        return None
+    # It is only slow again if the last report shows that, but it must have been fast for a while until it is not.
+    if slow[-1][0] is not reports[-1] and not _is_open(IncidentCause.SLOW_DISK, node, state):
+        return None
+    first = next((report for report, writes in slow if _are_slow(writes)), slow[0][0])
+    p99_ms = max(_p99_ms(writes) for _report, writes in slow)
+    text = "The disk of {node} is slow: p99 {kind} {latency}, recommended is less than {recommended}."
+    late = sum(report.value.late_heartbeats for report in reports)
+    if late:
+        text += " " + (("It sent {n} heartbeat late.") if late == 1 else ("It sent {n} heartbeats late."))
+    recommended = milliseconds_text(slow[0][1].recommended_ms)
+    return Problem(
+        cause=IncidentCause.SLOW_DISK,
+        node=node,
+        headline=f"{node} has a slow disk",
+        word="Slow disk",
+        text=text.format(node=node, kind=name, latency=milliseconds_text(p99_ms), recommended=recommended, n=late),
+        consequence="Writes work, but the disk of the leader slows them down." if node == state.leader else "",
+        evidence=slow[-1][0].observation,
+        since_ns=reports[max(0, reports.index(first) - 1)].at_ns,
+        detail=f"p99 {name} {milliseconds_text(p99_ms)}",
+        value=p99_ms,
+    )
+
+
+def _p99_ms(writes: DiskWrites) -> float:
+    return writes.stats.max_value_ms if writes.stats.p99_value_ms is None else writes.stats.p99_value_ms
+
+
+def milliseconds_text(value_ms: float) -> str:
+    """Return a latency with two digits: `480 ms`, `2.3 s`."""
+    rounded = float(f"{value_ms:.2g}")
+    return f"{rounded / 1000:g} s" if rounded >= 1000 else f"{rounded:g} ms"
+
+
+# --- The database -----------------------------------------------------------------------------------------------------
+
+
+def full_in_ns(report: NodeReport) -> int | None:
+    """Return when the database is full if it keeps growing as in the last hour; None if it does not, or in months.
+
+    New data first fills the space that became free within the file.
+    """
+    if not report.storage or not report.growth:
+        return None
+    (known_ns, known), latest = report.growth[0], report.storage[-1]
+    used, quota, passed_ns = latest.value.used_bytes, latest.value.quota_bytes, latest.at_ns - known_ns
+    if used is None or not quota or passed_ns < MIN_GROWTH_NS or used <= known:
+        return None
+    left_ns = max(0, quota - used) * passed_ns // (used - known)
+    return left_ns if left_ns < _MAX_FORECAST_NS else None
+
+
+def forecast_text(report: NodeReport) -> str:
+    """Return the forecast as a phrase, such as `full in 3 h`; "" without one."""
+    left_ns = full_in_ns(report)
+    if left_ns is None:
+        return ""
+    hours = left_ns // (3_600 * NS)
+    if hours < 2:
+        return f"full in {left_ns // (60 * NS)} min"
+    return f"full in {hours} h" if hours < 48 else f"full in {hours // 24} days"
+
+
+def size_text(size_bytes: int, of_bytes: int | None = None) -> str:
+    """Return a size in decimal units, like the tools of databases: `118 MB`; with `of_bytes`, `1.7 of 2.15 GB`."""
+    units, power = ("B", "kB", "MB", "GB"), 0
+    while power < len(units) - 1 and max(size_bytes, of_bytes or 0) >= 1000 ** (power + 1):
+        power += 1
+    size, limit = (f"{float(f'{value / 1000**power:.3g}'):g}" for value in (size_bytes, of_bytes or 0))
+    return f"{size} {units[power]}" if of_bytes is None else f"{size} of {limit} {units[power]}"
+
+
+def _find_alarms(members: Reporters, state: ClusterState, now_ns: int) -> Iterator[Problem]:
+    """Find the alarms in the latest valid status. All members report the same ones."""
+    statuses = [
+        own.report.status
+        for own in members.values()
+        if own.report.status is not None and now_ns - own.report.status.at_ns <= own.valid_ns
+    ]
+    latest = max(statuses, key=lambda status: status.at_ns, default=None)
+    alarms = {} if latest is None else {alarm.kind: alarm for alarm in reversed(latest.value.alarms)}
+    if latest is not None and "corrupt" in alarms:
+        node = alarms["corrupt"].node_id
+        yield Problem(
+            cause=IncidentCause.DATA_DIFFERS,
+            headline="Data differs between members",
+            word="Different data",
+            text=f"The cluster has raised an alarm: the data of {node or 'a member'} differs.",
+            consequence="The cluster has raised an alarm, and refuses requests until it is disarmed.",
+            evidence=latest.observation,
+            since_ns=latest.at_ns,
+            detail=f"alarm for {node}" if node else "alarm",
+            is_critical=True,
+        )
+    if latest is not None and "no_space" in alarms:
+        node = alarms["no_space"].node_id
+        yield Problem(
+            cause=IncidentCause.NO_SPACE,
+            headline="The database is full, writes are refused",
+            word="Full database",
+            text=f"The database of {node or 'a member'} is full: it has reached its quota.",
+            consequence="Reading and deleting still work. Writes are refused until the alarm is disarmed.",
+            evidence=latest.observation,
+            since_ns=latest.at_ns,
+            detail=f"alarm for {node}" if node else "alarm",
+            is_critical=True,
+        )
+
+
+def _find_low_space(members: Reporters, state: ClusterState, now_ns: int) -> Iterator[Problem]:
+    """Find the fullest database. The databases of all members are about as large."""
+    if any(_find_alarms(members, state, now_ns)):
+        return  # it is full
+    shares = []
+    for node, own in members.items():
+        if has_valid_storage(own, now_ns):
+            storage = own.report.storage[-1].value
+            if storage.size_bytes is not None and storage.quota_bytes:
+                shares.append((storage.size_bytes / storage.quota_bytes, node))
+    share, node = max(shares, default=(0.0, ""))
+    is_open = _is_open(IncidentCause.LOW_SPACE, "", state)
+    if share < (_HAS_SPACE if is_open else NEARLY_FULL):
+        return
+    latest = members[node].report.storage[-1]
+    if not is_open and now_ns - latest.at_ns > NEW_NS:
+        return
+    sizes = size_text(latest.value.size_bytes or 0, latest.value.quota_bytes)
+    forecast = forecast_text(members[node].report)
+    text = "The database of {node} uses {percent} % of its quota ({sizes})."
+    if forecast:
+        text = "The database of {node} uses {percent} % of its quota ({sizes}). At its present growth, it is {when}."
+    yield Problem(
+        cause=IncidentCause.LOW_SPACE,
+        headline="The database is nearly full",
+        word="Nearly full",
+        text=text.format(node=node, percent=round(100 * share), sizes=sizes, when=forecast),
+        consequence="Writes work until it has reached its quota.",
+        evidence=latest.observation,
+        since_ns=latest.at_ns,
+        detail=f"{sizes} on {node}",
+        value=round(100 * share),
+    )
+
+
+def is_defragmenting(own: ObserverState | None, now_ns: int) -> bool:
+    """Return whether the member is being defragmented, so that it responds to nothing else."""
+    reports = () if own is None else own.report.storage
+    return bool(reports) and reports[-1].value.is_defragmenting and now_ns - reports[-1].at_ns <= DEFRAGMENTING_VALID_NS
+
+
+def _find_defragmentations(members: Reporters, state: ClusterState, now_ns: int) -> Iterator[Problem]:
+    for node, own in members.items():
+        if is_defragmenting(own, now_ns):
+            latest = own.report.storage[-1]
+            consequence = "It does not respond to clients until that is finished."
+            if node == state.leader:
+                consequence = "It is the leader, so writes wait until that is finished."
+            yield Problem(
+                cause=IncidentCause.DEFRAGMENTATION,
+                node=node,
+                headline=f"{node} is being defragmented",
+                word="Defragmentation",
+                text=f"{node} is being defragmented, and responds to nothing else.",
+                consequence=consequence,
+                evidence=latest.observation,
+                since_ns=own.last_report_ns,
+                detail=size_text(latest.value.size_bytes or 0),
+            )
+
+
+# --- Members ----------------------------------------------------------------------------------------------------------
+
+
+def _find_learners_to_promote(members: Reporters, state: ClusterState, now_ns: int) -> Iterator[Problem]:
+    for node in sorted(members.keys() & state.learners):
+        own, merged = members[node], state.nodes.get(node)
+        role = own.report.role
+        if merged is None or merged.is_stale or merged.lag is None or merged.lag > IN_FLIGHT_LAG:
+            continue
+        if role is None or role.value is not Role.LEARNER or now_ns - role.at_ns < CAUGHT_UP_NS:
+            continue
+        yield Problem(
+            cause=IncidentCause.CAUGHT_UP,
+            node=node,
+            headline=f"{node} can be promoted",
+            word="Can be promoted",
+            text=f"{node} is a learner that has caught up, and can be promoted.",
+            evidence=role.observation,
+            since_ns=role.at_ns,
+            is_minor=True,
+        )
+
+
+def _find_certificates(members: Reporters, state: ClusterState, now_ns: int) -> Iterator[Problem]:
+    """Find the certificate that expires first. Often all members have certificates of the same day."""
+    known = [
+        (own.report.certificate.value.expires_s * NS // _DAY_NS, node, own.report.certificate)
+        for node, own in members.items()
+        if own.report.certificate is not None
+    ]
+    _day, node, certificate = min(known, key=lambda one: one[:2], default=(0, "", None))
+    if certificate is None:
+        return
+    days = (certificate.value.expires_s * NS - now_ns) // _DAY_NS
+    if days >= EXPIRES_DAYS:
+        return
+    date = format_timestamp(certificate.value.expires_s * NS)[:10]
+    headline = (
+        ("The certificate of {node} expires in {n} day")
+        if days == 1
+        else ("The certificate of {node} expires in {n} days")
+    )
+    if days < 0:
+        headline = "The certificate of {node} has expired"
+    yield Problem(
+        cause=IncidentCause.CERTIFICATE,
+        node=node,
+        headline=headline.format(node=node, n=days),
+        word="Certificate expires",
+        text=f"The certificate of {node} is valid until {date}.",
+        evidence=certificate.observation,
+        since_ns=certificate.at_ns,
+        detail=date,
+        value=days,
+    )
+
+
+def _find_other_clusters(_members: Reporters, state: ClusterState, _now_ns: int) -> Iterator[Problem]:
+    others = [own for own in state.observers.values() if own.other_cluster is not None]
+    if not others or others[0].other_cluster is None:
+        return
+    names = ", ".join(own.name for own in others[:3])
+    yield Problem(
+        cause=IncidentCause.OTHER_CLUSTER,
+        headline=f"{others[0].name} belongs to another cluster",
+        word="Another cluster",
+        text=f"These addresses belong to another cluster than the others, and are ignored: {names}.",
+        evidence=others[0].other_cluster.observation,
+        since_ns=others[0].other_cluster.at_ns,
+        detail=names,
+    )
+
+
+def _find_different_data(_members: Reporters, state: ClusterState, _now_ns: int) -> Iterator[Problem]:
+    compared = confirmed_difference(state)
+    if compared is not None:
+        groups = " / ".join(", ".join(group) for group in compared.groups)
+        yield Problem(
+            cause=IncidentCause.DATA_DIFFERS,
+            headline="Data differs between members",
+            word="Different data",
+            text=compared.text,
+            consequence="Clients get different answers from them.",
+            evidence=compared.evidence.observation,
+            since_ns=compared.evidence.at_ns,
+            detail=f"{groups} at revision {compared.revision}",
+            is_critical=True,
+        )
+
+
+_Find = Callable[[Reporters, ClusterState, int], Iterator[Problem]]
+_FINDERS: Final[tuple[_Find, ...]] = (
+    _find_different_data,
+    _find_alarms,
+    _find_other_clusters,
+    _find_defragmentations,
+    _find_slow_disks,
+    _find_low_space,
+    _find_certificates,
+    _find_learners_to_promote,
+)
+"""Most important first."""

@@ -1,0 +1,588 @@
+"""The values over time that graphs show.
+
+A `SeriesBook` has all series of one cluster and adds the samples of each step of the fold. Each checkpoint stores the
+samples since the last one as bytes. `crossings` and `catch_up_s` are what alerts and graphs compute from a series.
+"""
+
+import math
+from array import array
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Final, Literal, Protocol
+
+import msgspec
+import numpy as np
+import numpy.typing as npt
+from msgspec import Struct
+
+from helios_desktop.core.cluster.state import ClusterState, ObserverState, Role
+from helios_desktop.core.model.messages import MAX_TEXT, Latency, Stats
+from helios_desktop.core.model.observation import STATUS_PERIOD_NS, STATUS_PERIOD_S, Kind, Observation
+from helios_desktop.core.model.timestamps import NS
+
+CAPACITY: Final = 14_400
+"""Samples that are kept per series: four hours at one per second."""
+_FIRST_CAPACITY: Final = 256
+MAX_METRICS: Final = 128
+"""Custom metrics with a series, per gateway: the first ones that were reported."""
+MAX_SERIES: Final = 2_000
+"""A server can invent a new kind of RPC, or a new peer, with each message."""
+HYSTERESIS: Final = 0.1
+"""A value counts as below a threshold again only if it is a tenth of the threshold lower."""
+TREND_S: Final = 30.0
+"""The period that the trend of a lag is computed from: six status messages."""
+_MIN_TREND_SAMPLES: Final = 3
+_MISSED_PERIODS: Final = 3
+_MIN_INTERVAL_S: Final = 0.5
+_MAX_CHECKED_GAPS: Final = 64
+_METRICS_VALID_NS: Final = STATUS_PERIOD_NS * 3 // 2
+"""The Go gateway repeats its metrics in each status, and samples are taken at other times than these arrive."""
+_MAX_VALUE: Final = 1e200
+"""Beyond this, the ticks of an axis or a sum could become infinite."""
+_STORED: Final = "<f8"
+_FLOAT_BYTES: Final = 8
+
+Array = npt.NDArray[np.float64]
+Stat = Literal["p50", "p90", "p99", "max", "value"]
+SeriesKind = Literal[
+    "rpc", "peer", "commit_rate", "lag", "term", "messages", "gauge", "counter", "disk", "late_heartbeats", "quota"
+]
+
+
+class SeriesKey(Struct, frozen=True, order=True):
+    """What a series shows.
+
+    kind:     "rpc" and "peer" are latencies in milliseconds, "commit_rate" is in entries per second, "lag" in entries,
+              "term" is the highest one known, and "messages" the number per second. "gauge" and "counter" are custom
+              metrics as reported; graphs show how fast a counter grows. "disk" is how long writes to a member's disk
+              took in milliseconds, "late_heartbeats" the number per second, and "quota" how full its database is in
+              percent
+    name:     the kind of RPC (`append_entries`, …) or of write, the id of the peer or follower, or the metric; or ""
+    stat:     "value" if there is only one
+    observer: the gateway that reported the values; "" if they come from the cluster's leader, whichever node that was
+    rpc:      for a peer, "" for AppendEntries (or the mix of all kinds, if only that is known), otherwise another kind
+    """
+
+    kind: SeriesKind
+    name: str
+    stat: Stat
+    observer: str = ""
+    rpc: str = ""
+
+
+class SeriesTail(Struct, frozen=True, gc=False):
+    """The latest samples of a series as little-endian floats.
+
+    period_s, teller: of the last sample; they decide whether the next one is connected to it
+    """
+
+    times: bytes
+    values: bytes
+    breaks_s: list[float]
+    period_s: float
+    teller: str
+
+    def split(self, time_s: float, known: "SeriesTail | None") -> "tuple[SeriesTail, SeriesTail]":
+        """Return the samples before `time_s`, and those after it. Those at `time_s` are before it if `known` has them.
+
+        Raises ValueError if the bytes are not floats.
+        """
+        times, values = np.frombuffer(self.times, _STORED), np.frombuffer(self.values, _STORED)
+        count = 0 if known is None else int(np.count_nonzero(np.frombuffer(known.times, _STORED) == time_s))
+        begin = int(np.searchsorted(times, time_s, side="left"))
+        begin = min(begin + count, int(np.searchsorted(times, time_s, side="right")))
+        first_s = times[begin] if begin < len(times) else math.inf
+        earlier = [break_s for break_s in self.breaks_s if break_s < first_s]
+        later = self.breaks_s[len(earlier) :]
+        return (
+            SeriesTail(times[:begin].tobytes(), values[:begin].tobytes(), earlier, self.period_s, self.teller),
+            SeriesTail(times[begin:].tobytes(), values[begin:].tobytes(), later, self.period_s, self.teller),
+        )
+
+    def broken_off(self) -> "SeriesTail":
+        """Return a copy with a gap before the first sample. Raises ValueError if the bytes are not floats."""
+        first_s = float(np.frombuffer(self.times, _STORED)[0])
+        breaks = sorted({first_s, *self.breaks_s})
+        return SeriesTail(self.times, self.values, breaks, self.period_s, self.teller)
+
+
+class Series:
+    """The latest `CAPACITY` samples, oldest first. Times never fall, and every value is a finite number.
+
+    `times_s` and `values` are views of a buffer that the next samples change: use them immediately, or copy them.
+    """
+
+    __slots__ = (
+        "_breaks_s",
+        "_capacity",
+        "_count",
+        "_period_s",
+        "_start",
+        "_teller",
+        "_times",
+        "_values",
+        "last_s",
+        "version",
+    )
+
+    def __init__(self) -> None:
+        self.version = 0
+        """Rises with each sample."""
+        self.last_s = -math.inf
+        """The time of the latest sample; minus infinity before the first."""
+        self._capacity = _FIRST_CAPACITY
+        # A ring buffer with a second copy behind it, so that the latest samples are always one contiguous range.
+        # `array` is faster than numpy at writing single values; numpy reads the same memory.
+        self._times = _buffer(_FIRST_CAPACITY)
+        self._values = _buffer(_FIRST_CAPACITY)
+        self._start = 0
+        self._count = 0
+        self._breaks_s: list[float] = []
+        self._period_s = STATUS_PERIOD_S
+        self._teller = ""
+
+    def __len__(self) -> int:
+        return self._count
+
+    @property
+    def times_s(self) -> Array:
+        """Seconds since the Unix epoch."""
+        return np.frombuffer(self._times)[self._start : self._start + self._count]
+
+    @property
+    def values(self) -> Array:
+        """The values at `times_s`."""
+        return np.frombuffer(self._values)[self._start : self._start + self._count]
+
+    @property
+    def breaks_s(self) -> Array:
+        """The times of samples that come after a gap, so that no line connects them to the previous one."""
+        return np.array(self._breaks_s)
+
+    def tail(self, since_version: int) -> SeriesTail:
+        """Return the samples since that version, as far as they are kept."""
+        count = min(self.version - since_version, self._count)
+        times = self.times_s[self._count - count :]
+        breaks = [break_s for break_s in self._breaks_s if count and break_s >= times[0]]
+        values = self.values[self._count - count :]
+        return SeriesTail(
+            times.astype(_STORED).tobytes(), values.astype(_STORED).tobytes(), breaks, self._period_s, self._teller
+        )
+
+    @classmethod
+    def of_tails(cls, tails: Sequence[SeriesTail]) -> "Series":
+        """Return the series that consists of `tails`, which are in order and not empty.
+
+        Raises ValueError if a value or the order of the times is not valid.
+        """
+        series = cls()
+        times = np.concatenate([np.frombuffer(tail.times, _STORED) for tail in tails])[-CAPACITY:]
+        values = np.concatenate([np.frombuffer(tail.values, _STORED) for tail in tails])[-CAPACITY:]
+        is_in_order = bool(np.isfinite(times).all() and (np.diff(times) >= 0).all())
+        if len(times) != len(values) or not is_in_order or not (np.abs(values) < _MAX_VALUE).all():
+            raise ValueError("samples are invalid or not in order")
+        while series._capacity < len(times):
+            series._grow()
+        series._write(times, values)
+        series._count = series.version = len(times)
+        series._breaks_s = [break_s for tail in tails for break_s in tail.breaks_s if break_s > times[0]]
+        series.last_s = float(times[-1])
+        series._period_s, series._teller = tails[-1].period_s, tails[-1].teller
+        return series
+
+    def append(self, time_s: float, value: float, *, teller: str, is_after_gap: bool) -> None:
+        """Add a sample. It begins a new segment after a gap, after three missed periods, or if `teller` changes.
+
+        teller: what reported the value
+        """
+        passed_s = time_s - self.last_s
+        # Not `passed_s < 0`, because every comparison with NaN is false.
+        if not (passed_s >= 0 and math.isfinite(time_s) and abs(value) < _MAX_VALUE):
+            return
+        if self._count:
+            if is_after_gap or teller != self._teller or passed_s > _MISSED_PERIODS * self._period_s:
+                self._breaks_s.append(time_s)
+            elif passed_s > 0:
+                # A moving average, so that one late sample does not hide the next gap.
+                self._period_s += (passed_s - self._period_s) / 8
+        self.last_s = time_s
+        self._teller = teller
+        if self._count == self._capacity:
+            if self._capacity < CAPACITY:
+                self._grow()
+            else:
+                self._drop_oldest()
+        # Without helpers, because each message that reports a value passes here.
+        capacity = self._capacity
+        slot = (self._start + self._count) % capacity
+        self._times[slot] = self._times[slot + capacity] = time_s
+        self._values[slot] = self._values[slot + capacity] = value
+        self._count += 1
+        self.version += 1
+
+    def shift(self, by_s: float) -> None:
+        """Move all samples in time."""
+        np.frombuffer(self._times)[:] += by_s
+        self._breaks_s = [break_s + by_s for break_s in self._breaks_s]
+        self.last_s += by_s
+
+    def _drop_oldest(self) -> None:
+        self._start = (self._start + 1) % self._capacity
+        self._count -= 1
+        while self._breaks_s and self._breaks_s[0] <= self._times[self._start]:
+            del self._breaks_s[0]
+
+    def _grow(self) -> None:
+        times, values = self.times_s, self.values
+        self._capacity = min(2 * self._capacity, CAPACITY)
+        self._times, self._values, self._start = _buffer(self._capacity), _buffer(self._capacity), 0
+        self._write(times, values)
+
+    def _write(self, times: Array, values: Array) -> None:
+        """Write samples to the beginning of the buffer, and to its copy."""
+        for written, buffer in ((times, np.frombuffer(self._times)), (values, np.frombuffer(self._values))):
+            buffer[: len(written)] = buffer[self._capacity : self._capacity + len(written)] = written
+
+
+def _buffer(capacity: int) -> "array[float]":
+    return array("d", bytes(2 * capacity * _FLOAT_BYTES))
+
+
+class SeriesBook:
+    """All series of one cluster."""
+
+    def __init__(self) -> None:
+        self._series: dict[SeriesKey, Series] = {}
+
+    def keys(self) -> Sequence[SeriesKey]:
+        """Return the keys of all series that have a sample, sorted."""
+        return sorted(self._series)
+
+    def items(self) -> Sequence[tuple[SeriesKey, Series]]:
+        """Return each series with its key, sorted."""
+        return [(key, self._series[key]) for key in sorted(self._series)]
+
+    def get(self, key: SeriesKey) -> Series | None:
+        """Return the series; None before its first sample."""
+        return self._series.get(key)
+
+    def put(self, key: SeriesKey, series: Series) -> None:
+        """Set or replace a series."""
+        self._series[key] = series
+
+    def shift(self, by_s: float) -> None:
+        """Move all samples in time."""
+        for series in self._series.values():
+            series.shift(by_s)
+
+    def add(self, before: ClusterState, after: ClusterState, observation: Observation) -> None:
+        """Add the samples that follow from the step of the fold from `before` to `after`."""
+        if after.term != before.term:
+            self._add_term(after, observation.received_ns)
+        observer = after.observers.get(observation.observer)
+        if observer is None:
+            if observation.kind is Kind.TICK:
+                self._add_periodic(before.last_tick, after, observation.received_ns)
+            return
+        if observer.is_catching_up:
+            return  # the gateway repeats old values after a reconnect
+        known = before.observers.get(observation.observer)
+        last_latency, last_status = (None, None) if known is None else (known.report.latency, known.report.status)
+        latency, status = observer.report.latency, observer.report.status
+        has_latency = latency is not None and latency is not last_latency
+        has_status = status is not None and status is not last_status
+        if not (has_latency or has_status):
+            self._add_storage(after, known, observer)
+            return
+        if has_status:
+            # The lags that follow from this status, which is the leader's or the follower's own.
+            for node in after.nodes.values():
+                if node.lag_ns == observation.received_ns and node.lag is not None:
+                    # Each leader measures by its own log.
+                    key = SeriesKey("lag", node.id, "value")
+                    self._append(key, node.lag, after, None, observation.received_ns, str(after.leader))
+        is_leader = observer.node is not None and observer.node == after.leader
+        view = "" if is_leader else _view_without_leader(after, observer)
+        if view is None:
+            return
+        if latency is not None and has_latency:
+            self._add_latency(after, observer, view, latency.value, observation.received_ns)
+        if has_status and known is not None:
+            self._add_commit_rate(after, known, observer, view)
+
+    def _add_latency(
+        self, state: ClusterState, observer: ObserverState, view: str, latency: Latency, at_ns: int
+    ) -> None:
+        measured: list[tuple[SeriesKind, str, str, Stats | None, str]] = []
+        for name, stats in (latency.aggregated or {}).items():
+            measured.append(("rpc", name, "", stats, ""))
+        for name, peer in (latency.peers or {}).items():
+            if peer.append_entries is not None and peer.append_entries.count:
+                measured.append(("peer", name, "", peer.append_entries, "append_entries"))
+            else:
+                # The Go gateway's status has only this mix of all kinds of RPC (wire.md §3.1).
+                measured.append(("peer", name, "", peer.aggregated, "mixture"))
+            measured.append(("peer", name, "request_vote", peer.request_vote, ""))
+            measured.append(("peer", name, "install_snapshot", peer.install_snapshot, ""))
+        for kind, name, rpc, found, source in measured:
+            if found is None or not found.count:
+                continue  # statistics of no RPC at all are not a measurement
+            percentiles: tuple[tuple[Stat, float | None], ...] = (
+                ("p50", found.p50_value_ms),
+                ("p90", found.p90_value_ms),
+                ("p99", found.p99_value_ms),
+                ("max", found.max_value_ms),
+            )
+            for stat, value in percentiles:
+                if value is not None:
+                    self._append(SeriesKey(kind, name, stat, view, rpc), value, state, observer, at_ns, source)
+
+    def _add_storage(self, state: ClusterState, known: ObserverState | None, observer: ObserverState) -> None:
+        """Add what a member reports about its own disk, if that is new. It is useful for each member."""
+        if known is None or not observer.report.storage or observer.report.storage is known.report.storage:
+            return
+        *before, (storage, observation) = ((report.value, report.observation) for report in observer.report.storage)
+        at_ns = observation.received_ns
+        for writes in storage.writes:
+            if writes.stats.p99_value_ms is not None:
+                key = SeriesKey("disk", writes.name, "p99", observer.name)
+                self._append(key, writes.stats.p99_value_ms, state, observer, at_ns)
+        if before:
+            key = SeriesKey("late_heartbeats", "", "value", observer.name)
+            passed_s = max(_MIN_INTERVAL_S, (at_ns - before[-1][1].received_ns) / NS)
+            self._append(key, storage.late_heartbeats / passed_s, state, observer, at_ns)
+        if storage.size_bytes is not None and storage.quota_bytes:
+            key = SeriesKey("quota", "", "value", observer.name)
+            self._append(key, 100 * storage.size_bytes / storage.quota_bytes, state, observer, at_ns)
+
+    def _add_commit_rate(self, state: ClusterState, before: ObserverState, after: ObserverState, view: str) -> None:
+        first, last = before.report.status, after.report.status
+        if first is None or last is None or first.observation.epoch != after.epoch:
+            return
+        old, new = first.value.commit_index, last.value.commit_index
+        at_ns = last.observation.received_ns
+        passed_s = (at_ns - first.observation.received_ns) / NS
+        # The index falls if the node restarted.
+        if old is None or new is None or new < old:
+            return
+        # Status messages that were delayed arrive together, and say nothing about the rate at present.
+        if _MIN_INTERVAL_S <= passed_s <= _MISSED_PERIODS * STATUS_PERIOD_S:
+            key = SeriesKey("commit_rate", "", "value", view)
+            self._append(key, (new - old) / passed_s, state, after, at_ns)
+
+    def _add_term(self, state: ClusterState, now_ns: int) -> None:
+        if state.term is not None:
+            self._append(SeriesKey("term", "", "value"), state.term, state, None, now_ns)
+
+    def _add_periodic(self, last_tick: Observation | None, state: ClusterState, now_ns: int) -> None:
+        """Add the samples that are taken once per status period, so that a flood of messages costs nothing here."""
+        if last_tick is not None and last_tick.received_ns // STATUS_PERIOD_NS == now_ns // STATUS_PERIOD_NS:
+            return
+        if any(not observer.is_stale for observer in state.observers.values()):
+            self._add_term(state, now_ns)
+        for observer in state.observers.values():
+            if observer.opened_ns is None:
+                continue
+            key = SeriesKey("messages", "", "value", observer.name)
+            self._append(key, observer.rate_hz, state, observer, now_ns)
+            if not observer.is_stale:
+                self._add_metrics(state, observer, now_ns)
+
+    def _add_metrics(self, state: ClusterState, observer: ObserverState, now_ns: int) -> None:
+        metrics = observer.report.metrics
+        if metrics is None:
+            return
+        count = sum(key.kind in ("gauge", "counter") for key in self._series)
+        for name, metric in metrics.value.metrics.items():
+            key = SeriesKey("counter" if metric.type == "counter" else "gauge", name, "value", observer.name)
+            if key not in self._series:
+                if count >= MAX_METRICS:
+                    continue
+                count += 1
+            # The demo gateway sends a metric only when it changes, so an old value is still the present one.
+            if not observer.is_go_gateway or now_ns - metrics.at_ns < _METRICS_VALID_NS:
+                self._append(key, metric.value, state, observer, now_ns)
+
+    def _append(
+        self,
+        key: SeriesKey,
+        value: float,
+        state: ClusterState,
+        observer: ObserverState | None,
+        at_ns: int,
+        source: str = "",
+    ) -> None:
+        """Add a value that one gateway reported; without `observer`, one of the merged view.
+
+        source: what was measured, if that can change
+        """
+        series = self._series.get(key)
+        if series is None:
+            if len(self._series) >= MAX_SERIES or len(key.name) > MAX_TEXT:
+                return
+            series = self._series[key] = Series()
+        if observer is None:
+            # Only a time without any status is a gap in the merged view.
+            blind = state.blind_spans[-1] if state.blind_spans else None
+            is_after_gap = blind is not None and (blind.until_ns is None or blind.until_ns > series.last_s * NS)
+        else:
+            source = f"{observer.name} {source}"
+            is_after_gap = bool(state.gaps and len(series)) and any(
+                gap.observer == observer.name and (gap.until_ns is None or gap.until_ns >= int(series.last_s * NS))
+                for gap in state.gaps[-_MAX_CHECKED_GAPS:]
+            )
+        series.append(at_ns / NS, value, teller=source, is_after_gap=is_after_gap)
+
+
+def _view_without_leader(state: ClusterState, observer: ObserverState) -> str | None:
+    """Return the `observer` of the keys for values from this gateway; None if the leader reports better ones."""
+    has_leader = any(
+        other.node is not None and other.node == state.leader and not other.is_stale
+        for other in state.observers.values()
+    )
+    if has_leader or observer.report.role is None or observer.report.role.value is Role.UNREACHABLE:
+        return None
+    return observer.name
+
+
+# --- Checkpoints ------------------------------------------------------------------------------------------------------
+
+Versions = Mapping[SeriesKey, int]
+"""The version of each series."""
+
+_Samples = list[tuple[SeriesKey, SeriesTail]]
+_encode: Final = msgspec.msgpack.Encoder().encode
+_decode: Final = msgspec.msgpack.Decoder(_Samples).decode
+
+
+class SamplesError(ValueError):
+    """The bytes are not samples."""
+
+
+def versions(book: SeriesBook) -> Versions:
+    """Return the version of each series, to pass to the next call of `new_samples`."""
+    return {key: series.version for key, series in book.items()}
+
+
+def new_samples(book: SeriesBook, since: Versions) -> bytes:
+    """Return the samples that were added since these versions, as far as they are kept."""
+    return _encode(
+        [(key, series.tail(since.get(key, 0))) for key, series in book.items() if series.version > since.get(key, 0)]
+    )
+
+
+def split_samples(samples: bytes, at_ns: int, known: bytes = b"") -> tuple[bytes, bytes]:
+    """Return the samples before `at_ns`, and those after it. Those at `at_ns` are before it if `known` has them.
+
+    Raises `SamplesError`.
+    """
+    try:
+        known_tails = dict(_decode(known)) if known else {}
+        tails = [(key, *tail.split(at_ns / NS, known_tails.get(key))) for key, tail in _decode(samples)]
+    except (msgspec.MsgspecError, ValueError) as error:
+        raise SamplesError(str(error)) from None
+    before = [(key, tail) for key, tail, _later in tails if tail.times]
+    return _encode(before), _encode([(key, tail) for key, _earlier, tail in tails if tail.times])
+
+
+def longest_samples(samples: bytes, others: bytes) -> bytes:
+    """Return the longer one of two series that end at the same time, for each key. Raises `SamplesError`.
+
+    If both are equally long, it is that of `samples`.
+    """
+    try:
+        longest = dict(_decode(samples))
+        for key, tail in _decode(others):
+            longest[key] = max(longest.get(key, tail), tail, key=lambda one: len(one.times))
+    except (msgspec.MsgspecError, ValueError) as error:
+        raise SamplesError(str(error)) from None
+    return _encode(sorted(longest.items(), key=lambda item: item[0]))
+
+
+def broken_off(samples: bytes) -> bytes:
+    """Return the samples with a gap before the first one, so that no line connects it to earlier samples.
+
+    Raises `SamplesError`.
+    """
+    try:
+        return _encode([(key, tail.broken_off()) for key, tail in _decode(samples)])
+    except (msgspec.MsgspecError, ValueError, IndexError) as error:
+        raise SamplesError(str(error)) from None
+
+
+def book_of(samples: Iterable[bytes]) -> SeriesBook:
+    """Return the series as they were at the last of several successive checkpoints. Raises `SamplesError`."""
+    tails: dict[SeriesKey, list[SeriesTail]] = {}
+    try:
+        for part in samples:
+            for key, tail in _decode(part):
+                tails.setdefault(key, []).append(tail)
+        book = SeriesBook()
+        for key, parts in tails.items():
+            book.put(key, Series.of_tails(parts))
+    except (msgspec.MsgspecError, ValueError, IndexError) as error:
+        raise SamplesError(str(error)) from None
+    return book
+
+
+# --- What follows from a series ---------------------------------------------------------------------------------------
+
+
+class Sampled(Protocol):
+    """Values over time, oldest first: a `Series`, or values computed from one."""
+
+    @property
+    def times_s(self) -> Array:
+        """Seconds since the Unix epoch, which never fall."""
+
+    @property
+    def values(self) -> Array:
+        """The values at `times_s`."""
+
+    @property
+    def breaks_s(self) -> Array:
+        """The times of samples that come after a gap, oldest first."""
+
+
+class Crossing(Struct, frozen=True, gc=False):
+    """A value exceeded its threshold, or fell below it again, at the sample of `at_s` (seconds since the epoch)."""
+
+    at_s: float
+    is_over: bool
+
+
+def crossings(samples: Sampled, threshold: float) -> list[Crossing]:
+    """Return when the value exceeded `threshold` and when it was back below, with `HYSTERESIS`; oldest first.
+
+    A value that swings around the threshold crosses it once. A gap changes nothing: if the value is too high before and
+    after it, nothing shows that it fell in between.
+    """
+    values = samples.values
+    is_over = values > threshold
+    is_clear = is_over | (values <= threshold - abs(threshold) * HYSTERESIS)
+    clear = np.flatnonzero(is_clear)
+    # The value counts as low before the first sample.
+    before = np.concatenate(([False], is_over[clear][:-1]))
+    changed = clear[is_over[clear] != before] if len(clear) else clear
+    return [Crossing(float(samples.times_s[at]), bool(is_over[at])) for at in changed.tolist()]
+
+
+def catch_up_s(lag: Sampled, at_s: float) -> float | None:
+    """Estimate in how many seconds a lag will be zero, if it keeps shrinking as it did in the `TREND_S` before `at_s`.
+
+    Returns 0 without a lag, and None if it does not shrink or there are too few samples.
+    """
+    times = lag.times_s
+    last = int(np.searchsorted(times, at_s, side="right"))
+    breaks_s = lag.breaks_s[lag.breaks_s <= at_s]
+    since_s = max(at_s - TREND_S, float(breaks_s[-1]) if len(breaks_s) else at_s - TREND_S)
+    first = int(np.searchsorted(times, since_s, side="left"))
+    if last - first < _MIN_TREND_SAMPLES:
+        return None
+    passed_s, values = times[first:last] - times[first], lag.values[first:last]
+    if values[-1] == 0:
+        return 0.0
+    # The slope of the line that fits the samples best (least squares).
+    spread_s = passed_s - passed_s.mean()
+    square = float(spread_s @ spread_s)
+    slope = float(spread_s @ values) / square if square else 0.0
+    return float(values[-1]) / -slope if slope < 0 else None

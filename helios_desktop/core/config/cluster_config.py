@@ -1,0 +1,199 @@
+"""How to connect to a cluster: addresses, credentials and trusted certificates; and how much of it to record."""
+
+import math
+import os
+import ssl
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING, Final
+
+from helios_desktop.core.config.saved_clusters import Profile
+from helios_desktop.core.config.secrets import Secrets
+from helios_desktop.core.config.settings import RecordingSettings
+from helios_desktop.core.journal.retention import DAY_S, GIB, RetentionLimits
+from helios_desktop.core.model.messages import Malformed
+from helios_desktop.core.sources.address import Address, AddressError, parse_addresses
+from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.helios.codec import decode_as, encode
+from helios_desktop.core.sources.helios.rest import LOGIN_PATHS, OPAQUE_TOKEN_LIFE_S, LoginAnswer, LoginRequest
+from helios_desktop.core.sources.helios.subscription import ALL_TOPICS, Topic
+from helios_desktop.core.sources.registry import SOURCES
+
+FAULTS_PATH: Final = "/api/demo/faults"
+FAULT_TIMEOUT_S: Final = 5.0
+_UNLIMITED_BYTES: Final = 2**62
+
+
+@dataclass(frozen=True)
+class CertificateFiles:
+    """PEM files for TLS, "" for none.
+
+    ca_file:   certificates to trust instead of the system's
+    cert_file: the client certificate; key_file: its private key
+    """
+
+    ca_file: str = ""
+    cert_file: str = ""
+    key_file: str = ""
+
+
+@dataclass(frozen=True)
+class ClusterConfig:
+    """How to connect to one cluster.
+
+    name:                what the user sees: the name of the saved cluster, host:port of a URL, or "Demo"
+    environment:         its label (PROD, STAGE, DEV, DEMO), "" for none
+    colour:              the label's, `#rrggbb`, "" for the default
+    addresses:           one gateway per node; empty only for a recording
+    follows_members:     open one session per member with `?node=`, also for members that are added later. Only the
+                         simulated gateway supports that
+    first_members:       the members to start with if `follows_members`
+    opaque_token_life_s: the assumed lifetime of tokens that do not contain one
+    login_path:          tried first; "" for the usual order
+    profile_id:          the ID of the saved cluster, "" for none
+    tls:                 None for the system's certificates
+    certificates:        the files that `tls` is from
+    tls_server_name:     the name in the certificates, "" for the host of each address
+    """
+
+    name: str
+    addresses: tuple[Address, ...]
+    credentials: Credentials = field(repr=False)
+    environment: str = ""
+    colour: str = ""
+    topics: frozenset[Topic] = ALL_TOPICS
+    tls: ssl.SSLContext | None = None
+    certificates: CertificateFiles = CertificateFiles()
+    tls_server_name: str = ""
+    allows_plain_text: bool = False
+    opaque_token_life_s: float = OPAQUE_TOKEN_LIFE_S
+    follows_members: bool = False
+    first_members: tuple[str, ...] = ()
+    login_path: str = ""
+    profile_id: str = ""
+
+    @property
+    def address(self) -> Address:
+        """Return the first address."""
+        return self.addresses[0]
+
+    @property
+    def lacks_login(self) -> bool:
+        """Return whether the user must sign in before it makes sense to connect."""
+        return needs_login(self.addresses) and not (self.credentials.password or self.credentials.token)
+
+
+class TrustError(ValueError):
+    """The CA file cannot be used. The message is a sentence for the user."""
+
+
+async def kept_credentials(profile: Profile, secrets: Secrets) -> Credentials | None:
+    """Load the saved credentials of a cluster; None if none are saved, although they are needed."""
+    token = await secrets.get(profile.id, "token")
+    password = await secrets.get(profile.id, "password") if profile.username else None
+    if password is None and token is None:
+        with suppress(AddressError):
+            if not (profile.username or needs_login(parse_addresses("\n".join(profile.addresses)))):
+                return Credentials()
+        return None
+    # Without the password the user cannot log in, so only the token is used.
+    return Credentials(profile.username if password is not None else "", password or "", token or "")
+
+
+def needs_login(addresses: Sequence[Address]) -> bool:
+    """Return whether these servers respond only to users who are signed in."""
+    return any(SOURCES[address.source].needs_login for address in addresses)
+
+
+def encrypted(addresses: Iterable[Address], certificates: CertificateFiles) -> tuple[Address, ...]:
+    """Return the addresses, with TLS if there are certificates for it. Those of Helios gateways say that themselves."""
+    has_files = certificates != CertificateFiles()
+    return tuple(replace(one, scheme="https") if has_files and one.source else one for one in addresses)
+
+
+def trust(addresses: Iterable[Address], certificates: CertificateFiles) -> ssl.SSLContext | None:
+    """Return a TLS context that trusts the certificates in the CA file instead of the system's.
+
+    Return None without files, or if no address uses TLS; the files are not read then. Raises `TrustError`.
+    """
+    if certificates == CertificateFiles() or not any(address.is_encrypted for address in addresses):
+        return None
+    path = certificates.ca_file
+    try:
+        context = ssl.create_default_context(cafile=path or None)
+        if certificates.cert_file:
+            path = certificates.cert_file
+            context.load_cert_chain(path, certificates.key_file or None, password=_refuse_password)
+    except ssl.SSLError:
+        if path == certificates.cert_file:
+            sentence = f"{path} and its private key do not belong together, or are no PEM files. Check both."
+            raise TrustError(sentence) from None
+        raise TrustError(f"{path} contains no certificates. Choose a PEM file.") from None
+    except OSError as error:
+        # OpenSSL does not say which of the two files it cannot read.
+        path = f"{path}, {certificates.key_file}" if path == certificates.cert_file else path
+        reason = error.strerror or os.strerror(error.errno or 0)
+    except ValueError:
+        reason = "invalid file name"  # the file of saved clusters can contain a null character
+    else:
+        return context
+    raise TrustError(f"Cannot read {path}: {reason}. Check name and permissions.")
+
+
+def _refuse_password() -> str:
+    """Prevent OpenSSL from asking for the password of a key at the terminal."""
+    return ""
+
+
+def limits_of(settings: RecordingSettings, *, is_sure: bool) -> RetentionLimits:
+    """Return the retention limits.
+
+    is_sure: False if the settings file has an error. Then a setting may be missing and have its default, so nothing is
+             deleted for its age or size, but the minimum free disk space still holds
+    """
+    limits = RetentionLimits(
+        settings.keep_days * DAY_S, round(settings.largest_gb * GIB), round(settings.free_gb * GIB)
+    )
+    return limits if is_sure else replace(limits, age_s=math.inf, size_bytes=_UNLIMITED_BYTES)
+
+
+if TYPE_CHECKING:
+    import aiohttp
+
+
+@dataclass
+class DemoAccess:
+    """The demo gateway that this program started: its base URL, and a login that other clients can use too."""
+
+    url: str
+    username: str
+    password: str = field(repr=False)
+    _token: str = field(default="", repr=False)
+
+    async def fault(self, fault: Mapping[str, object]) -> str | None:
+        """Inject a fault, such as `{"fault": "stop", "node": "node3"}`. Return an error message, None on success."""
+        import aiohttp  # noqa: PLC0415 - slow, so the window is painted first
+
+        try:
+            async with aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=FAULT_TIMEOUT_S)) as http:
+                if not self._token:
+                    await self._log_in(http)
+                status, text = await self._post(http, fault)
+                if status == 401:  # the token has expired
+                    await self._log_in(http)
+                    status, text = await self._post(http, fault)
+        except (aiohttp.ClientError, TimeoutError) as error:
+            return f"Demo gateway unreachable: {str(error) or type(error).__name__}"
+        return None if status == 200 else f"The demo gateway rejected the fault: {text}"
+
+    async def _log_in(self, http: "aiohttp.ClientSession") -> None:
+        body = encode(LoginRequest(self.username, self.password))
+        async with http.post(self.url + LOGIN_PATHS[0], data=body) as response:
+            login = decode_as(LoginAnswer, await response.read())
+        self._token = "" if isinstance(login, Malformed) else login.token
+
+    async def _post(self, http: "aiohttp.ClientSession", fault: Mapping[str, object]) -> tuple[int, str]:
+        headers = {"Authorization": f"Bearer {self._token}"}
+        async with http.post(self.url + FAULTS_PATH, data=encode(dict(fault)), headers=headers) as response:
+            return response.status, (await response.text()).strip()

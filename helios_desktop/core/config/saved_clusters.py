@@ -1,0 +1,401 @@
+"""The saved clusters of the user: `profiles.toml`, which people may edit, too.
+
+    [profiles.prod]
+    name = "Production"
+    addresses = ["https://raft1.example.com:8443", "https://raft2.example.com:8443"]
+    username = "ops"
+
+docs/connect.md, "The profile file", lists all keys. No secret is in this file: see `Secrets`.
+"""
+
+import asyncio
+import re
+import unicodedata
+from collections.abc import Container, Coroutine, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Annotated, Any, Final
+
+import msgspec
+import platformdirs
+from msgspec import Meta, Struct
+from msgspec.structs import replace
+
+from helios_desktop.core.config.secrets import SecretKind, Secrets
+from helios_desktop.core.config.text_file import (
+    EditError,
+    FileError,
+    TomlSyntaxError,
+    file_lock,
+    line_of,
+    parse,
+    read_whole,
+    unknown_key,
+    with_entry,
+    with_tables,
+    write_whole,
+)
+from helios_desktop.core.sources.helios.rest import OPAQUE_TOKEN_LIFE_S
+from helios_desktop.core.sources.helios.subscription import ALL_TOPICS, Topic
+
+APPLICATION: Final = "helios-desktop"
+FILE: Final = "profiles.toml"
+_SECTION: Final = "profiles"
+_ERROR_PATH: Final = re.compile(r" - at `\$\.?(?P<key>\w*)[^`]*`\Z")
+_UNKNOWN_FIELD: Final = re.compile(r"Object contains unknown field `(?P<key>.*)`\Z", re.DOTALL)
+
+Colour = Annotated[str, Meta(pattern=r"\A(#[0-9A-Fa-f]{6})?\Z")]
+"""`#rrggbb`, or "" for the default colour."""
+LoginPath = Annotated[str, Meta(pattern=r"\A(/[^\s?#]*)?\Z")]
+"""`/like/this`, or "" if unknown."""
+TokenLife = Annotated[float, Meta(gt=0, le=31_536_000)]
+
+
+class Profile(Struct, frozen=True, kw_only=True):
+    """A saved cluster.
+
+    id:          never changes, even if the name does; `Profiles.new_id` makes one. Secrets are saved under it
+    addresses:   of the gateways, as the user typed them, one per node; at least one
+    group:       the heading in the list of clusters, "" for none
+    environment: the label in the window (PROD, STAGE, DEV), "" for none
+    colour:      of that label
+    ca_file:     certificates to trust instead of the system's, "" for the system's
+    cert_file:   the client certificate, "" for none; key_file: its private key
+    tls_server_name: the name in the gateways' certificates, "" for the host of each address
+    allows_plain_text: whether secrets can be sent over http to another machine
+    topics:      what to subscribe to
+    opaque_token_life_s: the lifetime of tokens that do not contain it
+    login_path:  the path of the last successful login, which is tried first. The program writes it
+    """
+
+    id: str
+    name: str
+    addresses: tuple[str, ...]
+    username: str = ""
+    group: str = ""
+    environment: str = ""
+    colour: Colour = ""
+    ca_file: str = ""
+    cert_file: str = ""
+    key_file: str = ""
+    tls_server_name: str = ""
+    allows_plain_text: bool = False
+    topics: frozenset[Topic] = ALL_TOPICS
+    opaque_token_life_s: TokenLife = OPAQUE_TOKEN_LIFE_S
+    login_path: LoginPath = ""
+
+
+class _ClusterEntry(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """A table of the file: a `Profile` without its id."""
+
+    name: str
+    addresses: tuple[str, ...]
+    username: str = ""
+    group: str = ""
+    environment: str = ""
+    colour: Colour = ""
+    ca_file: str = ""
+    cert_file: str = ""
+    key_file: str = ""
+    tls_server_name: str = ""
+    allows_plain_text: bool = False
+    topics: frozenset[Topic] = ALL_TOPICS
+    opaque_token_life_s: TokenLife = OPAQUE_TOKEN_LIFE_S
+    login_path: LoginPath = ""
+
+
+class ProfileError(Exception):
+    """A saved cluster or the file cannot be read or written. The message is a sentence with what to do next."""
+
+
+class FileEdit(Struct, frozen=True):
+    """The whole text of the file, before and after a change."""
+
+    before: str
+    after: str
+
+
+class Profiles:
+    """The saved clusters in one folder. Each call reads the file again, since people can edit it at any time.
+
+    Each call raises `ProfileError` if the file has a mistake or cannot be written. The file is unchanged then.
+    """
+
+    def __init__(self, folder: Path | None = None) -> None:
+        self.path = place_of(FILE, folder)
+
+    def list(self) -> tuple[Profile, ...]:
+        """Return all saved clusters, group by group, in the order of the file."""
+        return grouped(read_profiles(self._read(), self.path))
+
+    def get(self, name: str) -> Profile | None:
+        """Find a saved cluster by its name, then by its name in any case, then by its id."""
+        profiles = self.list()
+        folded = name.casefold()
+        by_name = (profile for profile in profiles if profile.name == name)
+        by_case = (profile for profile in profiles if profile.name.casefold() == folded)
+        by_id = (profile for profile in profiles if profile.id == name)
+        return next(by_name, None) or next(by_case, None) or next(by_id, None)
+
+    def by_id(self, profile_id: str) -> Profile | None:
+        """Find a saved cluster by its id, even if it was renamed."""
+        return next((profile for profile in self.list() if profile.id == profile_id), None)
+
+    def new_id(self, name: str) -> str:
+        """Return an unused id for a new saved cluster, made from its name."""
+        return new_id(name, {profile.id for profile in self.list()})
+
+    def save(self, profile: Profile) -> None:
+        """Add a saved cluster, or replace the one with the same id. Its name must be unique."""
+        with file_lock(self.path, self._not_written):
+            known = self.list()
+            if any(profile.id == other.id for other in known):
+                self._write([profile if other.id == profile.id else other for other in known])
+            else:
+                self._write([*known, profile])
+
+    def bring(self, wanted: Sequence[Profile]) -> FileEdit:
+        """Replace all clusters in the file with these, in this order within their groups. `undo` reverts it."""
+        with file_lock(self.path, self._not_written):
+            return self._write(wanted)
+
+    def undo(self, change: FileEdit) -> None:
+        """Undo a change. If the file was changed again since, only add the clusters that the change removed."""
+        with file_lock(self.path, self._not_written):
+            if self._read() == change.after:
+                write_whole(self.path, change.before)
+                return
+            known = self.list()
+            ids = {profile.id for profile in known}
+            removed = [profile for profile in read_profiles(change.before, self.path) if profile.id not in ids]
+            self._write([*known, *removed])
+
+    def _write(self, wanted: Sequence[Profile]) -> FileEdit:
+        text = self._read()
+        known = {profile.id: profile for profile in read_profiles(text, self.path)}
+        wanted = grouped(wanted)
+        new = [profile for profile in wanted if profile != known.get(profile.id)]
+        _check_names(new, wanted)
+        changed = text
+        try:
+            for profile in new:
+                changed = with_entry(changed, (_SECTION, profile.id), table_of(profile))
+            if grouped(read_profiles(changed, self.path)) != wanted:
+                changed = with_tables(changed, _SECTION, [profile.id for profile in wanted])
+        except EditError as error:
+            raise ProfileError(
+                f"Cannot change {self.path}: {error}. The file was not changed; edit it in an editor."
+            ) from None
+        write_whole(self.path, changed)
+        return FileEdit(text, changed)
+
+    def _read(self) -> str:
+        try:
+            return read_whole(self.path)
+        except FileError as error:
+            raise ProfileError(str(error)) from None
+
+    def _not_written(self, reason: str) -> ProfileError:
+        sentence = f"Cannot write {self.path}: {reason}. The saved clusters were not changed; check the permissions."
+        return ProfileError(sentence)
+
+
+def place_of(file: str, folder: Path | None) -> Path:
+    """Return the path of a configuration file: in `folder`, by default the user's configuration folder."""
+    return (folder or Path(platformdirs.user_config_dir(APPLICATION, appauthor=False))) / file
+
+
+def new_id(name: str, taken: Container[str]) -> str:
+    """Return an id made from this name that is not in `taken`."""
+    ascii_name = unicodedata.normalize("NFKD", name).encode("ascii", "ignore").decode().lower()
+    slug = re.sub(r"[^a-z0-9]+", "-", ascii_name).strip("-") or "profile"
+    number, new = 1, slug
+    while new in taken:
+        number += 1
+        new = f"{slug}-{number}"
+    return new
+
+
+def _check_names(new: Iterable[Profile], wanted: Iterable[Profile]) -> None:
+    """Raise `ProfileError` if the name of a new or changed cluster is taken.
+
+    Two clusters that people gave one name in an editor do not prevent other changes.
+    """
+    for profile in new:
+        if any(profile.name.casefold() == other.name.casefold() for other in wanted if other.id != profile.id):
+            raise ProfileError(f"A saved cluster named “{profile.name}” already exists. Choose another name.")
+
+
+def read_profiles(text: str, path: Path) -> tuple[Profile, ...]:
+    """Return the clusters in the text of the file at `path`. Raises `ProfileError` with the line of a mistake."""
+    try:
+        root = parse(text)
+    except TomlSyntaxError as error:
+        raise _mistake(path, error.line, str(error)) from None
+    for key in root:
+        if key != _SECTION:
+            raise _mistake(path, line_of(text, (key,)), unknown_key(key, (_SECTION,)))
+    tables = root.get(_SECTION, {})
+    if not isinstance(tables, dict):
+        raise _mistake(path, line_of(text, (_SECTION,)), "“profiles” must be a table, like [profiles.prod]")
+    return tuple(_read_profile(profile_id, table, text, path) for profile_id, table in tables.items())
+
+
+def _read_profile(profile_id: str, table: object, text: str, path: Path) -> Profile:
+    try:
+        entry = msgspec.convert(table, _ClusterEntry)
+    except msgspec.ValidationError as error:
+        key, said = _explain(str(error), profile_id)
+        raise _mistake(path, line_of(text, (_SECTION, profile_id, key)), said) from None
+    if not entry.addresses:
+        line = line_of(text, (_SECTION, profile_id, "addresses"))
+        raise _mistake(path, line, "“addresses” needs at least one address")
+    return Profile(id=profile_id, **msgspec.structs.asdict(entry))
+
+
+def _explain(message: str, profile_id: str) -> tuple[str, str]:
+    """Return the key that a validation error is about, "" if it is the whole table, and the error as a sentence."""
+    unknown = _UNKNOWN_FIELD.match(message)
+    if unknown is not None:
+        return unknown["key"], unknown_key(unknown["key"], _ClusterEntry.__struct_fields__)
+    at = _ERROR_PATH.search(message)
+    key = "" if at is None else at["key"]
+    reason = _ERROR_PATH.sub("", message)
+    if not key:
+        return "", f"[profiles.{profile_id}]: {reason}"
+    return key, f"“{key}” in [profiles.{profile_id}]: {reason}"
+
+
+def _mistake(path: Path, line: int, reason: str) -> ProfileError:
+    return ProfileError(
+        "{path}, line {line}: {said} Fix this line; the file was not changed.".format(
+            path=path, line=line, said=reason if reason.endswith(("?", ".")) else reason + "."
+        )
+    )
+
+
+def table_of(profile: Profile) -> dict[str, object]:
+    """Return a cluster as a table of the file, without default values. Raises `ProfileError`."""
+    values = msgspec.structs.asdict(profile)
+    del values["id"]
+    try:
+        entry = msgspec.convert(msgspec.to_builtins(values), _ClusterEntry)
+    except msgspec.ValidationError as error:
+        raise ProfileError(f"Cannot save the cluster “{profile.name}”: {error}.") from None
+    defaults = {field.name: field.default for field in msgspec.structs.fields(_ClusterEntry)}
+    table = {key: value for key, value in msgspec.structs.asdict(entry).items() if value != defaults[key]}
+    if "topics" in table:
+        table["topics"] = [topic.value for topic in Topic if topic in entry.topics]
+    table["addresses"] = list(entry.addresses)
+    return table
+
+
+Row = Profile | str
+"""An entry of the list of clusters: a cluster, or the name of the group whose clusters follow."""
+
+
+def grouped(profiles: Iterable[Profile]) -> tuple[Profile, ...]:
+    """Sort clusters by group, in the order in which the groups first appear. Those without a group come first."""
+    profiles = tuple(profiles)
+    groups = {"": 0} | {profile.group: 0 for profile in profiles}
+    numbers = {group: number for number, group in enumerate(groups)}
+    return tuple(sorted(profiles, key=lambda profile: numbers[profile.group]))
+
+
+def rows_of(profiles: Iterable[Profile]) -> tuple[Row, ...]:
+    """Return the list of clusters with a heading above each group."""
+    rows: list[Row] = []
+    group = ""
+    for profile in grouped(profiles):
+        if profile.group != group:
+            group = profile.group
+            rows.append(group)
+        rows.append(profile)
+    return tuple(rows)
+
+
+def profiles_of(rows: Iterable[Row]) -> tuple[Profile, ...]:
+    """Return the clusters of a list, each in the group of the heading above it."""
+    profiles: list[Profile] = []
+    group = ""
+    for row in rows:
+        if isinstance(row, str):
+            group = row
+        else:
+            profiles.append(row if row.group == group else replace(row, group=group))
+    return tuple(profiles)
+
+
+def moved(rows: Sequence[Row], at: int, to: int) -> tuple[Row, ...]:
+    """Return the rows with row `at` moved before row `to`. A heading moves its whole group, and splits no other."""
+    end = at + 1
+    if isinstance(rows[at], str):
+        end = _next_heading(rows, end)
+        to = _next_heading(rows, to)
+    if at <= to <= end:
+        return tuple(rows)
+    block = rows[at:end]
+    if to < at:
+        return (*rows[:to], *block, *rows[to:at], *rows[end:])
+    return (*rows[:at], *rows[end:to], *block, *rows[to:])
+
+
+def step(rows: Sequence[Row], at: int, by: int) -> tuple[Row, ...]:
+    """Return the rows with row `at` moved one row up (`by` -1) or down (1). A heading moves past a whole group."""
+    if not isinstance(rows[at], str):
+        return moved(rows, at, at - 1 if by < 0 else at + 2) if 0 <= at + by < len(rows) else tuple(rows)
+    headings = [number for number, row in enumerate(rows) if isinstance(row, str)] + [len(rows)]
+    position = headings.index(at) + (by if by < 0 else 2)
+    return moved(rows, at, headings[position]) if 0 <= position < len(headings) else tuple(rows)
+
+
+def _next_heading(rows: Sequence[Row], at: int) -> int:
+    return next((number for number in range(at, len(rows)) if isinstance(rows[number], str)), len(rows))
+
+
+@dataclass(frozen=True)
+class _UndoStep:
+    name: str
+    change: FileEdit
+    secrets: dict[str, Mapping[SecretKind, str]] = field(default_factory=dict, repr=False)
+
+
+class SavedClusters:
+    """Changes of the saved clusters that can be undone. Deleted secrets stay in memory for that, and nowhere else."""
+
+    def __init__(self, profiles: Profiles, secrets: Secrets) -> None:
+        self.profiles = profiles
+        self._secrets = secrets
+        self._steps: list[_UndoStep] = []
+        self._lock = asyncio.Lock()
+
+    @property
+    def last(self) -> str:
+        """The name of the change that `undo` would undo, "" if there is none."""
+        return self._steps[-1].name if self._steps else ""
+
+    def bring(self, wanted: Sequence[Profile], name: str, strangers: Iterable[str] = ()) -> Coroutine[Any, Any, None]:
+        """Change the file like `Profiles.bring`. Await the result to delete the secrets of the ids in `strangers`.
+
+        Raises `ProfileError`; nothing changed then.
+        """
+        step = _UndoStep(name, self.profiles.bring(wanted))
+        self._steps.append(step)
+        return self._delete_secrets(step, tuple(strangers))
+
+    async def _delete_secrets(self, step: _UndoStep, profile_ids: Iterable[str]) -> None:
+        async with self._lock:
+            for profile_id in profile_ids:
+                step.secrets[profile_id] = await self._secrets.pop_all(profile_id)
+
+    async def undo(self) -> None:
+        """Undo the last change. If this raises `ProfileError`, it can be tried again."""
+        async with self._lock:
+            if not self._steps:
+                return
+            step = self._steps[-1]
+            self.profiles.undo(step.change)
+            self._steps.remove(step)
+            for profile_id, secrets in step.secrets.items():
+                for kind, secret in secrets.items():
+                    await self._secrets.set(profile_id, kind, secret)

@@ -1,0 +1,256 @@
+"""All settings with their default values. `settings.toml` has only those that the user changed."""
+
+from collections.abc import Mapping
+from datetime import datetime, timedelta
+from typing import Annotated, Any, Final, Literal, get_args
+
+from msgspec import Meta, Struct
+
+from helios_desktop.core.config.setting_schema import setting_info
+from helios_desktop.core.model.event import AlertKind
+
+ThemeChoice = Literal["system", "light", "dark"]
+TimesChoice = Literal["utc", "local", "relative"]
+Day = Literal["mon", "tue", "wed", "thu", "fri", "sat", "sun"]
+
+ALL_KINDS: Final[frozenset[AlertKind]] = frozenset(get_args(AlertKind))
+ALL_DAYS: Final[tuple[Day, ...]] = get_args(Day)
+_TIME: Final = r"([01][0-9]|2[0-3]):[0-5][0-9]"
+_WEB_URL: Final = r"https?://[^\s/]\S*"
+_KIND_NAMES: Final = {
+    "incident": "Incidents",
+    "observer_lost": "Gateway unreachable",
+    "not_recording": "Recording failed",
+    "threshold": "Graph threshold crossed",
+}
+_INCIDENTS_IN_0_1: Final = frozenset({"leader_lost", "no_quorum", "disagreement"})
+"""What version 0.1 called them."""
+_DAY_NAMES: Final = {
+    "mon": "Monday",
+    "tue": "Tuesday",
+    "wed": "Wednesday",
+    "thu": "Thursday",
+    "fri": "Friday",
+    "sat": "Saturday",
+    "sun": "Sunday",
+}
+
+
+class WindowSettings(Struct, frozen=True, forbid_unknown_fields=True):
+    """The section [window]."""
+
+    theme: Annotated[
+        ThemeChoice,
+        setting_info(
+            "Theme",
+            "The colours of the window. “Use system setting” also follows changes while the window is open.",
+            synonyms="dark mode, light, colours, appearance",
+            choices={"system": "Use system setting", "light": "Light", "dark": "Dark"},
+        ),
+    ] = "system"
+    times: Annotated[
+        TimesChoice,
+        setting_info(
+            "Times",
+            "How times are shown everywhere. The tooltip always has the exact time.",
+            synonyms="time zone, clock, UTC, ago",
+            choices={"utc": "UTC", "local": "Local time", "relative": "Relative"},
+        ),
+    ] = "utc"
+    reopen: Annotated[
+        bool,
+        setting_info(
+            "Restore last session",
+            "When started without arguments. Otherwise the start page opens.",
+            synonyms="reopen, clusters, startup",
+        ),
+    ] = True
+
+
+class RecordingSettings(Struct, frozen=True, forbid_unknown_fields=True):
+    """The section [recording]."""
+
+    keep_days: Annotated[
+        int,
+        Meta(ge=1, le=3650),
+        setting_info(
+            "Retention",
+            "Older data is deleted, except around bookmarks.",
+            unit="days",
+            synonyms="keep, history, age, delete",
+        ),
+    ] = 7
+    largest_gb: Annotated[
+        float,
+        Meta(ge=0.1, le=10_000),
+        setting_info(
+            "Maximum size",
+            "Per cluster. Above this, the oldest data is deleted.",
+            unit="GB",
+            synonyms="space, limit, disk",
+        ),
+    ] = 2.0
+    free_gb: Annotated[
+        float,
+        Meta(ge=0.1, le=10_000),
+        setting_info(
+            "Minimum free disk space",
+            "Below this, the oldest data is deleted; if that is not enough, recording stops.",
+            unit="GB",
+            synonyms="full",
+        ),
+    ] = 1.0
+
+
+class AlertSettings(Struct, frozen=True, forbid_unknown_fields=True):
+    """The section [alerts]."""
+
+    kinds: Annotated[
+        frozenset[AlertKind],
+        setting_info(
+            "Notify me about",
+            "Also when resolved, with the duration. Other alerts are not listed.",
+            synonyms="notification, alarm",
+            choices=_KIND_NAMES,
+        ),
+    ] = ALL_KINDS
+    quiet_hours: Annotated[
+        str,
+        Meta(pattern=rf"\A({_TIME}-{_TIME})?\Z"),
+        setting_info(
+            "Quiet hours",
+            "Local time; 00:00-00:00 means all day. Alerts are listed but do not notify; "
+            "those still active notify when quiet hours end.",
+            synonyms="night, do not disturb, mute, silence",
+            example='"22:00-07:00"',
+        ),
+    ] = ""
+    quiet_days: Annotated[
+        frozenset[Day],
+        setting_info(
+            "Days with quiet hours",
+            "Quiet hours that begin on one of these days can end on the next day.",
+            synonyms="weekend, week",
+            choices=_DAY_NAMES,
+        ),
+    ] = frozenset(ALL_DAYS)
+    sound: Annotated[
+        bool, setting_info("Play a sound", "If the system's notifications support it.", synonyms="noise, loud")
+    ] = False
+    tray: Annotated[
+        bool,
+        setting_info(
+            "Tray icon",
+            "Shows the worst health of all open clusters, if the desktop has a tray.",
+            synonyms="status icon, panel, badge",
+        ),
+    ] = True
+    webhook: Annotated[
+        str,
+        Meta(pattern=rf"\A({_WEB_URL})?\Z"),
+        setting_info(
+            "Webhook",
+            "Alerts are also posted to this URL, for example of a channel in Slack or Mattermost. Keep it secret.",
+            synonyms="chat, Slack, Mattermost, URL, notification",
+            example='"https://chat.example.com/hooks/KEY"',
+            is_secret=True,
+        ),
+    ] = ""
+    command: Annotated[
+        str,
+        setting_info(
+            "Command",
+            "Also run for each alert, without a shell. "
+            "It gets the alert as JSON on standard input, and in environment variables such as HELIOS_TEXT.",
+            synonyms="script, program, run, mail, pager, notification",
+            example='"/usr/local/bin/page --team raft"',
+        ),
+    ] = ""
+    clusters: Annotated[
+        Mapping[str, frozenset[AlertKind]],
+        setting_info(
+            "For one cluster",
+            "Replaces the selection above. In the file, use the cluster's id from profiles.toml.",
+            synonyms="profile, per cluster",
+            example='prod = ["incident"]',
+            choices=_KIND_NAMES,
+        ),
+    ] = {}
+
+    def __repr__(self) -> str:
+        # The webhook's URL is a secret, and the arguments of the command can contain one.
+        fields = (name for name in self.__struct_fields__ if name not in {"webhook", "command"})
+        return f"AlertSettings({', '.join(f'{name}={getattr(self, name)!r}' for name in fields)})"
+
+    def notifies(self, kind: AlertKind, profile_id: str) -> bool:
+        """Return whether the user wants this alert. `profile_id` is "" for a cluster that is not saved."""
+        return kind in self.clusters.get(profile_id, self.kinds)
+
+    def is_quiet(self, now: datetime) -> bool:
+        """Return whether this local time is within the quiet hours, which can span midnight."""
+        since, _dash, until = self.quiet_hours.partition("-")
+        clock = f"{now:%H:%M}"
+        if since < until:
+            return since <= clock < until and self._has_quiet_hours(now)
+        if clock >= since:
+            return bool(since) and self._has_quiet_hours(now)
+        return clock < until and self._has_quiet_hours(now - timedelta(days=1))
+
+    def _has_quiet_hours(self, day: datetime) -> bool:
+        return ALL_DAYS[day.weekday()] in self.quiet_days
+
+
+class GraphSettings(Struct, frozen=True, forbid_unknown_fields=True):
+    """The section [graphs]."""
+
+    thresholds: Annotated[
+        Mapping[str, float],
+        setting_info(
+            "Thresholds",
+            "Drawn as a line in the graph, in its unit. Crossing it raises an alert.",
+            synonyms="limit, alarm, latency, lag",
+            example="latency = 50.0",
+        ),
+    ] = {}
+
+
+class Settings(Struct, frozen=True, forbid_unknown_fields=True):
+    """The whole file. A new section is one more field here."""
+
+    window: Annotated[WindowSettings, setting_info("Window")] = WindowSettings()
+    recording: Annotated[
+        RecordingSettings,
+        setting_info("Recording", "While settings.toml has a mistake, no recorded data is deleted."),
+    ] = RecordingSettings()
+    alerts: Annotated[AlertSettings, setting_info("Alerts")] = AlertSettings()
+    graphs: Annotated[GraphSettings, setting_info("Graphs")] = GraphSettings()
+    shortcuts: Annotated[
+        Mapping[str, str],
+        setting_info(
+            "Shortcuts",
+            "Changed keys, by the id of the action. Press “?” in the window for a list of all actions.",
+            synonyms="keyboard, keys, hotkeys, bindings",
+            example='"view.hold" = "Ctrl+H"',
+        ),
+    ] = {}
+
+
+def with_present_names(data: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Return the data of the file without removed settings, and with the present names for those of version 0.1."""
+    window = data.get("window")
+    if isinstance(window, Mapping):
+        data = {**data, "window": {key: value for key, value in window.items() if key != "reduce_motion"}}
+    alerts = data.get("alerts")
+    if not isinstance(alerts, Mapping):
+        return data
+    alerts = {**alerts, "kinds": _present_kinds(alerts["kinds"])} if "kinds" in alerts else alerts
+    clusters = alerts.get("clusters")
+    if isinstance(clusters, Mapping):
+        alerts = {**alerts, "clusters": {name: _present_kinds(kinds) for name, kinds in clusters.items()}}
+    return {**data, "alerts": alerts}
+
+
+def _present_kinds(kinds: object) -> object:
+    if not isinstance(kinds, list):
+        return kinds
+    return ["incident" if isinstance(kind, str) and kind in _INCIDENTS_IN_0_1 else kind for kind in kinds]

@@ -1,0 +1,281 @@
+"""TOML files that people also edit: reading with line numbers, and changes that keep comments and formatting."""
+
+import contextlib
+import difflib
+import os
+import re
+import tempfile
+import tomllib
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from itertools import takewhile
+from pathlib import Path
+from typing import Any, Final
+
+from helios_desktop.core.system.root import check_trusted, keep_permissions, resolve_output
+
+LOCK_TIMEOUT_S: Final = 5.0
+"""A change takes some milliseconds."""
+_MAX_LISTED_KEYS: Final = 20
+_SYNTAX_ERROR: Final = re.compile(r"(?P<reason>.*) \(at (line (?P<line>\d+), column \d+|end of document)\)", re.DOTALL)
+
+
+class FileError(Exception):
+    """The file cannot be read. The message is a sentence with the path and what to do next.
+
+    line: the first wrong line, counted from 1; 1 if the whole file cannot be read
+    said: the message without the path and the line
+    """
+
+    def __init__(self, path: Path, reason: str, line: int | None = None) -> None:
+        where = str(path) if line is None else f"{path}, line {line}"
+        super().__init__(f"{where}: {reason}")
+        self.line = line or 1
+        self.reason = reason
+
+
+class TomlSyntaxError(ValueError):
+    """The text is not TOML. The message is a clause; `line` is the first wrong line, counted from 1."""
+
+    def __init__(self, line: int, reason: str) -> None:
+        super().__init__(reason)
+        self.line = line
+
+
+class EditError(ValueError):
+    """The text cannot be changed. The message is a clause."""
+
+
+def read_whole(path: Path) -> str:
+    """Return the text with its line ends, or "" if there is no file. Raises `FileError`."""
+    try:
+        path.stat()  # a missing file is no error, wherever it would be
+        check_trusted(path)
+        return path.read_bytes().decode("utf-8-sig")
+    except FileNotFoundError:
+        return ""
+    except UnicodeDecodeError as error:
+        line = error.object[: error.start].count(b"\n") + 1
+        raise FileError(path, "this is not UTF-8. Save the file as UTF-8.", line) from None
+    except OSError as error:
+        said = f"cannot read the file: {error.strerror}. Check its permissions."
+        raise FileError(path, said) from None
+
+
+@contextlib.contextmanager
+def file_lock(path: Path, failure: Callable[[str], Exception]) -> Iterator[None]:
+    """Let one program at a time read the file, change it and write it back.
+
+    If the system does not allow it, this raises the exception that `failure` makes from the reason.
+    """
+    from filelock import FileLock  # noqa: PLC0415 - few starts change a file, and the window should open soon
+
+    try:
+        path = resolve_output(path)
+        path.parent.mkdir(parents=True, exist_ok=True)
+        with FileLock(resolve_output(path.with_name(f".{path.name}.lock")), timeout=LOCK_TIMEOUT_S):
+            yield
+    except OSError as error:
+        raise failure(error.strerror or str(error)) from None
+
+
+def write_whole(path: Path, text: str) -> None:
+    """Replace the file in one step and keep its permissions. Only the user can read a new file.
+
+    Raises OSError; the file is unchanged then.
+    """
+    # A link, for example into a repository of dotfiles, remains a link.
+    path = resolve_output(path)
+    temporary = ""
+    try:
+        path.parent.mkdir(parents=True, exist_ok=True)
+        with tempfile.NamedTemporaryFile(dir=path.parent, prefix=f".{path.name}.", delete=False) as file:
+            temporary = file.name
+            file.write(text.encode())
+            file.flush()
+            os.fsync(file.fileno())
+            keep_permissions(path, file.fileno())
+        Path(temporary).replace(path)
+    except OSError:
+        if temporary:
+            with contextlib.suppress(OSError):
+                Path(temporary).unlink()
+        raise
+
+
+def parse(text: str) -> dict[str, Any]:
+    """Return the values of a TOML text. Raises `TomlSyntaxError` for any text that is not TOML."""
+    try:
+        return tomllib.loads(text)
+    except tomllib.TOMLDecodeError as error:
+        found = _SYNTAX_ERROR.fullmatch(str(error))
+        reason = str(error) if found is None else found["reason"]
+        if reason == "Invalid value":
+            reason = "Invalid value: a text needs quotes"
+        last = text.removesuffix("\n").count("\n") + 1
+        raise TomlSyntaxError(int(found["line"]) if found and found["line"] else last, reason) from None
+    except (ValueError, RecursionError):
+        # These are limits of Python, and its errors have no line number. Only a very long line can exceed them.
+        lines = text.split("\n")
+        longest = max(range(len(lines)), key=lambda number: len(lines[number]))
+        raise TomlSyntaxError(longest + 1, "a number is too long, or nested too deeply") from None
+
+
+def line_of(text: str, path: Sequence[str]) -> int:
+    """Return the line of a key or table, counted from 1. If it is not found, return the line of its nearest parent."""
+    table: tuple[str, ...] = ()
+    deepest, found = 0, 1
+    for number, line in enumerate(text.split("\n"), 1):
+        if line.lstrip().startswith("["):
+            here = table = _path_in(line)
+        else:
+            here = (*table, *_path_in(line.partition("=")[0] + "= 0"))
+        depth = len(list(takewhile(lambda names: names[0] == names[1], zip(here, path, strict=False))))
+        if depth > deepest:
+            deepest, found = depth, number
+    return found
+
+
+def _path_in(line: str) -> tuple[str, ...]:
+    """Return the path that a header or a key of one line names; empty if the line is neither."""
+    try:
+        value: Any = tomllib.loads(line.strip())
+    except (ValueError, RecursionError):
+        return ()
+    path: tuple[str, ...] = ()
+    while isinstance(value, dict) and value:
+        ((key, value),) = value.items()
+        path = (*path, key)
+    return path
+
+
+def unknown_key(key: str, known: Sequence[str]) -> str:
+    """Return an error message for an unknown key, which suggests the most similar known one."""
+    nearest = difflib.get_close_matches(key, known, 1)
+    if nearest:
+        return f"Unknown key “{key}”; did you mean “{nearest[0]}”?"
+    if len(known) > _MAX_LISTED_KEYS:
+        return f"Unknown key “{key}”."
+    return f"Unknown key “{key}”; known keys: {', '.join(known)}."
+
+
+def with_entry(text: str, path: Sequence[str], entry: Mapping[str, object]) -> str:
+    """Return the text with exactly these values in the table `path`, which is created if needed. Raises `EditError`."""
+    return _edited(text, path, {**dict.fromkeys(_table(_parsed(text), path)), **entry})
+
+
+def with_changes(text: str, path: Sequence[str], changes: Mapping[str, object]) -> str:
+    """Return the text with some keys of the table `path` set, or removed if their value is None. Raises `EditError`."""
+    table = _table(_parsed(text), path)
+    if all(value is None and key not in table for key, value in changes.items()):
+        return text
+    return _edited(text, path, changes)
+
+
+def with_tables(text: str, section: str, names: Sequence[str]) -> str:
+    """Return the text with only these tables `[section.name]`, in this order. Raises `EditError`.
+
+    The comment lines directly above a table move with it, and are deleted with it.
+    """
+    import tomlkit  # noqa: PLC0415 - few starts change a file, and the window should open soon
+    from tomlkit.items import Comment, Table, Whitespace  # noqa: PLC0415 - see above
+
+    if list(_table(_parsed(text), (section,))) == list(names):
+        return text
+    document = tomlkit.parse(text if text.endswith("\n") else text + "\n")
+    before = document.body
+    parent = document[section]
+    entries = {key.key if key else "": (key, table) for key, table in parent.value.body}
+    if not all(isinstance(table, Table) for _key, table in entries.values()) or not set(names) <= entries.keys():
+        raise EditError(f"not every entry has a table like [{section}.name]")
+    parent_entry = before.pop()
+    for _key, table in entries.values():
+        # In tomlkit, the comment above a table is the end of the table before it.
+        comment = ""
+        while before and isinstance(before[-1][1], Comment):
+            comment = before.pop()[1].as_string() + comment
+        while before is not document.body and before and isinstance(before[-1][1], Whitespace):
+            before.pop()
+        table.trivia.indent = comment
+        before = table.value.body
+    for name in names[1:]:
+        entries[name][1].trivia.indent = "\n" + entries[name][1].trivia.indent
+    if names:
+        parent.value.body[:] = [entries[name] for name in names]
+        document.body.append(parent_entry)
+    return _with_line_ends(document.as_string(), text)
+
+
+def _edited(text: str, path: Sequence[str], changes: Mapping[str, object]) -> str:
+    import tomlkit  # noqa: PLC0415 - see above
+    from tomlkit.exceptions import TOMLKitError  # noqa: PLC0415 - see above
+
+    # TOML has arrays, which are read as lists.
+    changes = {key: list(value) if isinstance(value, tuple) else value for key, value in changes.items()}
+    wanted = _parsed(text)
+    values = _table(wanted, path)
+    changes = {key: value for key, value in changes.items() if values.get(key) != value}
+    for key, value in changes.items():
+        values[key] = value
+        if value is None:
+            del values[key]
+    try:
+        document = tomlkit.parse(text if text.endswith("\n") else text + "\n")
+        table: Any = document
+        for name in path:
+            table = table.setdefault(name, tomlkit.table())
+        for key, value in changes.items():
+            if value is None:
+                _remove(table, key)
+            elif key not in table:
+                _add(table, key, value)
+            else:
+                table[key] = value
+        changed = _with_line_ends(document.as_string(), text)
+    except TOMLKitError as error:
+        raise EditError(str(error)) from None
+    if parse(changed) != wanted:
+        raise EditError("its formatting is not supported")
+    return changed
+
+
+def _add(table: Any, key: str, value: object) -> None:
+    """Add a key below the last one of its table: tomlkit would add it below the comment above the next table."""
+    body = table.value.body
+    end = max((number for number, (old, _item) in enumerate(body, 1) if old is not None), default=0)
+    rest = body[end:]
+    del body[end:]
+    table.append(key, value)
+    body += rest
+
+
+def _remove(table: Any, key: str) -> None:
+    """Remove a key. The comment behind its value stays, as a line of its own."""
+    import tomlkit  # noqa: PLC0415 - see above
+
+    body = table.value.body
+    number = next(number for number, (old, _item) in enumerate(body) if old is not None and old.key == key)
+    comment = body[number][1].trivia.comment
+    table.remove(key)
+    if comment:
+        body[number] = (None, tomlkit.comment(comment.removeprefix("#").strip()))
+
+
+def _parsed(text: str) -> dict[str, Any]:
+    try:
+        return parse(text)
+    except TomlSyntaxError as error:
+        raise EditError(f"line {error.line}: {error}") from None
+
+
+def _table(data: dict[str, Any], path: Sequence[str]) -> dict[str, Any]:
+    """Return the table `path` within `data`, which is created if needed. Raises `EditError` if it is a value."""
+    for name in path:
+        data = data.setdefault(name, {})
+        if not isinstance(data, dict):
+            raise EditError(f"“{name}” is not a table")
+    return data
+
+
+def _with_line_ends(changed: str, text: str) -> str:
+    """Return the changed text with the line ends of the original. tomlkit ends new lines without a carriage return."""
+    return re.sub(r"\r?\n", "\r\n", changed) if "\r\n" in text else changed

@@ -1,0 +1,314 @@
+"""What an exported file says about itself: its source, filter and time range, and how complete the data are."""
+
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any, Final
+
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.state import ClusterState, ObserverState
+from helios_desktop.core.export.source import EVERYTHING, SourceReader
+from helios_desktop.core.journal.bulk_reader import RecordingCounts
+from helios_desktop.core.journal.notes import Note
+from helios_desktop.core.journal.reader import LAST, JournalReader
+from helios_desktop.core.journal.recording import MissingSpan, read_manifest
+from helios_desktop.core.model.event import Gap, timestamp_or_none
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.model.timestamps import format_timestamp
+from helios_desktop.core.recordings.state_at import state_at
+from helios_desktop.core.system.version import DISTRIBUTION, program_version
+
+_NS_PER_MS: Final = 1_000_000
+_NOT_COUNTS: Final = frozenset({"node_id", "protocol", "clock_offset_ms"})
+"""Keys of a gateway's quality record that are not added up."""
+
+
+@dataclass(frozen=True)
+class ExportMeta:
+    """The metadata of an export, except for what is counted in its events. `read_meta` collects it.
+
+    cluster:        its name
+    sources:        addresses of the gateways, without secrets
+    filter:         which events were selected; None for all
+    gaps:           periods in which data from a gateway is missing
+    unrecorded:     periods in which nothing, or not everything, was recorded
+    notes:          bookmarks and notes
+    quality:        `merged_quality` since the recording began
+    dropped_events: number of older events that are no longer kept
+    is_complete:    False if the export ended before the requested time
+    is_anonymised:  whether host names and addresses were replaced
+    """
+
+    cluster: str
+    sources: tuple[str, ...]
+    exported_at_ns: int
+    filter: EventFilter | None = None
+    gaps: tuple[Gap, ...] = ()
+    unrecorded: tuple[MissingSpan, ...] = ()
+    notes: tuple[Note, ...] = ()
+    quality: Mapping[str, object] = field(default_factory=dict)
+    dropped_events: int = 0
+    is_complete: bool = True
+    is_anonymised: bool = False
+    program_version: str = field(default_factory=program_version)
+
+
+def read_meta(reading: SourceReader, *, exported_at_ns: int, is_complete: bool = True) -> ExportMeta:
+    """Collect the metadata of an open source. Gaps and notes outside the selected time range are left out.
+
+    Raises `sqlite3.Error`. Call it in a thread, because it processes part of the recording.
+    """
+    source, chosen, reader = reading.source, reading.chosen, reading.reader
+    states = [] if reader is None else states_of(reader, chosen)
+    if source.state is not None:
+        states[-1:] = [source.state]  # newer than the last recorded state
+    meta = ExportMeta(
+        cluster=source.cluster,
+        sources=source.addresses,
+        exported_at_ns=exported_at_ns,
+        filter=None if chosen == EVERYTHING else chosen,
+        gaps=tuple(
+            gap for state in states for gap in state.gaps if _overlaps(chosen, gap.since_ns, gap.until_ns or LAST)
+        ),
+        quality=merged_quality(states),
+        dropped_events=source.gone,
+        is_complete=is_complete,
+    )
+    return meta if reader is None else _add_recording(meta, reader, chosen)
+
+
+def states_of(reader: JournalReader, chosen: EventFilter) -> list[ClusterState]:
+    """Return the last state of each session in the selected time range, with the gaps since its part here begins.
+
+    Raises `sqlite3.Error`.
+    """
+    runs = reader.runs()
+    end = reader.seq_at(LAST if chosen.until_ns is None else chosen.until_ns - 1)
+    begin = 0 if chosen.since_ns is None else reader.seq_at(chosen.since_ns)
+    states = []
+    for number, run in enumerate(runs):
+        last = min(end, runs[number + 1].first_seq - 1 if number + 1 < len(runs) else end)
+        if run.first_seq <= last and last >= begin:
+            state = state_at(reader, run, last)
+            with reader.snapshot() as blocks:
+                first_ns = next((block.first_ns for block in blocks if block.first_seq >= run.first_seq), 0)
+            gaps = tuple(gap for gap in state.gaps if gap.until_ns is None or gap.until_ns >= first_ns)
+            states.append(replace(state, gaps=gaps))
+    return states
+
+
+def _add_recording(meta: ExportMeta, reader: JournalReader, chosen: EventFilter) -> ExportMeta:
+    manifest = read_manifest(reader)
+    runs = reader.runs()
+    return ExportMeta(
+        cluster=meta.cluster or manifest.cluster,
+        sources=meta.sources or manifest.sources,
+        exported_at_ns=meta.exported_at_ns,
+        filter=meta.filter,
+        gaps=meta.gaps,
+        unrecorded=tuple(span for span in manifest.gaps if _overlaps(chosen, span.since_ns, span.until_ns)),
+        notes=tuple(note for note in reader.notes() if _overlaps(chosen, note.at_ns, note.until_ns or note.at_ns)),
+        quality=meta.quality,
+        dropped_events=max(0, reader.first_event() - runs[0].first_event) if runs and chosen.since_ns is None else 0,
+        is_complete=meta.is_complete,
+        is_anonymised=manifest.is_anonymised,
+    )
+
+
+def _overlaps(chosen: EventFilter, since_ns: int, until_ns: int) -> bool:
+    return (chosen.until_ns is None or since_ns < chosen.until_ns) and (
+        chosen.since_ns is None or until_ns >= chosen.since_ns
+    )
+
+
+def meta_record(
+    meta: ExportMeta, counted: RecordingCounts, *, file_format: str, time_zone: str, is_of_events: bool = True
+) -> dict[str, object]:
+    """Return the metadata as a JSON object. Times are RFC 3339 in UTC.
+
+    `is_of_events` is False if observations were counted instead of events.
+    """
+    total, parts = ("events", "by_type") if is_of_events else ("observations", "by_kind")
+    return {
+        "type": "meta",
+        "format": file_format,
+        "program": DISTRIBUTION,
+        "version": meta.program_version,
+        "exported_at": format_timestamp(meta.exported_at_ns),
+        "time_zone": time_zone,
+        "cluster": meta.cluster,
+        "source": meta.sources[0] if meta.sources else None,
+        "sources": list(meta.sources),
+        "anonymised": meta.is_anonymised,
+        "range": {"from": timestamp_or_none(counted.first_ns), "to": timestamp_or_none(counted.last_ns)},
+        "filter": None if meta.filter is None else filter_record(meta.filter),
+        total: counted.total,
+        parts: dict(sorted(counted.by_type.items())),
+        "older_events_dropped": meta.dropped_events,
+        "complete": meta.is_complete,
+        "gaps": [gap.record() for gap in meta.gaps],
+        "not_recorded": [span_record(span) for span in meta.unrecorded],
+        "notes": notes_record(meta.notes),
+        "quality": dict(meta.quality),
+    }
+
+
+def filter_record(chosen: EventFilter) -> dict[str, object]:
+    """Return the filter as a JSON object. Null means that the filter has no such condition."""
+    return {
+        "types": None if chosen.types is None else sorted(chosen.types),
+        "hidden_types": sorted(chosen.hidden_types),
+        "text": chosen.text,
+        "pattern": chosen.pattern,
+        "severities": None if chosen.severities is None else [s.name.lower() for s in sorted(chosen.severities)],
+        "nodes": None if chosen.nodes is None else sorted(chosen.nodes),
+        "hidden_nodes": sorted(chosen.hidden_nodes),
+        "gateways": None if chosen.observers is None else sorted(chosen.observers),
+        "hidden_gateways": sorted(chosen.hidden_observers),
+        "since": timestamp_or_none(chosen.since_ns),
+        "until": timestamp_or_none(chosen.until_ns),
+    }
+
+
+def span_record(span: MissingSpan) -> dict[str, object]:
+    """Return a period that was not recorded as a JSON object. `lost` is the known number of lost observations."""
+    return {
+        "since": timestamp_or_none(span.since_ns),
+        "until": timestamp_or_none(span.until_ns),
+        "reason": span.reason,
+        "lost": span.lost,
+    }
+
+
+def notes_record(notes: Sequence[Note]) -> list[dict[str, object]]:
+    """Return notes as JSON objects. Bookmarks have no text; `until` is null for a single point in time."""
+    return [
+        {
+            "at": timestamp_or_none(note.at_ns),
+            "until": timestamp_or_none(note.until_ns),
+            "text": note.text,
+            "written_at": timestamp_or_none(note.written_ns),
+        }
+        for note in notes
+    ]
+
+
+def quality_record(state: ClusterState) -> dict[str, object]:
+    """Return message counts per gateway, and the total of lost and malformed messages. Null means unknown."""
+    observers = state.observers.values()
+    return {
+        "malformed": sum(observer.malformed for observer in observers),
+        "lost": sum(observer.lost for observer in observers),
+        "lost_estimated": sum(observer.counters.missed_statuses for observer in observers),
+        "gateways": {observer.name: _gateway_record(observer, state) for observer in observers},
+    }
+
+
+def _gateway_record(observer: ObserverState, state: ClusterState) -> dict[str, object]:
+    counters = observer.counters
+    offset_ns = observer.clock_offset_ns
+    return {
+        "node_id": observer.node,
+        "protocol": {"guide": "documented", "real": "go_gateway", None: None}[dialect(observer)],
+        "messages": observer.messages,
+        "by_type": dict(sorted(counters.by_type.items())),
+        "lost": observer.lost if is_numbered(observer) else None,
+        "lost_estimated": counters.missed_statuses if observer.is_go_gateway else None,
+        "malformed": observer.malformed,
+        "unknown": counters.unknown,
+        "partially_parsed": counters.partly_parsed,
+        "out_of_order": counters.out_of_order,
+        "clock_offset_ms": None if offset_ns is None else round(offset_ns / _NS_PER_MS, 3),
+        "gaps": _count_gaps(observer, state),
+        "pushed": counters.pushed,
+        "derived": counters.inferred,
+        "confirmed": counters.confirmed,
+        "rest_responses": counters.rest_responses,
+        "rest_errors": counters.rest_failures,
+    }
+
+
+def _count_gaps(observer: ObserverState, state: ClusterState) -> int:
+    return sum(gap.observer == observer.name for gap in state.gaps)
+
+
+def merged_quality(states: Sequence[ClusterState]) -> dict[str, Any]:
+    """Return `quality_record` for several sessions of a recording, oldest first.
+
+    Counts are added up. Of other values the last known one is used.
+    """
+    records: list[dict[str, Any]] = [quality_record(state) for state in states]
+    gateways: dict[str, Mapping[str, Any]] = {}
+    for record in records:
+        for name, counts in record["gateways"].items():
+            gateways[name] = _add_counts(gateways[name], counts) if name in gateways else counts
+    sums = {key: sum(record[key] for record in records) for key in ("malformed", "lost", "lost_estimated")}
+    return {**sums, "gateways": gateways}
+
+
+def _add_counts(before: Mapping[str, Any], after: Mapping[str, Any]) -> dict[str, Any]:
+    merged: dict[str, Any] = {}
+    for key, new in after.items():
+        old = before[key]
+        if old is None or new is None or key in _NOT_COUNTS:
+            merged[key] = old if new is None else new
+        elif isinstance(new, dict):
+            merged[key] = dict(sorted((Counter(old) + Counter(new)).items()))
+        else:
+            merged[key] = old + new
+    return merged
+
+
+def is_numbered(observer: ObserverState) -> bool:
+    """Return whether the gateway numbers its messages, so that lost messages are counted and not estimated."""
+    return observer.boot is not None
+
+
+def dialect(observer: ObserverState) -> str | None:
+    """Return `guide` (the documented API) or `real` (the Go gateway's API; wire.md §4, row 8).
+
+    Return None before the first status.
+    """
+    if observer.report.status is None:
+        return None
+    return "real" if observer.is_go_gateway else "guide"
+
+
+def quality_lines(state: ClusterState) -> list[str]:
+    """Return one line per gateway that sent anything: what was received, lost and inferred."""
+    return [
+        _quality_line(observer, state)
+        for observer in state.observers.values()
+        if observer.messages or observer.counters.rest_responses
+    ]
+
+
+def _quality_line(observer: ObserverState, state: ClusterState) -> str:
+    counters = observer.counters
+    name = observer.name if observer.node in (None, observer.name) else f"{observer.name} ({observer.node})"
+    parts = [plural(observer.messages, "message")]
+    if is_numbered(observer):
+        parts.append(f"{observer.lost} dropped")
+    elif observer.is_go_gateway:
+        parts.append(f"about {counters.missed_statuses} dropped")
+    for count, words in (
+        (observer.malformed, "{n} malformed"),
+        (counters.unknown, "{n} of unknown type"),
+        (counters.partly_parsed, "{n} partially parsed"),
+        (counters.out_of_order, "{n} out of order"),
+    ):
+        if count:
+            parts.append(words.format(n=count))
+    gaps = _count_gaps(observer, state)
+    if gaps:
+        parts.append(plural(gaps, "gap"))
+    parts.append(f"{counters.pushed} pushed")
+    if counters.inferred:  # only changes that the gateway should have pushed, so fewer than there are inferred events
+        parts.append(f"{counters.inferred} not pushed, but inferred")
+    if counters.rest_responses:
+        parts.append(plural(counters.rest_responses, "REST response"))
+    if observer.clock_offset_ns is not None:
+        parts.append(f"clock skew {round(observer.clock_offset_ns / _NS_PER_MS):+d} ms")
+    return f"{name}: " + ", ".join(parts)

@@ -1,0 +1,528 @@
+"""Writes the incident report of a recording: one HTML file without scripts or other files, for screen and paper.
+
+Incidents and events come from the index of the recording, and graphs from its checkpoints. Only what follows the last
+checkpoint before a time of interest is folded again.
+"""
+
+import time
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import ExitStack, suppress
+from dataclasses import replace as with_other
+from datetime import tzinfo
+from functools import cache
+from importlib.resources import files
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Final, NamedTuple
+
+from jinja2 import DictLoader, Environment, StrictUndefined, Template
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, CheckpointError, restore
+from helios_desktop.core.cluster.role_history import MAX_ROLE_SPANS
+from helios_desktop.core.cluster.series import SamplesError, book_of, broken_off
+from helios_desktop.core.cluster.state import ClusterState, RoleSpan
+from helios_desktop.core.export import incident_story
+from helios_desktop.core.export.formatting import UNKNOWN, Clock, count_text, latency_text, rate_text, span_text
+from helios_desktop.core.export.incident_story import STORY_TYPES, RecordedPart, Story
+from helios_desktop.core.export.meta import merged_quality
+from helios_desktop.core.export.report_graphs import (
+    GRAPH_HEIGHT,
+    GRAPH_WIDTH,
+    Bar,
+    Curve,
+    Curves,
+    Graph,
+    Range,
+    add_bar,
+    graph,
+    lane,
+    time_ticks,
+)
+from helios_desktop.core.journal.bulk_reader import Passage, RecordingCounts, snapshot
+from helios_desktop.core.journal.copying import TimeSlice, Within, stretches, unbroken
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.journal.recording import Manifest, cluster_meta, find_manifest, new_recording, opened
+from helios_desktop.core.journal.writer import Writer
+from helios_desktop.core.model.event import Event, summary
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.recordings.reprocess import UNCHANGED, beginning_of, write_again
+from helios_desktop.core.recordings.state_at import state_then
+from helios_desktop.core.system.atomic_file import (
+    AtomicFile,
+    ExportCancelled,
+    IsCancelled,
+    Progress,
+    check_not_source,
+    write_error,
+)
+from helios_desktop.core.system.terminal import escaped
+from helios_desktop.core.system.version import program_version
+
+MAX_EVENTS: Final = 500
+MAX_RAW_LENGTH: Final = 4_000
+"""Characters of one raw message."""
+MAX_STORY_EVENTS: Final = 10_000
+MAX_LINES: Final = 12
+MAX_LANES: Final = 20
+MAX_ROWS: Final = 100
+_MAX_LABELLED: Final = 3
+"""With more times without a leader, the label of the longest would cover others."""
+_LABEL_WIDTH: Final = 35
+"""The width of a label in percent, on the narrowest screen. Without that room on the right, it is on the left."""
+TEMPLATE: Final = "report.html.j2"
+STYLE: Final = "report.css"
+_NOTABLE: Final = frozenset({Severity.NOTICE, Severity.WARNING, Severity.CRITICAL})
+_CHECKPOINTS_AT_ONCE: Final = 5
+"""A series keeps only its last samples, and this many checkpoints cannot have more."""
+_PARTS_PER_WRITE: Final = 100
+_SIGNS: Final = {
+    "critical": "M3 3L13 13M13 3L3 13",
+    "lost": "M3 3L13 13M13 3L3 13",
+    "leader": "M8 1L10.1 5.7L15 6.2L11.3 9.6L12.4 14.6L8 12L3.6 14.6L4.7 9.6L1 6.2L5.9 5.7Z",
+    "back": "M8 4A4 4 0 1 1 7.9 4Z",
+    "gap": "M3 8H13",
+}
+"""The SVG paths of the signs of `incident_story.Line`."""
+_IMPORTANCE: Final = ("critical", "lost", "gap", "leader", "back")
+"""If there are too many lines, the first of these stay."""
+
+
+class _Work:
+    """Reports the progress, and raises `ExportCancelled` after a cancel."""
+
+    def __init__(self, progress: Progress, is_cancelled: IsCancelled) -> None:
+        self._progress = progress
+        self._is_cancelled = is_cancelled
+        self._share = 0.0
+
+    def update(self, share: float) -> None:
+        """Report the share of the work that is done, from 0 to 1."""
+        self._share = share
+        self.step(0)
+
+    def step(self, _count: int) -> None:
+        """Repeat the last share, so that a long step can be cancelled."""
+        if self._is_cancelled():
+            raise ExportCancelled
+        self._progress(self._share)
+
+
+class Table(NamedTuple):
+    """A table of texts. The first cell of a row is its header; `more` is the number of rows left out."""
+
+    head: Sequence[str]
+    rows: Sequence[Sequence[str]]
+    more: int
+
+
+def _table(head: Sequence[str], rows: Sequence[Sequence[str]]) -> Table:
+    return Table(head, rows[:MAX_ROWS], max(0, len(rows) - MAX_ROWS))
+
+
+def write_report(
+    path: Path,
+    source: Path,
+    *,
+    zone: tzinfo | None,
+    progress: Progress,
+    is_cancelled: IsCancelled,
+    since_ns: int | None = None,
+    until_ns: int | None = None,
+    chosen: EventFilter | None = None,
+) -> None:
+    """Write the report of what `source` recorded in [since_ns, until_ns) to `path`. Call it in a thread.
+
+    A `zone` of None is local time. `chosen` selects the events that are listed with their evidence. `progress` is
+    called with values from 0 to 1. An existing file is replaced. Raises `ExportError`, `ExportCancelled`,
+    `RecordingError` or `PatternError`; then nothing was written.
+    """
+    check_not_source(path, source)
+    work = _Work(progress, is_cancelled)
+    with ExitStack() as stack:
+        reader = stack.enter_context(opened(source))
+        stack.enter_context(snapshot(reader))
+        manifest = find_manifest(reader)
+        span = _recorded_range(manifest, since_ns, until_ns)
+        clock = Clock(zone, *span)
+        reader = _with_incidents(reader, span, stack, work)
+        context = _collect(reader, source, manifest, clock, span, chosen or EventFilter(), work)
+    try:
+        with AtomicFile(path) as target:
+            for part in render(context, clock):
+                target.write(part)
+                work.update(0.95)
+            target.sync()
+            work.update(0.95)
+            target.commit()
+    except OSError as error:
+        raise write_error(path, error) from None
+    progress(1.0)
+
+
+def _recorded_range(manifest: Manifest, since_ns: int | None, until_ns: int | None) -> Range:
+    """Return the recorded part of the requested range. It is never empty, because positions are relative to it."""
+    if manifest.first_ns is None or manifest.last_ns is None:
+        first_ns = since_ns or until_ns or time.time_ns()
+        return first_ns, max(first_ns, until_ns or first_ns) + 1
+    first_ns = manifest.first_ns if since_ns is None else max(since_ns, manifest.first_ns)
+    end_ns = manifest.last_ns + 1 if until_ns is None else min(until_ns, manifest.last_ns + 1)
+    if end_ns > first_ns:
+        return first_ns, end_ns
+    requested_ns = first_ns if since_ns is None else since_ns
+    return requested_ns, max(requested_ns, until_ns or requested_ns) + 1
+
+
+def _with_incidents(reader: JournalReader, span: Range, stack: ExitStack, work: _Work) -> JournalReader:
+    """Return the same recording, or a temporary one if an older version derived its events, without incidents."""
+    within = Within(*span)
+    slices = stretches(reader, within)
+    if all(one.run.fold == FOLD_VERSION for one in slices):
+        return reader
+    path = Path(stack.enter_context(TemporaryDirectory(prefix="helios-"))) / "report.helios"
+    total, done = sum(one.observations for one in slices), 0
+
+    def step(count: int) -> None:
+        nonlocal done
+        done += count
+        work.update(min(0.8, 0.8 * done / total))
+
+    with new_recording(path) as new:
+        writer = Writer(new.connection)
+        writer.describe(cluster_meta(reader.meta()))
+        write_again(writer, reader, slices, within, UNCHANGED, step)
+    return stack.enter_context(opened(path))
+
+
+def _collect(
+    reader: JournalReader,
+    source: Path,
+    manifest: Manifest,
+    clock: Clock,
+    span: Range,
+    chosen: EventFilter,
+    work: _Work,
+) -> dict[str, object]:
+    missing = tuple(gap for gap in manifest.gaps if gap.since_ns < span[1] and gap.until_ns > span[0])
+    parts = [part for whole in stretches(reader, Within(*span)) for part in unbroken(reader, whole)]
+    sessions, tails = [], []
+    for part in parts:
+        session, tail = _read_session(reader, part, span, is_last=part is parts[-1], work=work)
+        sessions.append(session)
+        tails.append(tail)
+    work.update(0.85)
+    story = incident_story.read_story(sessions, missing)
+    moments = incident_story.moments(story)
+    curves = Curves(span, [at_ns / NS for at_ns in moments])
+    for part, tail in zip(parts, tails, strict=True):
+        _read_samples(reader, part, tail, curves, work)
+    states = []
+    for at_ns in moments:
+        states.append(sessions[-1].end if at_ns == sessions[-1].until_ns else state_then(reader, at_ns))
+        work.step(0)
+    commits = next((curve for _key, curve in curves.of("commit_rate")), None)
+    rates = [None if commits is None else commits.values.get(at_ns / NS) for at_ns in moments]
+    nodes = sorted({node for session in sessions for node in session.end.members})
+    lanes = [(node, lane(node, sessions, story.incidents, span, clock)) for node in nodes[:MAX_LANES]]
+    # Without a time range, the index has the number of events.
+    within = (None if span[0] == manifest.first_ns else span[0], None if span[1] - 1 == manifest.last_ns else span[1])
+    events, note = _read_events(reader, replace(chosen, since_ns=within[0], until_ns=within[1]), work)
+    lines = incident_story.lines(story)
+    shown = sorted(lines, key=lambda line: _IMPORTANCE.index(line.sign))[:MAX_LINES]
+    title, reason = incident_story.headline(story)
+    notes = [note for note in reader.notes() if note.at_ns < span[1] and (note.until_ns or note.at_ns) >= span[0]]
+    is_simulated = any(session.end.is_simulated for session in sessions)
+    return {
+        "program": f"Helios Desktop {program_version()}",
+        "cluster": manifest.cluster or source.stem,
+        "environment": "DEMO" if is_simulated else manifest.environment,
+        "tint": story.health.level.value if story.is_open else "",
+        "title": title,
+        "reason": reason,
+        "has_data": story.has_leaders,
+        "figures": incident_story.figures(story, clock),
+        "lines": sorted(shown, key=lambda line: line.at_ns),
+        "more_lines": len(lines) - len(shown),
+        "lanes": lanes,
+        "more_lanes": max(0, len(nodes) - MAX_LANES),
+        "shades": _shades(story, span, clock),
+        "graphs": _graphs(commits, curves, rates, span),
+        "ticks": time_ticks(span, clock),
+        "moments": moments,
+        "compared": incident_story.compared(states, rates),
+        "checks": incident_story.checks(story, clock),
+        "source": _source_text(sessions, missing, is_anonymised=manifest.is_anonymised),
+        "latencies": _latency_table(curves, clock),
+        "events_note": note,
+        "events": events,
+        "gaps": _gap_table(story, clock),
+        "quality": _quality_table(sessions),
+        "notes": notes[:MAX_ROWS],
+        "origin": _origin(source, manifest, clock),
+    }
+
+
+# --- Reading ----------------------------------------------------------------------------------------------------------
+
+
+def _read_session(
+    reader: JournalReader, part: TimeSlice, span: Range, *, is_last: bool, work: _Work
+) -> tuple[RecordedPart, bytes]:
+    """Return the session of one part, and the samples since its last checkpoint."""
+    begin = beginning_of(reader, part, work.step)
+    after = beginning_of(reader, with_other(part, first_seq=part.last_seq + 1), work.step)
+    # If the run continues after the range, its last state is valid until the end of the range.
+    until_ns = span[1] if is_last and not part.is_ended else part.last_ns
+    found: list[Event] = []
+    wanted = EventFilter(types=STORY_TYPES, since_ns=part.first_ns, until_ns=part.last_ns + 1)
+    for block in Passage(reader, wanted).events():
+        # Without the raw messages, which need much more memory than the rest.
+        found += (replace(event, evidence=(), observation=replace(event.observation, text="")) for event in block)
+        work.step(0)
+        if len(found) >= MAX_STORY_EVENTS:
+            break
+    since_ns = max(span[0], begin.state.now_ns) if part.is_begun else part.first_ns
+    is_cut = len(found) >= MAX_STORY_EVENTS
+    roles = _read_roles(reader, part, after.state)
+    return RecordedPart(since_ns, until_ns, begin.state, after.state, found, roles, is_cut=is_cut), after.samples
+
+
+def _read_roles(reader: JournalReader, part: TimeSlice, end: ClusterState) -> Mapping[str, Sequence[RoleSpan]]:
+    """Return the roles of each node. A state has only the last ones, which can be those of an hour.
+
+    A partitioned node starts elections all the time, and each one is a new term.
+    """
+    found = dict(end.role_spans)
+    while True:
+        firsts_ns = [spans[0].since_ns for spans in found.values() if len(spans) >= MAX_ROLE_SPANS]
+        since_ns = max(firsts_ns, default=0)
+        row = reader.checkpoint(reader.seq_at(since_ns), FOLD_VERSION) if since_ns > part.first_ns else None
+        if row is None or row.run != part.run.id:
+            return found
+        try:
+            earlier = restore(row.state).role_spans
+        except CheckpointError:
+            return found
+        for node, spans in found.items():
+            found[node] = (*(span for span in earlier.get(node, ()) if span.since_ns < spans[0].since_ns), *spans)
+        if max(spans[0].since_ns for spans in found.values() if len(spans) >= MAX_ROLE_SPANS) >= since_ns:
+            return found
+
+
+def _read_samples(reader: JournalReader, part: TimeSlice, tail: bytes, curves: Curves, work: _Work) -> None:
+    rows = reader.connection.execute(
+        "SELECT seq FROM checkpoint WHERE run = ? AND seq >= ? AND seq < ? ORDER BY seq",
+        (part.run.id, part.first_seq, part.last_seq),
+    ).fetchall()
+    for first in range(0, len(rows), _CHECKPOINTS_AT_ONCE):
+        some = rows[first : first + _CHECKPOINTS_AT_ONCE]
+        samples = reader.samples(part.run.id, some[-1][0], len(some))
+        _add_samples(curves, [broken_off(row.samples) if row.is_after_hole else row.samples for row in samples])
+        work.step(0)
+    _add_samples(curves, [tail])
+
+
+def _add_samples(curves: Curves, samples: Sequence[bytes]) -> None:
+    with suppress(SamplesError):  # of another version; the graph has a gap there
+        curves.add(book_of(one for one in samples if one))
+
+
+def _read_events(reader: JournalReader, chosen: EventFilter, work: _Work) -> tuple[list[Event], str]:
+    """Return the first selected events, and a sentence about how many there are.
+
+    Without types or severities in the filter, only notable events are selected.
+    """
+    is_of_notable = chosen.types is None and chosen.severities is None
+    passage = Passage(reader, replace(chosen, severities=_NOTABLE if is_of_notable else chosen.severities))
+    counted = RecordingCounts({}, None, None)
+    for latest in passage.count():
+        counted = latest
+        work.step(0)
+    rows: list[Event] = []
+    for block in passage.events():
+        rows += (
+            replace(event, observation=_shortened(event.observation), evidence=tuple(map(_shortened, event.evidence)))
+            for event in block[: MAX_EVENTS - len(rows)]
+        )
+        work.step(0)
+        if len(rows) >= MAX_EVENTS:
+            break
+    kind = (("{n} notable event.") if counted.total == 1 else ("{n} notable events.")) if is_of_notable else ""
+    note = (kind or (("{n} event.") if counted.total == 1 else ("{n} events."))).format(n=count_text(counted.total))
+    if chosen.types is not None:
+        note += f" Only these types: {', '.join(sorted(chosen.types))}."
+    if counted.total > len(rows):
+        more = f"The first {count_text(len(rows))} are shown. For all, use helios-desktop export, or a shorter range."
+        note += " " + more
+    return rows, note
+
+
+def _shortened(seen: Observation) -> Observation:
+    """Return the observation with at most `MAX_RAW_LENGTH` characters of its text."""
+    omitted = len(seen.text) - MAX_RAW_LENGTH
+    if omitted <= 0:
+        return seen
+    more = f"… {count_text(omitted)} more characters are in the recording."
+    return replace(seen, text=seen.text[:MAX_RAW_LENGTH] + more)
+
+
+# --- Figures and tables -----------------------------------------------------------------------------------------------
+
+
+def _shades(story: Story, span: Range, clock: Clock) -> list[Bar]:
+    """Return the times without a leader, and those that were not recorded, as backgrounds of the graphs."""
+    bars: list[Bar] = []
+    for gap in story.missing:
+        add_bar(bars, "unrecorded", (gap.since_ns, gap.until_ns), span, clock, "not recorded")
+    for stop in story.notable_stops:
+        add_bar(bars, "stop", (stop.since_ns[0], stop.until_ns[1]), span, clock, "no leader")
+    longest = max((bar for bar in bars if bar.kind == "stop"), key=lambda bar: bar.width, default=None)
+    has_room = longest is not None and (longest.x >= _LABEL_WIDTH or longest.x + longest.width <= 100 - _LABEL_WIDTH)
+    if longest is not None and has_room and len(story.notable_stops) <= _MAX_LABELLED:
+        longest.text = "no leader"
+    return bars
+
+
+def _graphs(commits: Curve | None, curves: Curves, rates: Sequence[float | None], span: Range) -> list[Graph]:
+    found = []
+    if commits is not None:
+        notes = [f"highest: {rate_text(commits.highest)}"]
+        if rates and rates[0] is not None and rates[-1] is not None:
+            before, after = rate_text(rates[0]), rate_text(rates[-1])
+            notes = [f"before: {before}", f"after: {after}"]
+        found.append(graph("Commits", notes, commits, rate_text))
+    for kind in ("peer", "rpc"):
+        slowest = Curve(span)
+        for key, curve in curves.of(kind):
+            if key.stat == "p99":
+                slowest.add_highest(curve)
+        if slowest.highest >= 0:
+            note = f"highest: {latency_text(slowest.highest)}"
+            found.append(graph("p99 latency", [note], slowest, latency_text))
+            break
+    return found
+
+
+def _latency_table(curves: Curves, clock: Clock) -> Table:
+    """Return the latencies per peer or, if no gateway reports them, per kind of RPC."""
+    found: dict[str, dict[str, Curve]] = {}
+    for key, curve in [*curves.of("peer")] or curves.of("rpc"):
+        found.setdefault(key.name, {})[key.stat] = curve
+    rows = []
+    for name, stats in found.items():
+        texts = (_between(stats.get(stat)) for stat in ("p50", "p99"))
+        highest = max(stats.values(), key=lambda curve: curve.highest)
+        rows.append((name, *texts, clock.time(highest.highest_at_ns, 1)))
+    return _table(("To", "p50", "p99", "Highest at"), rows)
+
+
+def _between(curve: Curve | None) -> str:
+    if curve is None:
+        return UNKNOWN
+    lowest, highest = latency_text(curve.lowest), latency_text(curve.highest)
+    return highest if lowest == highest else f"{lowest} to {highest}"
+
+
+def _gap_table(story: Story, clock: Clock) -> Table:
+    """Return what was not recorded, and what each gateway did not report."""
+    since_ns, until_ns = (story.sessions[0].since_ns, story.sessions[-1].until_ns) if story.sessions else (0, 0)
+    found: list[tuple[int, int, str, str, int | None]] = [
+        (gap.since_ns, gap.until_ns, "everything", incident_story.gap_reason(gap), gap.lost or None)
+        for gap in story.missing
+    ]
+    for session in story.sessions:
+        for gap in session.end.gaps:
+            end_ns = session.until_ns if gap.until_ns is None else gap.until_ns
+            if gap.since_ns < until_ns and end_ns >= since_ns:
+                found.append((gap.since_ns, end_ns, gap.observer, gap.cause.replace("_", " "), gap.lost))
+    rows = [
+        (who, why, clock.time(since_ns, 1), span_text(end_ns - since_ns), UNKNOWN if lost is None else count_text(lost))
+        for since_ns, end_ns, who, why, lost in sorted(found, key=lambda gap: gap[:2])
+    ]
+    return _table(("From", "Reason", "Since", "Duration", "Messages lost"), rows)
+
+
+def _quality_table(sessions: Sequence[RecordedPart]) -> Table:
+    records = merged_quality([session.end for session in sessions])["gateways"]
+    keys = ("messages", "lost", "lost_estimated", "malformed", "out_of_order", "gaps")
+    rows = [
+        (
+            name,
+            *(UNKNOWN if record[key] is None else count_text(record[key]) for key in keys),
+            UNKNOWN if record["clock_offset_ms"] is None else f"{round(record['clock_offset_ms']):+d} ms",
+        )
+        for name, record in records.items()
+    ]
+    head = (
+        *("Gateway", "Messages", "Dropped", "Dropped, estimated", "Malformed", "Out of order"),
+        *("Gaps", "Clock skew"),
+    )
+    return _table(head, rows)
+
+
+def _source_text(sessions: Sequence[RecordedPart], missing: Sequence[object], *, is_anonymised: bool) -> str:
+    gateways = {name for session in sessions for name, seen in session.end.observers.items() if seen.messages}
+    messages = sum(
+        sum(seen.messages for seen in session.end.observers.values())
+        - sum(seen.messages for seen in session.begin.observers.values())
+        for session in sessions
+    )
+    gaps = len(missing) + sum(
+        gap.until_ns is None or gap.until_ns > session.since_ns for session in sessions for gap in session.end.gaps
+    )
+    text = "Source: {gateways}, {messages}, {gaps}".format(
+        gateways=plural(len(gateways), "gateway"),
+        messages=(f"{count_text(messages)} message" if messages == 1 else f"{count_text(messages)} messages"),
+        gaps=(f"{count_text(gaps)} gap" if gaps == 1 else f"{count_text(gaps)} gaps") if gaps else "no gaps",
+    )
+    return text + ("; names were replaced" if is_anonymised else "")
+
+
+def _origin(source: Path, manifest: Manifest, clock: Clock) -> str:
+    return (
+        f"{source.name}, recorded by Helios Desktop {manifest.program or UNKNOWN}. "
+        f"Report written by Helios Desktop {program_version()} on {clock.full(time.time_ns())}."
+    )
+
+
+# --- HTML -------------------------------------------------------------------------------------------------------------
+
+
+def visible(text: object) -> object:
+    """Return text with its control and invalid characters written as JSON escapes; other values unchanged."""
+    # The result of a template macro is markup, a subclass of `str`, and must not change.
+    return escaped(text) if type(text) is str else text
+
+
+def render(context: Mapping[str, object], clock: Clock) -> Iterator[str]:
+    """Yield the HTML in parts. All text is escaped, and invisible characters are written out."""
+    stream = _template().stream(context, clock=clock)
+    stream.enable_buffering(_PARTS_PER_WRITE)
+    yield from stream
+
+
+@cache
+def _template() -> Template:
+    resources = files("helios_resources")
+    sources = {name: (resources / name).read_text(encoding="utf-8") for name in (TEMPLATE, STYLE)}
+    environment = Environment(
+        loader=DictLoader(sources),
+        autoescape=True,
+        undefined=StrictUndefined,
+        trim_blocks=True,
+        lstrip_blocks=True,
+        finalize=visible,
+    )
+    environment.globals.update(
+        count_text=count_text,
+        span_text=span_text,
+        summary=summary,
+        signs=_SIGNS,
+        graph_width=GRAPH_WIDTH,
+        graph_height=GRAPH_HEIGHT,
+    )
+    return environment.get_template(TEMPLATE)

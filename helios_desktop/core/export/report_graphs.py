@@ -1,0 +1,235 @@
+"""The timeline of an incident report: leader lanes and graphs on one time axis.
+
+Horizontal positions are percentages of the time range, so that the timeline fits any width while its text keeps its
+size. The memory that it uses does not grow with the length of the recording.
+"""
+
+import math
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass, field
+from typing import Final, NamedTuple
+
+import numpy as np
+import numpy.typing as npt
+
+from helios_desktop.core.cluster.role_history import stretches
+from helios_desktop.core.cluster.series import SeriesBook, SeriesKey
+from helios_desktop.core.cluster.state import Role
+from helios_desktop.core.export.formatting import NO_BREAK_SPACE, Clock, span_text
+from helios_desktop.core.export.incident_story import RecordedPart, ReportedIncident
+from helios_desktop.core.model.observation import STATUS_PERIOD_S
+from helios_desktop.core.model.timestamps import NS
+
+COLUMNS: Final = 600
+GRAPH_WIDTH: Final = 1_000
+GRAPH_HEIGHT: Final = 100
+"""The units of a path, which is stretched to the width and height of its graph."""
+MAX_CURVES: Final = 200
+_MAX_GAP_S: Final = 3 * STATUS_PERIOD_S
+"""No line connects samples that are further apart."""
+_TICKS_S: Final = (
+    *(1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1_800, 3_600, 7_200, 10_800, 21_600, 43_200),
+    *(86_400, 172_800, 604_800, 2_592_000, 31_536_000),
+)
+_MAX_TICKS: Final = 8
+_ROUND: Final = (1, 1.6, 2, 3, 4, 5, 6, 8, 10)
+"""Maximum values for an axis. Half of each is a round number too."""
+_MIN_WIDTH: Final = 0.15
+"""Percentage. Shorter parts of a lane are drawn with this width, or belong to the one before if it looks the same."""
+Array = npt.NDArray[np.float64]
+Range = tuple[int, int]
+"""The start, and the end, which is not included."""
+
+
+def percent(at_ns: int, span: Range) -> float:
+    """Return the horizontal position of a time, from 0 to 100."""
+    return min(100.0, max(0.0, (at_ns - span[0]) / (span[1] - span[0]) * 100))
+
+
+class Tick(NamedTuple):
+    """A label of the time axis."""
+
+    x: float
+    text: str
+
+
+def time_ticks(span: Range, clock: Clock) -> list[Tick]:
+    """Return the labels of the time axis, at round times of the report's zone."""
+    since_s, until_s = span[0] / NS, span[1] / NS
+    step_s = next((step for step in _TICKS_S if (until_s - since_s) / step <= _MAX_TICKS), _TICKS_S[-1])
+    offset = clock.moment(span[0]).utcoffset()
+    shift_s = 0 if offset is None else int(offset.total_seconds())
+    first = math.ceil((since_s + shift_s) / step_s)
+    times = ((number * step_s - shift_s) * NS for number in range(first, first + _MAX_TICKS + 1))
+    found = [Tick(round(percent(at_ns, span), 2), clock.tick(at_ns, step_s)) for at_ns in times if at_ns <= span[1]]
+    return [tick for tick in found if 3 <= tick.x <= 97]
+
+
+# --- Lanes ------------------------------------------------------------------------------------------------------------
+
+
+@dataclass(slots=True)
+class Bar:
+    """A part of a lane, or a shade of the graphs. `kind` is a role, "lost" or "unrecorded"."""
+
+    kind: str
+    x: float
+    width: float
+    text: str
+    title: str
+
+
+def lane(
+    node: str, sessions: Iterable[RecordedPart], incidents: Iterable[ReportedIncident], span: Range, clock: Clock
+) -> list[Bar]:
+    """Return the roles of a node, and above them the times in which it took no part in the cluster."""
+    bars: list[Bar] = []
+    for session in sessions:
+        for role in stretches(tuple(session.roles.get(node, ())), session.until_ns):
+            kind = "unknown" if role.role is Role.UNREACHABLE else role.role.value
+            since_ns = max(role.since_ns, session.since_ns)
+            if role.until_ns > since_ns:
+                add_bar(bars, kind, (since_ns, role.until_ns), span, clock, _role_name(role.role))
+    for one in incidents:
+        if one.is_loss and one.incident.node == node:
+            add_bar(bars, "lost", (one.since_ns, one.end_ns), span, clock, one.cause_name)
+    return bars
+
+
+def add_bar(bars: list[Bar], kind: str, of: Range, span: Range, clock: Clock, name: str) -> None:
+    """Add a part of a lane, or extend the last one if it looks the same."""
+    x, end = percent(of[0], span), percent(of[1], span)
+    last = bars[-1] if bars else None
+    if last is not None and last.kind == kind and abs(x - last.x - last.width) < _MIN_WIDTH:
+        last.width = round(end - last.x, 2)
+        return
+    text = name if kind in ("leader", "lost") else ""
+    title = f"{name}, {clock.time(of[0])} to {clock.time(of[1])}, {span_text(of[1] - of[0])}"
+    bars.append(Bar(kind, round(min(x, 100 - _MIN_WIDTH), 2), round(max(end - x, _MIN_WIDTH), 2), text, title))
+
+
+def _role_name(role: Role) -> str:
+    match role:
+        case Role.LEADER:
+            return "leader"
+        case Role.FOLLOWER:
+            return "follower"
+        case Role.CANDIDATE:
+            return "candidate"
+        case Role.LEARNER:
+            return "learner"
+        case _:
+            return "unknown"
+
+
+# --- Graphs -----------------------------------------------------------------------------------------------------------
+
+
+@dataclass
+class Curve:
+    """A graph with its minimum and maximum per column, so that it shows every peak.
+
+    times_s: the times at which the exact value is needed; `values` has those that are known
+    """
+
+    span: Range
+    times_s: Sequence[float] = ()
+    values: dict[float, float] = field(default_factory=dict)
+    lowest: float = math.inf
+    highest: float = -math.inf
+    highest_at_ns: int = 0
+    _last_s: float = -math.inf
+
+    def __post_init__(self) -> None:
+        self._low, self._high = np.full(COLUMNS, np.inf), np.full(COLUMNS, -np.inf)
+        self._is_connected = np.zeros(COLUMNS, dtype=np.bool_)
+
+    def add(self, times_s: Array, values: Array, breaks_s: Array) -> None:
+        """Add samples, oldest first. A new line begins at each time in `breaks_s`, and after a long gap."""
+        since_s, until_s = self.span[0] / NS, self.span[1] / NS
+        is_within = (times_s >= since_s) & (times_s < until_s)
+        times_s, values = times_s[is_within], values[is_within]
+        if not len(times_s):
+            return
+        is_connected = np.diff(times_s, prepend=self._last_s) <= _MAX_GAP_S
+        is_connected &= ~np.isin(times_s, breaks_s)
+        self._last_s = float(times_s[-1])
+        columns = ((times_s - since_s) / (until_s - since_s) * COLUMNS).astype(np.int64)
+        is_first = np.isinf(self._low[columns]) & (np.diff(columns, prepend=-1) > 0)
+        self._is_connected[columns[is_first]] = is_connected[is_first]
+        np.minimum.at(self._low, columns, values)
+        np.maximum.at(self._high, columns, values)
+        self.lowest = min(self.lowest, float(values.min()))
+        peak = int(values.argmax())
+        if values[peak] > self.highest:
+            self.highest, self.highest_at_ns = float(values[peak]), int(times_s[peak] * NS)
+        for at_s in self.times_s:
+            last = int(np.searchsorted(times_s, at_s, side="right")) - 1
+            if last >= 0 and at_s - times_s[last] <= STATUS_PERIOD_S + 1:
+                self.values[at_s] = float(values[last])
+
+    def add_highest(self, other: "Curve") -> None:
+        """Show the higher value of both graphs in each column."""
+        self._is_connected &= other._is_connected | np.isinf(other._high)
+        self._is_connected |= np.isinf(self._high) & other._is_connected
+        self._low = self._high = np.maximum(self._high, other._high)
+        if other.highest > self.highest:
+            self.highest, self.highest_at_ns = other.highest, other.highest_at_ns
+
+    def path(self, top: float) -> str:
+        """Return the SVG path below this maximum."""
+        points, is_after_point = [], False
+        for column in np.flatnonzero(np.isfinite(self._low)).tolist():
+            x = (column + 0.5) / COLUMNS * GRAPH_WIDTH
+            joint = "L" if is_after_point and self._is_connected[column] else "M"
+            low, high = (GRAPH_HEIGHT * (1 - float(ends[column]) / top) for ends in (self._low, self._high))
+            points.append(f"{joint}{x:.1f} {low:.1f}" + (f"V{high:.1f}" if high < low - 0.05 else "h0.1"))
+            is_after_point = True
+        return "".join(points)
+
+
+class Curves:
+    """All graphs of a report. `times_s` are those for which the exact values are needed."""
+
+    def __init__(self, span: Range, times_s: Sequence[float]) -> None:
+        self._span = span
+        self._times_s = times_s
+        self._curves: dict[SeriesKey, Curve] = {}
+
+    def add(self, book: SeriesBook) -> None:
+        """Add the samples of these series."""
+        for key, series in book.items():
+            if key.kind not in ("rpc", "peer", "commit_rate") or key.stat not in ("p50", "p99", "value") or key.rpc:
+                continue
+            if key in self._curves or len(self._curves) < MAX_CURVES:
+                curve = self._curves.setdefault(key, Curve(self._span, self._times_s))
+                curve.add(series.times_s, series.values, series.breaks_s)
+
+    def of(self, kind: str) -> Iterator[tuple[SeriesKey, Curve]]:
+        """Yield the graphs of one kind as the leader reported them, or another gateway if no leader did."""
+        found = sorted((key.observer, key, curve) for key, curve in self._curves.items() if key.kind == kind)
+        return ((key, curve) for observer, key, curve in found if observer == found[0][0] and curve.highest >= 0)
+
+
+class Graph(NamedTuple):
+    """One graph: its name, notes about it, its path, and the labels of its axis from top to bottom."""
+
+    name: str
+    notes: Sequence[str]
+    path: str
+    labels: Sequence[str]
+
+
+def graph(name: str, notes: Sequence[str], curve: Curve, text: Callable[[float], str]) -> Graph:
+    """Draw a curve and its axis."""
+    top = _round_up(1.2 * curve.highest)
+    highest, middle = text(top), text(top / 2)
+    value, _space, unit = middle.rpartition(NO_BREAK_SPACE)
+    return Graph(name, notes, curve.path(top), [highest, value if highest.endswith(unit) else middle, "0"])
+
+
+def _round_up(highest: float) -> float:
+    if not (highest > 0 and math.isfinite(highest)):
+        return 1.0
+    magnitude = 10.0 ** math.floor(math.log10(highest))
+    return next(step * magnitude for step in _ROUND if step * magnitude >= highest * 0.999_999)

@@ -1,0 +1,168 @@
+"""Where exported events come from: a journal or recording, and the events in memory that are not saved there yet.
+
+The window and the command line use the same source for a live cluster, a replay and a file.
+"""
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Final, TypeVar
+
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.journal.bulk_reader import BLOCK, Passage, RecordedMessage, RecordingCounts, snapshot
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.journal.recording import opened
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.event_filter import EventFilter, Finder, finds_event
+from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.monitor.cluster_source import ClusterSource
+
+T = TypeVar("T")
+
+EVERYTHING: Final = EventFilter()
+"""The filter that selects all events."""
+
+
+@dataclass(frozen=True)
+class EventSource:
+    """A file, events in memory, or both.
+
+    path:      the journal or recording; None if all events are in memory
+    unsaved:   events in memory, oldest first; those that are in the file by now are skipped
+    first_unsaved: the number of the first of them; the others follow without a gap
+    state:     the current state of a live cluster; None if the file has it
+    cluster, addresses: name and gateways of the cluster; empty if the file has them
+    gone:      number of older events that were dropped, if they were only in memory
+    """
+
+    path: Path | None
+    unsaved: Sequence[Event] = field(default=(), repr=False)
+    first_unsaved: int = 0
+    state: ClusterState | None = field(default=None, repr=False)
+    cluster: str = ""
+    addresses: tuple[str, ...] = ()
+    gone: int = 0
+
+    @contextmanager
+    def open(self, chosen: EventFilter) -> Iterator["SourceReader"]:
+        """Open the source for one thread. What is recorded in the meantime is not read.
+
+        Raises `RecordingError` and `PatternError`.
+        """
+        with ExitStack() as stack:
+            reader, end = None, 0
+            if self.path is not None:
+                reader = stack.enter_context(opened(self.path))
+                stack.enter_context(snapshot(reader))
+                end = reader.end_event()
+            finder = Finder(chosen)
+            unsaved = [
+                event for event in self.unsaved[max(0, end - self.first_unsaved) :] if _matches(chosen, finder, event)
+            ]
+            yield SourceReader(self, reader, chosen, unsaved)
+
+
+class SourceReader:
+    """Counts and reads the selected events of an open source. Its methods raise the errors of `EventSource.open`.
+
+    `reader` is None if the source has no file.
+    """
+
+    def __init__(
+        self, source: EventSource, reader: JournalReader | None, chosen: EventFilter, unsaved: Sequence[Event]
+    ) -> None:
+        self.source = source
+        self.reader = reader
+        self.chosen = chosen
+        self._file_events = None if reader is None else Passage(reader, chosen)
+        self._unsaved = unsaved
+
+    def count_events(self) -> Iterator[RecordingCounts]:
+        """Yield growing counts per event type. The last one is the total."""
+        counted = RecordingCounts({}, None, None)
+        if self._file_events is not None:
+            for counted in self._file_events.count():
+                yield counted
+        by_type = Counter(event.type for event in self._unsaved)
+        yield _add_counts(counted, by_type, [event.at_ns for event in self._unsaved])
+
+    def events(self) -> Iterator[list[Event]]:
+        """Yield the events in blocks, oldest first. A block can be empty."""
+        if self._file_events is not None:
+            yield from self._file_events.events()
+        yield from _blocks(self._unsaved)
+
+    def recorded(self) -> Iterator[Sequence[Event | RecordedMessage]]:
+        """Yield the events like `events`, but without decoding recorded ones that are only a received message."""
+        if self._file_events is not None:
+            yield from self._file_events.recorded()
+        yield from _blocks(self._unsaved)
+
+    def count_observations(self) -> Iterator[RecordingCounts]:
+        """Yield growing counts per kind of observation. The last one is the total."""
+        counted = RecordingCounts({}, None, None)
+        if self._file_events is not None:
+            for counted in self._file_events.count_observations():
+                yield counted
+        observations = _observations_of(self._unsaved)
+        by_kind = Counter(observation.kind.value for observation in observations)
+        yield _add_counts(counted, by_kind, [observation.received_ns for observation in observations])
+
+    def observations(self) -> Iterator[list[Observation]]:
+        """Yield the observations in blocks, oldest first.
+
+        In memory there are only events, so observations that caused no event are missing from that part.
+        """
+        if self._file_events is not None:
+            yield from self._file_events.observations()
+        yield from _blocks(_observations_of(self._unsaved))
+
+
+def source_of(cluster: ClusterSource) -> EventSource:
+    """Return the source for what a window shows: a whole recording, or a live cluster up to now.
+
+    Call it in the event loop's thread.
+    """
+    target, history, recording, log = cluster.target, cluster.history, cluster.recording, cluster.log
+    addresses = tuple(str(address) for address in target.addresses)
+    if history is None or (recording is not None and not history.exists()):
+        events = log.events(log.first)
+        return EventSource(None, events, log.first, cluster.state, target.name, addresses, gone=log.dropped)
+    if recording is None:
+        # A replay shows the state at another time, so the state at the end is read from the file.
+        return EventSource(history, cluster=target.name, addresses=addresses)
+    first = max(log.first, recording.last_event + 1)
+    return EventSource(history, log.events(first), first, cluster.state, target.name, addresses)
+
+
+def _matches(chosen: EventFilter, finder: Finder, event: Event) -> bool:
+    return (
+        chosen.admits_type(event.type)
+        and chosen.admits_names(event.node, event.observer)
+        and chosen.admits_time(event.at_ns)
+        and finds_event(finder, event)
+    )
+
+
+def _observations_of(events: Sequence[Event]) -> list[Observation]:
+    """Return the observation behind each event, without repetitions."""
+    observations: list[Observation] = []
+    for event in events:
+        if not observations or event.observation is not observations[-1]:
+            observations.append(event.observation)
+    return observations
+
+
+def _add_counts(in_file: RecordingCounts, unsaved: Counter[str], times_ns: Sequence[int]) -> RecordingCounts:
+    return RecordingCounts(
+        dict(Counter(in_file.by_type) + unsaved),
+        times_ns[0] if in_file.first_ns is None and times_ns else in_file.first_ns,
+        times_ns[-1] if times_ns else in_file.last_ns,
+    )
+
+
+def _blocks(items: Sequence[T]) -> Iterator[list[T]]:
+    for at in range(0, len(items), BLOCK):
+        yield list(items[at : at + BLOCK])

@@ -1,0 +1,47 @@
+"""Decides which recorded data is too old, although the clock may be wrong now, or may have been wrong before.
+
+The length of a recorded span comes from a monotonic clock, so it is right even if its date is not. A date counts only
+after an hour was recorded that agrees with it. That hour can consist of many short runs.
+"""
+
+from collections.abc import Sequence
+from typing import Final, NamedTuple
+
+from helios_desktop.core.model.timestamps import NS
+
+CONFIRMATION_NS: Final = 3_600 * NS
+
+
+class Span(NamedTuple):
+    """A part of one run, with the times that were recorded.
+
+    correction_ns: by how much the clock was changed afterwards, while the same process was recording
+    """
+
+    begin_ns: int
+    end_ns: int
+    correction_ns: int = 0
+
+
+def count_expired(spans: Sequence[Span], now_ns: int, age_s: float) -> int:
+    """Return how many of the first spans are older than `age_s`. `spans` are in the order of their recording.
+
+    A span never expires before an earlier one. A span with a date in the future expires with the next one.
+    """
+    # What the time is at least, according to the system's clock and to each span of the last recorded hour.
+    estimates, recorded_ns = [now_ns], 0
+    for span in reversed(spans):
+        estimates.append(span.end_ns + recorded_ns)
+        recorded_ns += max(0, span.end_ns - span.begin_ns)
+        if recorded_ns >= CONFIRMATION_NS:
+            break
+    limit_ns, future_ns = min(estimates) - age_s * NS, max(estimates)
+    count = 0
+    for number, span in enumerate(spans, 1):
+        # The correction may have been the error, so the later of both dates counts.
+        end_ns = span.end_ns + max(0, span.correction_ns)
+        if end_ns < limit_ns:
+            count = number
+        elif end_ns <= future_ns:
+            break
+    return count

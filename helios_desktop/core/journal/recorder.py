@@ -1,0 +1,176 @@
+"""Records a monitor into a journal, and adds notes to files that this process does not record.
+
+The event loop calls `Recorder`, which never waits for the disk: a separate thread writes (`writer_thread.py`).
+"""
+
+import asyncio
+import logging
+import sqlite3
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager, suppress
+from pathlib import Path
+from typing import Final
+
+from helios_desktop.core.journal import notes as rows
+from helios_desktop.core.journal.database import BUSY_S, FAILURES, is_damage, open_journal, reason_of
+from helios_desktop.core.journal.notes import Note, PutNote, RemoveNote
+from helios_desktop.core.journal.recording import RecordingError, check_recording, unreadable
+from helios_desktop.core.journal.retention import Retention, RetentionLimits
+from helios_desktop.core.journal.writer import Checkpoint, NewRun
+from helios_desktop.core.journal.writer_thread import (
+    BATCH_INTERVAL_S,
+    MAX_BYTES,
+    Opening,
+    RecorderRun,
+    RecordingStatus,
+    WriteQueue,
+    WriterThread,
+)
+from helios_desktop.core.model.event import RecordedObservation
+from helios_desktop.core.system.root import check_opened, resolve_output
+
+_log = logging.getLogger(__name__)
+
+CHECKPOINT_EVERY: Final = 2_500
+"""Number of observations between two checkpoints: at most this many must be folded to reach any point in time."""
+CLOSING_S: Final = 10.0
+
+
+class Recorder:
+    """Records into one file, from `open` to `close`. All calls belong to the event loop.
+
+    Observations that cannot be written wait in memory. If the memory limit is reached, they become a gap. The writer's
+    thread calls `limits` each time, so that changed settings apply immediately.
+    """
+
+    def __init__(
+        self,
+        path: Path,
+        run: RecorderRun,
+        *,
+        limits: Callable[[], RetentionLimits] = RetentionLimits,
+        connect: Callable[[Path], sqlite3.Connection] = open_journal,
+        max_waiting_bytes: int = MAX_BYTES,
+    ) -> None:
+        self.path = path
+        self.started_ns = run.started_ns
+        self._queue = WriteQueue(max_waiting_bytes)
+        self._writer_thread = WriterThread(path, run, self._queue, Retention(path, limits), connect)
+        self._thread: threading.Thread | None = None
+        self._since_checkpoint = 0
+
+    async def open(self) -> Opening:
+        """Open the file, or create it. `first_event` is valid afterwards. If the result is BUSY, make no more calls.
+
+        If it is FAILED, recording begins as soon as the disk can be used, with everything that waits.
+        """
+        loop = asyncio.get_running_loop()
+        opened: asyncio.Future[Opening] = loop.create_future()
+
+        def set_result(how: Opening) -> None:
+            if not opened.done():
+                opened.set_result(how)
+
+        def report(how: Opening) -> None:
+            with suppress(RuntimeError):  # the event loop was closed
+                loop.call_soon_threadsafe(set_result, how)
+
+        self._thread = threading.Thread(target=self._writer_thread.run, args=(report,), name="journal", daemon=True)
+        self._thread.start()
+        return await opened
+
+    @property
+    def first_event(self) -> int:
+        """The number for the first event of the monitor: larger than any in the journal."""
+        return self._writer_thread.first_event
+
+    @property
+    def status(self) -> RecordingStatus:
+        """What is on the disk. It is a new object after each change."""
+        return self._writer_thread.status
+
+    @property
+    def lost(self) -> int:
+        """How many observations were dropped."""
+        return self._queue.lost
+
+    @property
+    def wants_checkpoint(self) -> bool:
+        """Whether to call `put_checkpoint` now, after the last observation that was recorded."""
+        is_due = self._since_checkpoint >= CHECKPOINT_EVERY or self._writer_thread.needs_checkpoint
+        return is_due and not self._queue.is_losing
+
+    def record(self, *recorded: RecordedObservation) -> None:
+        """Record observations, oldest first, with the events that they reported and the numbers of these."""
+        lost = self._queue.lost
+        self._queue.put(recorded)
+        self._since_checkpoint += len(recorded)
+        if self._queue.lost != lost:
+            if not self._writer_thread.needs_checkpoint:
+                _log.error("observations cannot be recorded: %s", self._queue.reason)
+            self._writer_thread.needs_checkpoint = True
+
+    def put_checkpoint(self, checkpoint: Checkpoint) -> None:
+        """Store the state after everything recorded so far. Does nothing while observations are being dropped."""
+        if self._queue.is_losing:
+            return
+        self._since_checkpoint = 0
+        self._writer_thread.needs_checkpoint = False
+        self._queue.put_checkpoint(checkpoint)
+
+    def begin_run(self, run: NewRun, checkpoint: Checkpoint) -> None:
+        """Continue with this state in a new run, because times within a run never decrease."""
+        self._since_checkpoint = 0
+        self._queue.put_run(run, checkpoint)
+
+    def put_note(self, note: Note) -> None:
+        """Save a note. It replaces the one with the same id."""
+        self._queue.put_note(PutNote(note))
+
+    def remove_note(self, note_id: int) -> None:
+        """Delete a note."""
+        self._queue.put_note(RemoveNote(note_id))
+
+    async def flush(self) -> None:
+        """Wait until everything that was recorded so far is on the disk, unless it cannot be written now."""
+        end = self._queue.written + self._queue.waiting
+        self._queue.wake()
+        while self._queue.written < end and self.status.is_recording:  # noqa: ASYNC110 - another thread writes
+            await asyncio.sleep(BATCH_INTERVAL_S)
+
+    async def close(self) -> int:
+        """Write everything that waits, and return how many observations were lost in all. Takes at most `CLOSING_S`."""
+        self._queue.close_gap()
+        if self._thread is not None:
+            self._writer_thread.stop()
+            await asyncio.to_thread(self._thread.join, CLOSING_S)
+        return self._queue.lost + self._queue.waiting
+
+
+def add_note(path: Path, note: Note) -> None:
+    """Save a note. It replaces the one with the same id. Waits up to `BUSY_S` for a writer. Raises `RecordingError`."""
+    with _writing(path) as connection:
+        rows.put(connection, note)
+
+
+def remove_note(path: Path, note_id: int) -> None:
+    """Delete a note. Waits and raises like `add_note`."""
+    with _writing(path) as connection:
+        rows.remove(connection, note_id)
+
+
+@contextmanager
+def _writing(path: Path) -> Iterator[sqlite3.Connection]:
+    check_recording(path)
+    try:
+        resolved = resolve_output(path)
+        connection = sqlite3.connect(f"{resolved.as_uri()}?mode=rw", uri=True, timeout=BUSY_S)
+        check_opened(connection, resolved)
+        with closing(connection), connection:
+            yield connection
+    except FAILURES as error:
+        if is_damage(error):
+            raise unreadable(path, error) from error
+        sentence = f"Note not saved in {path}: {reason_of(error)}. Save a copy of the recording in a writable folder."
+        raise RecordingError(sentence) from error

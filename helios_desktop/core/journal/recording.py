@@ -1,0 +1,446 @@
+"""Opens recordings with an error message for everything that can be wrong, creates new ones, and reads their manifest.
+
+A recording is one complete SQLite file that is no longer written, with a manifest that describes it. A new one is
+written under a temporary name. `core/recordings/saving.py` decides what is in it, since that may need a fold.
+"""
+
+import os
+import shlex
+import sqlite3
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import closing, contextmanager
+from dataclasses import dataclass
+from itertools import pairwise
+from pathlib import Path
+from typing import Final
+
+import msgspec
+from msgspec import Struct
+from msgspec.structs import replace
+
+from helios_desktop.core.journal.database import (
+    FAILURES,
+    PARTS,
+    PRIMARY_CODE,
+    RECORDING_SUFFIX,
+    WAL_SUFFIX,
+    DamagedError,
+    Failure,
+    SeparateWalError,
+    beside,
+    damage_reason,
+    has_put_back,
+    is_damage,
+    is_locked,
+    move_existing,
+    open_recording,
+    open_to_read,
+    reason_of,
+    remove,
+)
+from helios_desktop.core.journal.reader import JournalReader, RunRow
+from helios_desktop.core.journal.schema import AlteredSchemaError, SchemaError
+from helios_desktop.core.journal.writer import Writer
+from helios_desktop.core.model.observation import Int64
+from helios_desktop.core.model.timestamps import NS
+
+MANIFEST: Final = "manifest"
+"""Its key in `meta`. A journal has no manifest, because it grows."""
+ANONYMISED: Final = "anonymised"
+"""The key in `meta` of recordings with invented host names and addresses."""
+BETWEEN_RUNS: Final = "not recording"
+"""The reason of a gap between two runs. Programs read it, so it never changes."""
+_FILE_KEYS: Final = frozenset({MANIFEST, "indexed"})
+"""Files of version 1 have the second one."""
+LET_GO: Final = "let go"
+"""The reason of a gap that retention left within a run. Programs read it, so it never changes."""
+_encode: Final = msgspec.json.Encoder().encode
+_HEADER_BYTES: Final = 100
+_MAGIC: Final = b"SQLite format 3\x00"
+
+
+class MissingSpan(Struct, frozen=True):
+    """A period of which nothing, or not everything, was recorded. At least `lost` observations are missing."""
+
+    since_ns: Int64
+    until_ns: Int64
+    reason: str
+    lost: int = 0
+
+
+class Manifest(Struct, frozen=True):
+    """Facts about a recording or a journal at one point in time.
+
+    format:        version of the tables
+    cluster, environment: names, "" if unknown
+    sources:       addresses of the gateways, without secrets
+    observers:     names of the gateways that reported something
+    first_ns, last_ns: when the first and the last observation were received, None if there are none
+    gaps:          missing periods, oldest first
+    notes:         number of bookmarks and notes
+    program:       the version that wrote it; for a journal, in its last run
+    created_ns:    when it was saved; for a journal, when its first run began
+    is_anonymised: host names and addresses are invented
+    """
+
+    format: int
+    cluster: str
+    environment: str
+    sources: tuple[str, ...]
+    observers: tuple[str, ...]
+    first_ns: Int64 | None
+    last_ns: Int64 | None
+    observations: int
+    events: int
+    gaps: tuple[MissingSpan, ...]
+    notes: int
+    program: str
+    created_ns: Int64
+    is_anonymised: bool = False
+
+
+_decode: Final = msgspec.json.Decoder(Manifest).decode
+
+
+def read_manifest(reader: JournalReader) -> Manifest:
+    """Return the stored manifest of a recording with the current number of notes, or the current facts about a journal.
+
+    Raises `sqlite3.Error`.
+    """
+    stored = decode_manifest(reader.meta().get(MANIFEST, ""))
+    if stored is not None:
+        return replace(stored, notes=len(reader.notes()))
+    return find_manifest(reader)
+
+
+def find_manifest(reader: JournalReader) -> Manifest:
+    """Compute the manifest from the tables."""
+    meta, runs, extent = reader.meta(), reader.runs(), reader.extent()
+    with reader.snapshot() as blocks:
+        facets = {facet for block in blocks for facet, count in zip(block.facets, block.counts, strict=True) if count}
+    (version,) = reader.connection.execute("PRAGMA user_version").fetchone()
+    return Manifest(
+        version,
+        meta.get("cluster", ""),
+        meta.get("environment", ""),
+        tuple(meta.get("sources", "").split()),
+        tuple(sorted({facet.observer for facet in facets if facet.observer})),
+        extent.first_ns,
+        extent.last_ns,
+        extent.observations,
+        extent.events,
+        _missing_spans(reader, runs),
+        len(reader.notes()),
+        runs[-1].program if runs else "",
+        runs[0].started_ns if runs else 0,
+        is_anonymised=ANONYMISED in meta,
+    )
+
+
+def cluster_meta(meta: Mapping[str, str]) -> dict[str, str]:
+    """Return the facts about the cluster from `meta`, without those about the file."""
+    return {key: value for key, value in meta.items() if key not in _FILE_KEYS}
+
+
+def decode_manifest(stored: str) -> Manifest | None:
+    """Return a stored manifest, None if it is invalid or in a format of a later version."""
+    try:
+        return _decode(stored)
+    except msgspec.MsgspecError:
+        return None
+
+
+def encoded(manifest: Manifest) -> str:
+    """Return the manifest as it is stored in `meta`."""
+    return _encode(manifest).decode()
+
+
+def _missing_spans(reader: JournalReader, runs: Sequence[RunRow]) -> tuple[MissingSpan, ...]:
+    gaps = reader.gaps()
+    spans = [MissingSpan(gap.since_ns, gap.until_ns, gap.reason, gap.lost) for gap in gaps]
+    begins = {run.first_seq for run in runs}
+    with reader.snapshot() as blocks:
+        for before, after in pairwise(blocks):
+            if before.last_seq + 1 == after.first_seq and after.first_seq not in begins:
+                continue
+            run = next((run for run in runs if before.last_seq < run.first_seq <= after.first_seq), None)
+            if run is None:
+                # Retention deletes everything between two checkpoints.
+                spans.append(MissingSpan(before.last_ns, after.first_ns, LET_GO))
+                continue
+            # If the clock was set, no time is missing. If the previous run was killed, a gap already covers this time.
+            is_covered = any(gap.covers(before.last_ns, max(before.last_ns, run.started_ns)) for gap in gaps)
+            # In a merged recording, one recorder can follow another that it ran beside. Both have a tick per second.
+            is_seamless = run.started_ns <= before.last_ns and after.first_ns - before.last_ns <= NS
+            if run.clock_change_ns is None and after.first_ns > before.last_ns and not (is_covered or is_seamless):
+                spans.append(MissingSpan(before.last_ns, after.first_ns, BETWEEN_RUNS))
+    return tuple(sorted(spans, key=lambda span: span.since_ns))
+
+
+class RecordingError(Exception):
+    """One or two whole sentences for the user: which file, what is wrong, what to do.
+
+    is_damaged: `core/recordings/saving.py` can make a new recording from what is still readable
+    """
+
+    def __init__(self, sentence: str, *, is_damaged: bool = False) -> None:
+        super().__init__(sentence)
+        self.is_damaged = is_damaged
+
+
+class NothingRecordedError(RecordingError):
+    """There is no data in the requested time range."""
+
+
+class CancelledError(Exception):
+    """The user cancelled. The unfinished file was deleted."""
+
+
+def open_reader(path: Path) -> JournalReader:
+    """Open a recording or a journal. Raises `RecordingError`. Some damage shows only when the rows are read."""
+    try:
+        _check_header(path)
+        reader = JournalReader(path)
+        try:
+            _check_tables(reader)
+        except BaseException:
+            reader.close()
+            raise
+    except FAILURES as error:
+        raise unreadable(path, error) from error
+    return reader
+
+
+def check_recording(path: Path) -> None:
+    """Raise `RecordingError` if the file cannot be opened."""
+    open_reader(path).close()
+
+
+def unreadable(path: Path, error: Failure) -> RecordingError:
+    """Return the error for a file that could not be read."""
+    command = f"helios-desktop trim {shlex.quote(str(path))} --recover --out {_recovered_name(path)}"
+    if is_damage(error):
+        sentence = f"{path} is damaged ({damage_reason(error)}). Save what can still be read: {command}"
+        return RecordingError(sentence, is_damaged=True)
+    if isinstance(error, AlteredSchemaError):
+        return RecordingError(f"Cannot open {path}: {reason_of(error)}. Save what can still be read: {command}")
+    if isinstance(error, FileNotFoundError):
+        return RecordingError(f"{path} not found. Check whether it was moved or renamed.")
+    if isinstance(error, IsADirectoryError):
+        return RecordingError(f"{path} is a folder. Choose a recording, a file named *.helios.")
+    if isinstance(error, SeparateWalError):
+        sentence = (
+            f"Cannot open {path}: {reason_of(error)}. "
+            f"Copy it together with {path.name}{WAL_SUFFIX} to a writable folder."
+        )
+        return RecordingError(sentence)
+    if isinstance(error, SchemaError):
+        sentence = "Cannot open {path}: {cause}. Open it with the program that wrote it."
+    elif isinstance(error, PermissionError):
+        sentence = f"Cannot open {path}: permission denied. Ask its owner for read permission, or open a copy."
+        return RecordingError(sentence)
+    else:
+        sentence = "Cannot read {path}: {cause}. Check whether its disk is connected, then try again."
+    return RecordingError(sentence.format(path=path, cause=reason_of(error)))
+
+
+def _recovered_name(path: Path) -> str:
+    """Return a name for the recovered recording, quoted for a shell."""
+    return shlex.quote(f"{path.stem}-recovered{RECORDING_SUFFIX}")
+
+
+def nothing_readable(path: Path) -> RecordingError:
+    """Return the error for a damaged file without any readable observation."""
+    command = f"sqlite3 {shlex.quote(str(path))} .recover | sqlite3 {_recovered_name(path)}"
+    sentence = (
+        f"{path} is damaged, and no observation in it can be read. The sqlite3 shell from sqlite.org may repair it: "
+        f"{command}"
+    )
+    return RecordingError(sentence)
+
+
+@contextmanager
+def reading(path: Path) -> Iterator[None]:
+    """Within this context, errors from damage are raised as `RecordingError` for this file. Others are not changed."""
+    try:
+        yield
+    except FAILURES as error:
+        if is_damage(error):
+            raise unreadable(path, error) from error
+        if _is_content_error(error):
+            raise unreadable(path, DamagedError(str(error))) from error
+        raise
+    except (msgspec.MsgspecError, ValueError, TypeError, OverflowError) as error:
+        # SQLite accepts values of any type in any column.
+        raise unreadable(path, DamagedError("it has invalid text")) from error
+
+
+@contextmanager
+def opened(path: Path) -> Iterator[JournalReader]:
+    """Open a recording or a journal as a context. All errors in it, also later ones, are raised as `RecordingError`."""
+    try:
+        with open_reader(path) as reader, reading(path):
+            yield reader
+    except FAILURES as error:
+        raise unreadable(path, error) from error
+
+
+def _is_content_error(error: Failure) -> bool:
+    """Return whether the contents caused the error: the statements are correct, so what they read must be wrong."""
+    return getattr(error, "sqlite_errorcode", 0) & PRIMARY_CODE in {sqlite3.SQLITE_ERROR, sqlite3.SQLITE_CONSTRAINT}
+
+
+def unwritable(path: Path, error: Failure) -> RecordingError:
+    """Return the error for a recording that could not be written."""
+    if is_damage(error) or _is_content_error(error):
+        sentence = f"Cannot write {path}: its source is damaged. Recover that first: helios-desktop trim --recover"
+        return RecordingError(sentence)
+    sentence = (
+        f"Cannot write {path}: {reason_of(error)}. Choose another folder, or free some disk space, and try again."
+    )
+    return RecordingError(sentence)
+
+
+def copy_whole(source: Path, target: Path) -> None:
+    """Copy a recording or a journal, which may be written meanwhile, with its log into one new file.
+
+    Damaged pages are copied as they are. Raises `sqlite3.Error` and OSError.
+    """
+    with closing(open_to_read(source)) as connection, closing(sqlite3.connect(target)) as copy:
+        connection.backup(copy)
+        copy.execute("PRAGMA journal_mode = DELETE")
+
+
+class Progress:
+    """Reports the progress of a long call of `total` steps. `advance` raises `CancelledError` if the user cancelled."""
+
+    def __init__(self, total: int, progress: Callable[[float], None], is_cancelled: Callable[[], bool]) -> None:
+        self.done = 0
+        self._total = max(1, total)
+        self._progress = progress
+        self._is_cancelled = is_cancelled
+
+    def advance(self, count: int) -> None:
+        """Report that `count` more steps are done."""
+        if self._is_cancelled():
+            raise CancelledError
+        self.done += count
+        self._progress(min(1.0, self.done / self._total))
+
+    def finish(self) -> None:
+        """Report that everything is done."""
+        self._progress(1.0)
+
+
+@dataclass(frozen=True)
+class NewFile:
+    """A recording that is being created: its temporary path, and the connection that writes it."""
+
+    path: Path
+    connection: sqlite3.Connection
+
+    def pack(self, step: Callable[[int], None]) -> None:
+        """Compress everything for good. `step` is called with 0 regularly; it may raise to cancel."""
+        writer = Writer(self.connection)
+        while writer.pack(is_ending=True):
+            step(0)
+
+    def finish(self, program: str, now_ns: int) -> Manifest:
+        """Write the manifest."""
+        with closing(JournalReader(self.path)) as reader:
+            manifest = replace(find_manifest(reader), program=program, created_ns=now_ns)
+        with self.connection:
+            self.connection.execute("INSERT OR REPLACE INTO meta VALUES (?, ?)", (MANIFEST, encoded(manifest)))
+        return manifest
+
+
+@contextmanager
+def new_recording(target: Path) -> Iterator[NewFile]:
+    """Create a recording that replaces `target` at the end. After an error, nothing is left of it.
+
+    The caller commits. Raises `RecordingError` if it cannot be written, or if another process is recording there.
+    """
+    unfinished = beside(target, ".part")
+    try:
+        _refuse_folder(target)
+        _refuse_locked(target)
+        with closing(open_recording(unfinished)) as connection:
+            # After any error the file is deleted, so it needs no rollback, and no sync before it is complete.
+            connection.execute("PRAGMA journal_mode = OFF")
+            connection.execute("PRAGMA synchronous = OFF")
+            yield NewFile(unfinished, connection)
+        _sync(unfinished)
+        _replace(unfinished, target)
+    except FAILURES as error:
+        raise unwritable(target, error) from error
+    finally:
+        remove(unfinished)
+
+
+def _refuse_locked(path: Path) -> None:
+    """Raise `RecordingError` if another process is recording into this file."""
+    if is_locked(path):
+        raise RecordingError(f"{path} is being written by another process. Choose another file name or folder.")
+
+
+def _replace(new: Path, target: Path) -> None:
+    """Rename the new file to `target`, and delete what was there, including the files that SQLite kept beside it."""
+    # A single file is replaced in one step. If it has a log, move both away first, so that they stay together.
+    old = move_existing(target) if any(Path(f"{target}{ending}").exists() for ending in PARTS[:-1]) else None
+    try:
+        new.replace(target)
+    except OSError:
+        if old is not None:
+            has_put_back(old, target)
+        raise
+    if old is not None:
+        remove(old)
+
+
+def _refuse_folder(target: Path) -> None:
+    if target.is_dir():
+        raise RecordingError(f"{target} is a folder. Add a file name.")
+
+
+def _sync(path: Path) -> None:
+    with path.open("rb+") as file:
+        os.fsync(file.fileno())
+
+
+def _check_header(path: Path) -> None:
+    """Raise a different error for each kind of file that SQLite reports in the same way."""
+    with path.open("rb") as file:
+        header = file.read(_HEADER_BYTES)
+    if not header:
+        raise RecordingError(f"{path} is empty. Choose a recording, a file named *.helios.")
+    if not header.startswith(_MAGIC):
+        raise RecordingError(f"{path} is not a Helios Desktop recording. Choose a recording, a file named *.helios.")
+    log, size = Path(f"{path.resolve()}{WAL_SUFFIX}"), path.stat().st_size
+    is_logged, is_one_page = header[18:19] == b"\x02", size == int.from_bytes(header[16:18])
+    if is_logged and is_one_page and header[68:72] == bytes(4) and not log.exists():
+        # If a recorder is killed early, everything is still in the log, even the application id.
+        raise RecordingError(f"{path} is empty without {log.name}, which was beside it. Copy that to the same folder.")
+    if len(header) < _HEADER_BYTES or size < _min_size(header):
+        raise DamagedError("its end is missing")
+
+
+def _min_size(header: bytes) -> int:
+    """Return the least valid size in bytes (SQLite, "Database File Format"), 0 for a journal, which can have a log."""
+    page_size = int.from_bytes(header[16:18])
+    is_logged, is_count_valid = header[18] != 1, header[24:28] == header[92:96]
+    # 64 KiB is stored as 1, since two bytes cannot hold it.
+    size = (page_size if page_size > 1 else 65_536) * int.from_bytes(header[28:32])
+    return 0 if is_logged or not is_count_valid else size
+
+
+def _check_tables(reader: JournalReader) -> None:
+    """Read a little of each table that is always needed."""
+    try:
+        reader.extent()
+        reader.runs()
+        reader.meta()
+    except sqlite3.OperationalError as error:
+        if not is_damage(error) and error.sqlite_errorcode == sqlite3.SQLITE_ERROR:
+            is_missing = str(error).startswith("no such table")
+            raise DamagedError("a table is missing" if is_missing else str(error)) from error
+        raise

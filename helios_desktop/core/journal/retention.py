@@ -1,0 +1,267 @@
+"""Deletes old observations from a journal: by age, by size, and if the disk is nearly full.
+
+A journal is deleted in segments, from one checkpoint to the next, so that every later point in time can still be
+reached.
+"""
+
+import logging
+import shutil
+import sqlite3
+import time
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from itertools import pairwise
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+from helios_desktop.core.journal.age import Span, count_expired
+from helios_desktop.core.journal.database import LowDiskSpaceError
+from helios_desktop.core.model.timestamps import NS
+
+_log = logging.getLogger(__name__)
+
+GIB: Final = 1024**3
+DAY_S: Final = 86_400.0
+PAGES_PER_STEP: Final = 1_000
+SPARE_PAGES: Final = 1_000
+"""Number of empty pages that stay in the file. New rows use them, so that the file neither shrinks nor grows."""
+DISK_CHECK_INTERVAL_NS: Final = 5_000_000_000
+LOG_INTERVAL_NS: Final = 3_600 * NS
+"""A full journal loses a segment every few minutes, so each reason is logged only this often."""
+NOTE_MARGIN_NS: Final = 60 * NS
+"""This much before and after a note is kept with it."""
+_STATES: Final = (
+    "SELECT json_group_array(json_array(seq, at_ns, event, is_kept, run)) FROM ("
+    "SELECT seq, at_ns, next_event AS event, run, 1 AS is_kept FROM checkpoint "
+    "UNION ALL SELECT first_seq - 1, started_ns, first_event, id, 0 FROM run ORDER BY 1, 4, 5)"
+)
+_NOTES: Final = "SELECT json_group_array(json_array(at_ns, coalesce(until_ns, at_ns), coalesce(event, -1))) FROM note"
+_State = tuple[int, int, int, int, int]
+_Note = tuple[int, int, int]
+_states: Final = msgspec.json.Decoder(list[_State]).decode
+_notes: Final = msgspec.json.Decoder(list[_Note]).decode
+
+
+@dataclass(frozen=True)
+class Segment:
+    """Observations with numbers in (after_seq, until_seq].
+
+    has_checkpoint: it begins at a checkpoint, otherwise at the start of a run
+    ends_run:       the next segment belongs to another run, which may have begun much later
+    share:          its part of all observations, from 0 to 1
+    has_note:       there is a note in it or near it
+    run:            the id of its run
+    """
+
+    after_seq: int
+    until_seq: int
+    begin_ns: int
+    end_ns: int
+    has_checkpoint: bool
+    ends_run: bool
+    share: float
+    has_note: bool
+    run: int
+
+
+@dataclass(frozen=True)
+class RetentionLimits:
+    """The maximum age and size of a journal, and the minimum free disk space, below which nothing is written."""
+
+    age_s: float = 7 * DAY_S
+    size_bytes: int = 2 * GIB
+    free_bytes: int = GIB
+
+
+def free_bytes(folder: Path) -> int:
+    """Return the free disk space of a folder in bytes. Raises OSError."""
+    return shutil.disk_usage(folder).free
+
+
+class Retention:
+    """Deletes the oldest data in small steps. All calls belong to the thread that owns the connection.
+
+    limits: returns the current limits; it is called in that thread each time
+    """
+
+    def __init__(
+        self,
+        path: Path,
+        limits: Callable[[], RetentionLimits],
+        free: Callable[[Path], int] = free_bytes,
+        now_ns: Callable[[], int] = time.time_ns,
+    ) -> None:
+        self._path = path
+        self._limits = limits
+        self._free = free
+        self._now_ns = now_ns
+        self._asked_ns: int | None = None
+        self._is_short = self._is_lacking = False
+        self._can_help = True
+        self._logged_ns: dict[str, int] = {}
+
+    def check_free_space(self, connection: sqlite3.Connection) -> None:
+        """Raise `LowDiskSpaceError` if the free disk space is below the limit, and deleting old data would not help.
+
+        Checks the disk every few seconds. Raises OSError if the folder is missing, and `sqlite3.Error`.
+        """
+        now_ns = self._now_ns()
+        if self._asked_ns is None or not 0 <= now_ns - self._asked_ns < DISK_CHECK_INTERVAL_NS:
+            self._is_short = self._free(self._path.parent) < self._limits().free_bytes
+            self._asked_ns = now_ns
+            if self._is_short:
+                # Check this here too: without writing there are no steps, and deleting may help by now.
+                self._is_short_of_disk(connection, read_segments(connection))
+        if self._is_short and not self._can_help:
+            raise LowDiskSpaceError(f"less than {self._limits().free_bytes / GIB:g} GB free")
+
+    def step(self, connection: sqlite3.Connection) -> bool:
+        """Delete a segment, or return some pages to the disk. Return whether there may be more to do."""
+        chosen = self._choose(connection)
+        if chosen is None:
+            return _shrink(connection, 0 if self._is_lacking else SPARE_PAGES)
+        segment, reason = chosen
+        now_ns, logged_ns = self._now_ns(), self._logged_ns.get(reason)
+        if logged_ns is None or not 0 <= now_ns - logged_ns < LOG_INTERVAL_NS:
+            self._logged_ns[reason] = now_ns
+            _log.info("deleting the oldest data of %s: %s", self._path, reason)
+        _delete_from(connection, segment)
+        return True
+
+    def _choose(self, connection: sqlite3.Connection) -> tuple[Segment, str] | None:
+        """Return the first segment that exceeds a limit, and the reason for the log. None if there is none."""
+        segments, limits = read_segments(connection), self._limits()
+        is_short = self._is_short_of_disk(connection, segments)
+        first = next((number for number, segment in enumerate(segments) if not segment.has_note), None)
+        if first is None:
+            return None
+        if first < count_expired(_read_spans(connection, segments), self._now_ns(), limits.age_s):
+            return segments[first], f"it is older than keep_days ({limits.age_s / DAY_S:g})"
+        if _used_bytes(connection) > limits.size_bytes:
+            return segments[first], f"the file is larger than largest_gb ({limits.size_bytes / GIB:g})"
+        if is_short:
+            return segments[first], f"the disk has less space than free_gb ({limits.free_bytes / GIB:g})"
+        return None
+
+    def _is_short_of_disk(self, connection: sqlite3.Connection, segments: Sequence[Segment]) -> bool:
+        """Return whether the disk is too full, and deleting would free enough. Otherwise the data is better kept."""
+        used_bytes = _used_bytes(connection)
+        # The file shrinks only when its log is copied back. Count the pages that are free by then.
+        returning = max(0, self._path.stat().st_size - used_bytes)
+        lacking = self._limits().free_bytes - self._free(self._path.parent) - returning
+        self._can_help = lacking <= used_bytes * sum(segment.share for segment in segments if not segment.has_note)
+        self._is_lacking = lacking + returning > 0
+        return lacking > 0 and self._can_help
+
+
+def read_segments(connection: sqlite3.Connection) -> list[Segment]:
+    """Return all segments that still have rows, oldest first."""
+    # One row as JSON: for each row, a thread would wait for the interpreter lock.
+    states = _states(connection.execute(_STATES).fetchone()[0])
+    notes = _notes(connection.execute(_NOTES).fetchone()[0])
+    last = connection.execute(
+        "SELECT coalesce((SELECT last_seq FROM block ORDER BY first_seq DESC LIMIT 1), 0)"
+    ).fetchone()[0]
+    total = max(1, last - states[0][0]) if states else 1
+    return [
+        _segment(begin, end, total, has_note=any(_is_near(note, begin, end) for note in notes))
+        for begin, end in pairwise(states)
+        if begin[3] or _has_rows(connection, begin, end)
+    ]
+
+
+def last_received_ns(connection: sqlite3.Connection, segment: Segment) -> int:
+    """Return when the last observation of a segment was received, or when the segment began if it has none."""
+    if not segment.ends_run:
+        return segment.end_ns
+    found = connection.execute(
+        "SELECT last_ns FROM block WHERE first_seq > ? AND first_seq <= ? ORDER BY first_seq DESC LIMIT 1",
+        (segment.after_seq, segment.until_seq),
+    ).fetchone()
+    return segment.begin_ns if found is None else int(found[0])
+
+
+def _segment(begin: _State, end: _State, total: int, *, has_note: bool) -> Segment:
+    after_seq, begin_ns, _first_event, has_checkpoint, run = begin
+    until_seq, end_ns, _end_event, is_checkpoint, _end_run = end
+    share = (until_seq - after_seq) / total
+    return Segment(
+        after_seq,
+        until_seq,
+        begin_ns,
+        end_ns,
+        bool(has_checkpoint),
+        not is_checkpoint,
+        share,
+        has_note,
+        run,
+    )
+
+
+def _is_near(note: _Note, begin: _State, end: _State) -> bool:
+    since_ns, until_ns, event = note
+    return (since_ns - NOTE_MARGIN_NS <= end[1] and until_ns + NOTE_MARGIN_NS >= begin[1]) or begin[2] <= event < end[2]
+
+
+def _has_rows(connection: sqlite3.Connection, begin: _State, end: _State) -> bool:
+    (found,) = connection.execute(
+        "SELECT EXISTS (SELECT 1 FROM block WHERE first_seq > ? AND first_seq <= ?)", (begin[0], end[0])
+    ).fetchone()
+    return bool(found)
+
+
+def _read_spans(connection: sqlite3.Connection, segments: Sequence[Segment]) -> list[Span]:
+    """Return one span per segment, and one for what was recorded after the last segment."""
+    corrections, later_ns = {}, 0
+    for run, change_ns in connection.execute("SELECT id, clock_change_ns FROM run ORDER BY id DESC").fetchall():
+        corrections[run] = later_ns
+        # A run without a change of the clock is the first of its process. The process before had its own clock.
+        later_ns = later_ns + change_ns if change_ns else 0
+    spans = [Span(one.begin_ns, last_received_ns(connection, one), corrections.get(one.run, 0)) for one in segments]
+    after_seq, begin_ns, *_rest = _states(connection.execute(_STATES).fetchone()[0])[-1]
+    last = connection.execute(
+        "SELECT last_ns FROM block WHERE first_seq > ? ORDER BY first_seq DESC LIMIT 1", (after_seq,)
+    ).fetchone()
+    return [*spans, Span(begin_ns, begin_ns if last is None else last[0])]
+
+
+def _delete_from(connection: sqlite3.Connection, segment: Segment) -> None:
+    """Delete a segment and its checkpoint, gaps that are older than all observations, and runs without any data."""
+    with connection:
+        connection.execute(
+            "DELETE FROM block WHERE first_seq > ? AND first_seq <= ?", (segment.after_seq, segment.until_seq)
+        )
+        if segment.has_checkpoint:
+            connection.execute("DELETE FROM checkpoint WHERE seq = ?", (segment.after_seq,))
+        connection.execute("DELETE FROM gap WHERE until_ns < (SELECT first_ns FROM block ORDER BY first_seq LIMIT 1)")
+        connection.execute(
+            "DELETE FROM run WHERE id IN ("
+            "SELECT id FROM ("
+            "SELECT id, first_seq, lead(first_seq) OVER (ORDER BY first_seq) AS end_seq FROM run) AS old "
+            "WHERE end_seq IS NOT NULL "
+            "AND NOT EXISTS (SELECT 1 FROM block WHERE first_seq >= old.first_seq AND first_seq < end_seq) "
+            "AND NOT EXISTS (SELECT 1 FROM checkpoint WHERE run = old.id))"
+        )
+
+
+def _used_bytes(connection: sqlite3.Connection) -> int:
+    return (_pragma(connection, "page_count") - _pragma(connection, "freelist_count")) * _pragma(
+        connection, "page_size"
+    )
+
+
+def _shrink(connection: sqlite3.Connection, spare_pages: int) -> bool:
+    """Return some empty pages at the end of the file to the disk. Return whether there are more."""
+    empty = _pragma(connection, "freelist_count") - spare_pages
+    if empty <= 0:
+        return False
+    # As a script, because this returns a row per page, and a thread would wait for the interpreter lock at each.
+    connection.executescript(f"PRAGMA incremental_vacuum({min(empty, PAGES_PER_STEP)})")
+    return empty > PAGES_PER_STEP
+
+
+def _pragma(connection: sqlite3.Connection, name: str) -> int:
+    (value,) = connection.execute(f"PRAGMA {name}").fetchone()
+    return int(value)

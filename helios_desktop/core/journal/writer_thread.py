@@ -1,0 +1,480 @@
+"""The thread that writes a journal, and the queue from which it reads.
+
+The thread owns the connection: it opens the file, writes batches, packs and deletes old data when there is time, and
+tries again after disk errors.
+"""
+
+import logging
+import sqlite3
+import sys
+import threading
+import time
+from collections import deque
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from enum import Enum, auto
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from helios_desktop.core.journal.database import (
+    FAILURES,
+    AlreadyRecordingError,
+    Failure,
+    JournalLock,
+    inode_of,
+    is_damage,
+    open_journal,
+    quarantine,
+    reason_of,
+    size_of,
+)
+from helios_desktop.core.journal.notes import PutNote, RemoveNote
+from helios_desktop.core.journal.retention import Retention
+from helios_desktop.core.journal.schema import AlteredSchemaError, SchemaError
+from helios_desktop.core.journal.writer import Checkpoint, Item, NewRun, RecordingGap, Writer
+from helios_desktop.core.model.event import RecordedObservation
+from helios_desktop.core.model.observation import Kind, Observation
+
+MAX_BYTES: Final = 64 * 1024 * 1024
+ITEM_BYTES: Final = 400
+"""Approximate memory use of an observation without its text, and of each of its events."""
+_log = logging.getLogger(__name__)
+BATCH_INTERVAL_S: Final = 0.1
+"""So long the first observation of a batch waits for others. Including the writing, that is at most a quarter of a
+second."""
+BATCH_ITEMS: Final = 8_192
+RETRY_S: Final = 2.0
+IDLE_S: Final = 1.0
+_TICK: Final = Kind.TICK  # by itself, since each batch asks, and Python 3.11 looks members of an enum up slowly
+FLOOD_HZ: Final = 5_000
+"""Above this rate of observations per second, packing waits."""
+RETENTION_INTERVAL_S: Final = 10.0
+PACK_AT_END_S: Final = 1.0
+"""What is not packed by then is packed in the next run."""
+
+
+class _Batch(NamedTuple):
+    """Items that were added together, with the number of observations and their memory use."""
+
+    items: Sequence[Item]
+    observations: int = 0
+    size: int = 0
+
+
+class WriteQueue:
+    """A queue with a memory limit. The loop calls `put…` and `close_gap`, the thread `wait`, `pop` and `mark_written`.
+
+    If it is full, new observations are counted and dropped. A `RecordingGap` then precedes the next one that fits.
+    """
+
+    def __init__(self, max_bytes: int = MAX_BYTES) -> None:
+        self.reason = ""
+        """Why the queue may be full: the reason of the next `RecordingGap`."""
+        self.lost = 0
+        """How many observations were dropped."""
+        self.waiting_since = 0.0
+        """Since when there is something to write, by the monotonic clock."""
+        self._max_bytes = max_bytes
+        self._batches: deque[_Batch] = deque()
+        # Only one thread writes each of these, so no lock is needed.
+        self._put_bytes = self._put_count = 0
+        self._popped_bytes = self._popped_count = 0
+        self._written_bytes = self._written_count = 0
+        self._losing_since_ns: int | None = None
+        self._losing_until_ns = 0
+        self._losing_reason = ""
+        self._lost_now = 0
+        self._has_items = threading.Event()
+
+    @property
+    def waiting(self) -> int:
+        """How many observations are not written yet."""
+        return self._put_count - self._written_count
+
+    @property
+    def written(self) -> int:
+        """How many observations were written."""
+        return self._written_count
+
+    @property
+    def is_losing(self) -> bool:
+        """Whether the last observation was dropped."""
+        return self._losing_since_ns is not None
+
+    def put(self, recorded: Sequence[RecordedObservation]) -> None:
+        """Add observations, as many as fit."""
+        size = sum([len(one.observation.text) + ITEM_BYTES * (1 + len(one.events)) for one in recorded])
+        if self._put_bytes - self._written_bytes + size > self._max_bytes:
+            if len(recorded) > 1:
+                for one in recorded:
+                    self.put((one,))
+            else:
+                self._drop(recorded[0].observation)
+            return
+        if self._losing_since_ns is not None:
+            self._put_gap(recorded[0].observation.received_ns)
+        self._put_bytes += size
+        self._put_count += len(recorded)
+        self._batches.append(_Batch(recorded, len(recorded), size))
+        # A tick without events says only that time goes by, so it can wait for the next message, or for `IDLE_S`.
+        if len(recorded) > 1 or recorded[0].events or recorded[0].observation.kind is not _TICK:
+            self._announce()
+
+    def put_checkpoint(self, checkpoint: Checkpoint) -> None:
+        """Add a checkpoint. It does not count towards the limit."""
+        self._batches.append(_Batch((checkpoint,)))
+
+    def put_run(self, run: NewRun, checkpoint: Checkpoint) -> None:
+        """Add a new run with its first checkpoint. They do not count towards the limit."""
+        self.close_gap()  # the gap ends by the old clock
+        self._batches.append(_Batch((run, checkpoint)))
+
+    def put_note(self, item: PutNote | RemoveNote) -> None:
+        """Add a change of a note. It does not count towards the limit."""
+        self._batches.append(_Batch((item,)))
+        self._announce()
+
+    def close_gap(self) -> None:
+        """Add the gap for the observations that were dropped last."""
+        if self._losing_since_ns is not None:
+            self._put_gap(self._losing_until_ns)
+
+    def wait(self, timeout_s: float) -> bool:
+        """Wait until there is something to write. Return False on timeout."""
+        return self._has_items.wait(timeout_s)
+
+    def wake(self) -> None:
+        """Make `wait` return immediately."""
+        self._announce()
+
+    def pop(self, min_items: int) -> list[Item]:
+        """Remove and return the oldest batches: at least `min_items` items, or all if there are fewer.
+
+        They count towards the size limit until `mark_written` is called.
+        """
+        self._has_items.clear()
+        batches, items = self._batches, list[Item]()
+        while batches and len(items) < min_items:
+            batch = batches.popleft()
+            items += batch.items
+            self._popped_count += batch.observations
+            self._popped_bytes += batch.size
+        if batches:
+            self._has_items.set()
+        return items
+
+    def mark_written(self) -> None:
+        """Everything that was returned by `pop` is on the disk now."""
+        self._written_count, self._written_bytes = self._popped_count, self._popped_bytes
+
+    def __bool__(self) -> bool:
+        return bool(self._batches)
+
+    def _announce(self) -> None:
+        if not self._has_items.is_set():
+            self.waiting_since = time.monotonic()
+            self._has_items.set()
+
+    def _drop(self, observation: Observation) -> None:
+        if self._losing_since_ns is None:
+            self._losing_since_ns, self._losing_reason = observation.received_ns, self.reason
+            self._lost_now = 0
+        self._losing_until_ns = observation.received_ns
+        self._lost_now += 1
+        self.lost += 1
+
+    def _put_gap(self, until_ns: int) -> None:
+        since_ns, self._losing_since_ns = self._losing_since_ns, None
+        if since_ns is not None:
+            self._batches.append(_Batch((RecordingGap(since_ns, until_ns, self._losing_reason, self._lost_now),)))
+
+
+class Opening(Enum):
+    """The result of opening a journal for writing."""
+
+    RECORDING = auto()
+    BUSY = auto()  # another process records this cluster
+    FAILED = auto()  # the status has the reason; it will try again
+
+
+@dataclass(frozen=True)
+class RecordingStatus:
+    """What is on the disk after the last batch.
+
+    problem:     why nothing can be written now, a clause like “disk full”; "" if there is no problem
+    set_aside:   the new path of a damaged file, if there was one
+    last_event:  events up to this number are on the disk
+    until_ns:    when the last observation on the disk was received
+    size_bytes:  size of the file and its log
+    started_ns:  when the run began whose observations are written
+    """
+
+    is_recording: bool = False
+    problem: str = ""
+    set_aside: Path | None = None
+    last_event: int = 0
+    until_ns: int | None = None
+    size_bytes: int = 0
+    started_ns: int | None = None
+
+
+@dataclass(frozen=True)
+class RecorderRun:
+    """What a journal stores about one run of a recorder.
+
+    fold:  the version of the fold that derives its events
+    about: facts for `meta`: `cluster` (its name), `environment`, `sources` (addresses, one per line)
+    """
+
+    started_ns: int
+    program: str
+    fold: int
+    about: Mapping[str, str] = field(default_factory=dict)
+
+
+class WriterThread:
+    """Writes one journal. `run` is the thread's function; another thread calls `stop`.
+
+    `needs_checkpoint` is true if later observations cannot be understood without a new checkpoint.
+    """
+
+    def __init__(
+        self,
+        path: Path,
+        run: RecorderRun,
+        queue: WriteQueue,
+        retention: Retention,
+        connect: Callable[[Path], sqlite3.Connection] = open_journal,
+    ) -> None:
+        self.status = RecordingStatus()
+        self.first_event = run.started_ns // 1_000
+        """The number for the first event of this run: by the clock, but larger than each number in the journal."""
+        self.needs_checkpoint = False
+        self._path = path
+        self._run = run
+        self._queue = queue
+        self._retention = retention
+        self._connect = connect
+        self._lock = JournalLock(path)
+        self._is_ending = threading.Event()
+        self._connection: sqlite3.Connection | None = None
+        self._writer: Writer | None = None
+        self._inode: tuple[int, int] | None = None
+        self._unwritten: Sequence[Item] = ()
+        self._wrote_at = self._retain_at = 0.0
+        self._is_flooded = False
+        self._is_opened = False
+        self._started_ns: int | None = None
+        self._last_seq = 0
+
+    def run(self, opened: Callable[[Opening], None]) -> None:
+        """Open the file, report the result to `opened`, and write until `stop`, unless another process records."""
+        try:
+            how = self._open_first()
+            opened(how)
+            if how is Opening.BUSY:
+                return
+            while not self._is_ending.is_set():
+                if self._queue.wait(0.0 if self._has_chores() else IDLE_S):
+                    self._collect_batch()
+                else:
+                    self._do_chore()
+                if not self._write_waiting():
+                    self._is_ending.wait(RETRY_S)
+            self._write_rest()
+        except BaseException:
+            self.status = replace(
+                self.status, is_recording=False, problem="the recorder failed: restart Helios Desktop"
+            )
+            opened(Opening.FAILED)
+            raise
+        finally:
+            self._disconnect()
+            self._lock.release()
+
+    def stop(self) -> None:
+        """Write everything that waits, then end the thread."""
+        self._is_ending.set()
+        self._queue.wake()
+
+    def _open_first(self) -> Opening:
+        try:
+            if not self._lock.acquire():
+                return Opening.BUSY
+            self._open()
+            self._update_status()
+        except FAILURES as error:
+            self._fail(error)
+        finally:
+            self._is_opened = True
+        return Opening.FAILED if self.status.problem else Opening.RECORDING
+
+    def _open(self) -> None:
+        """Open the file, and begin or continue a run. A damaged file is renamed, and a new one created."""
+        if not self._lock.acquire():
+            raise AlreadyRecordingError
+        try:
+            self._begin_run(self._connect(self._path))
+        except FAILURES as error:
+            if not (is_damage(error) or isinstance(error, AlteredSchemaError)):
+                raise
+            self._quarantine()
+            self._begin_run(self._connect(self._path))
+        self._inode = inode_of(self._path)
+
+    def _begin_run(self, connection: sqlite3.Connection) -> None:
+        self._connection = connection
+        writer = Writer(connection)
+        if not self._is_opened:
+            self.first_event = max(self.first_event, writer.last_event + 1)
+        started_ns, first_event = self._run.started_ns, self.first_event
+        if self._started_ns is not None:
+            if writer.resume_run(self._started_ns, self._last_seq):
+                self._writer = writer
+                return
+            # This is a different file, without the earlier observations.
+            first = next((item.observation for item in self._unwritten if isinstance(item, RecordedObservation)), None)
+            started_ns = self.status.until_ns or started_ns if first is None else first.received_ns
+            first_event = self.status.last_event + 1
+        if writer.last_event >= first_event:
+            raise SchemaError("the clock was ahead when this file was recorded: restart Helios Desktop")
+        writer.describe(self._run.about)
+        unended = "the program ended before everything was written"
+        writer.begin_run(started_ns, first_event, self._run.program, self._run.fold, unended=unended)
+        if self._started_ns is not None:
+            lost = "the earlier file was deleted or moved"
+            writer.write([RecordingGap(self._started_ns, started_ns, lost, self._last_seq)])
+            self.needs_checkpoint = True
+        self._writer, self._started_ns, self._last_seq = writer, started_ns, writer.last_seq
+
+    def _collect_batch(self) -> None:
+        """Wait for more items, and meanwhile pack or delete: at least one step, unless a whole batch is waiting."""
+        until = self._queue.waiting_since + BATCH_INTERVAL_S
+        while self._queue.waiting < BATCH_ITEMS:
+            if self._has_chores():
+                self._do_chore()
+            else:
+                self._is_ending.wait(max(0.0, until - time.monotonic()))
+            if time.monotonic() >= until or self._is_ending.is_set():
+                return
+
+    def _write_waiting(self) -> bool:
+        """Write one batch. Return False if the disk cannot be used."""
+        before, self._wrote_at = self._wrote_at, time.monotonic()
+        if not self._unwritten:
+            self._unwritten = self._queue.pop(BATCH_ITEMS)
+            self._is_flooded = len(self._unwritten) > FLOOD_HZ * (self._wrote_at - before)
+        try:
+            self._write()
+        except FAILURES as error:
+            self._fail(error)
+            return False
+        written, self._unwritten = self._unwritten, ()
+        self._queue.mark_written()
+        self._update_status(written)
+        return True
+
+    def _write(self) -> None:
+        for _attempt in range(2):
+            if self._writer is None:
+                self._open()
+            if self._connection is not None:
+                self._retention.check_free_space(self._connection)
+            if self._writer is not None and self._unwritten:
+                self._writer.write(self._unwritten)
+            # If the file was deleted meanwhile, what was written to it is lost.
+            if self._inode is not None and inode_of(self._path) == self._inode:
+                return
+            self._disconnect()
+        raise FileNotFoundError(self._path)
+
+    def _write_rest(self) -> None:
+        while self._unwritten or self._queue:
+            if not self._write_waiting():
+                self._write_notes()
+                return
+        if self._writer is not None:
+            with suppress(*FAILURES):
+                self._writer.end_run(time.time_ns())
+                until = time.monotonic() + PACK_AT_END_S
+                while time.monotonic() < until and self._writer.pack(is_ending=True):
+                    pass
+
+    def _write_notes(self) -> None:
+        """Write the notes even if there is too little disk space for everything else: they are small."""
+        waiting = (*self._unwritten, *self._queue.pop(sys.maxsize))
+        notes = [item for item in waiting if isinstance(item, PutNote | RemoveNote)]
+        if notes:
+            with suppress(*FAILURES):
+                self._open()
+                if self._writer is not None:
+                    self._writer.write(notes)
+
+    def _has_chores(self) -> bool:
+        return self._writer is not None and (self._has_backlog() or time.monotonic() >= self._retain_at)
+
+    def _do_chore(self) -> None:
+        """Pack some observations, or delete some old data."""
+        if self._writer is None or self._connection is None:
+            return
+        try:
+            if self._has_backlog():
+                if not self._writer.pack():
+                    self._writer.convert()
+            elif not self._retention.step(self._connection):
+                self._retain_at = time.monotonic() + RETENTION_INTERVAL_S
+            self._update_status()
+        except FAILURES as error:
+            self._retain_at = time.monotonic() + RETENTION_INTERVAL_S
+            self._fail(error)
+
+    def _has_backlog(self) -> bool:
+        """Return whether there is something to pack, and time for it: at a high rate, writing comes first."""
+        writer = self._writer
+        return writer is not None and not self._is_flooded and (writer.has_old_rows or writer.can_pack())
+
+    def _fail(self, error: Failure) -> None:
+        # After an error, always open a new connection, because the file may have changed.
+        self._disconnect()
+        self._queue.reason = reason = reason_of(error)
+        if reason != self.status.problem:
+            _log.warning("recording to %s failed: %s", self._path, reason)
+        if is_damage(error):
+            with suppress(OSError):
+                self._quarantine()
+        self.status = replace(self.status, is_recording=False, problem=reason)
+
+    def _quarantine(self) -> None:
+        self._disconnect()
+        self.status = replace(self.status, set_aside=quarantine(self._path))
+        _log.error("%s is damaged and was moved to %s", self._path, self.status.set_aside)
+
+    def _update_status(self, written: Sequence[Item] = ()) -> None:
+        writer = self._writer
+        if writer is None:
+            return
+        self._queue.reason = "the disk is too slow"
+        self._last_seq = writer.last_seq
+        last = next((item.observation for item in reversed(written) if isinstance(item, RecordedObservation)), None)
+        for item in written:
+            if isinstance(item, NewRun):
+                self._started_ns = item.started_ns
+        status = RecordingStatus(
+            is_recording=True,
+            started_ns=self._started_ns,
+            set_aside=self.status.set_aside,
+            last_event=writer.last_event,
+            until_ns=self.status.until_ns if last is None else last.received_ns,
+            size_bytes=size_of(self._path),
+        )
+        if status != self.status:
+            if not self.status.is_recording:
+                _log.info("recording to %s", self._path)
+            self.status = status
+
+    def _disconnect(self) -> None:
+        connection, self._connection, self._writer = self._connection, None, None
+        if connection is not None:
+            with suppress(sqlite3.Error):
+                connection.close()

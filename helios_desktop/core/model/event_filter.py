@@ -1,0 +1,194 @@
+"""The event filter of timeline, exports and commands. It works for events in memory and in recordings."""
+
+import re
+from typing import TYPE_CHECKING, Final
+
+from msgspec import Struct
+
+from helios_desktop.core.model.event import Event, summary
+from helios_desktop.core.model.event_types import Severity, severity_of, types_by_synonym
+
+if TYPE_CHECKING:
+    import regex
+
+_MARKS: Final = "\u0300-\u0304\u0306-\u030c\u030f\u0311\u031b\u0323-\u0328\u032d\u032e\u0330\u0331"
+_TOKEN: Final = re.compile(rf"(?:[^\W_]|[\ue000-\uf8ff])(?:[^\W_]|[\ue000-\uf8ff{_MARKS}])*")
+_PLAIN: Final = str.maketrans({chr(code): chr(code).lower() if chr(code).isalnum() else " " for code in range(128)})
+"""Leaves only the tokens of an ASCII text. With `str.split`, this takes half as long as a pattern."""
+_FOLDED: Final = str.maketrans("µſςϐϑϕϖϰϱϵẛι", "μsσβθφπκρεṡι")
+"""Lower-case letters that `str.lower` does not change, but Unicode's simple case folding does."""
+SEPARATOR: Final = "\n"
+"""Separates the columns of a row, so that `^` and `$` in a pattern match the beginning and the end of a column."""
+LONGEST_MATCH_S: Final = 0.05
+"""Time limit for matching a pattern, per row."""
+SHORTEST_BEGINNING: Final = 3
+"""Shorter words, and numbers, must match a whole word, because too many words begin with them."""
+
+Phrases = tuple[tuple[str, ...], ...]
+"""The tokens of each word of a search. They must be consecutive, and the last one may be incomplete."""
+
+
+class EventFilter(Struct, frozen=True):
+    """Selects the events that match all conditions.
+
+    types:        None for all
+    hidden_types: excluded even if they are in `types`
+    text:         words that must each be the beginning of a word in the row or in its raw text; "" for all events
+    pattern:      a regular expression that must match the row; "" for all events. Case does not matter in either
+    severities:   None for all
+    nodes:        the nodes that events are about; observers: the gateways that reported them; None for all
+    hidden_nodes, hidden_observers: excluded in any case
+    since_ns, until_ns: the time range without its end; None if it is open
+    """
+
+    types: frozenset[str] | None = None
+    hidden_types: frozenset[str] = frozenset()
+    text: str = ""
+    severities: frozenset[Severity] | None = None
+    nodes: frozenset[str] | None = None
+    hidden_nodes: frozenset[str] = frozenset()
+    observers: frozenset[str] | None = None
+    hidden_observers: frozenset[str] = frozenset()
+    pattern: str = ""
+    since_ns: int | None = None
+    until_ns: int | None = None
+
+    def admits_names(self, node: str, observer: str) -> bool:
+        """Return whether an event about this node, reported by this gateway, matches the conditions for these two."""
+        return (
+            (self.nodes is None or node in self.nodes)
+            and node not in self.hidden_nodes
+            and (self.observers is None or observer in self.observers)
+            and observer not in self.hidden_observers
+        )
+
+    def admits_type(self, event_type: str) -> bool:
+        """Return whether an event of this type matches the conditions for types and severities."""
+        return (
+            (self.types is None or event_type in self.types)
+            and event_type not in self.hidden_types
+            and (self.severities is None or severity_of(event_type) in self.severities)
+        )
+
+    @property
+    def has_times(self) -> bool:
+        """Whether there is a time range."""
+        return self.since_ns is not None or self.until_ns is not None
+
+    def admits_time(self, at_ns: int) -> bool:
+        """Return whether this time is in the time range."""
+        return (self.since_ns is None or at_ns >= self.since_ns) and (self.until_ns is None or at_ns < self.until_ns)
+
+
+def tokens(text: str) -> list[str]:
+    """Split a text into words in lower case, as SQLite's tokenizer `unicode61` does.
+
+    The results differ only for characters that are newer than Unicode 6.1.
+    """
+    if text.isascii():
+        return text.translate(_PLAIN).split()
+    return _TOKEN.findall(text.lower().translate(_FOLDED))
+
+
+def phrases(text: str) -> Phrases:
+    """Return the tokens of each word of a search. `localhost:80` is one word with two tokens."""
+    return tuple(found for word in text.split() if (found := tuple(tokens(word))))
+
+
+def may_begin(token: str) -> bool:
+    """Return whether the last token of a phrase may be the beginning of a longer one."""
+    return len(token) >= SHORTEST_BEGINNING and not token.isdigit()
+
+
+def with_synonyms(phrase: tuple[str, ...]) -> Phrases:
+    """Return the phrase, and the names of the event types that have it as a synonym: `quorum` finds `leader_lost`."""
+    if len(phrase) > 1:
+        return (phrase,)
+    types = types_by_synonym(phrase[0], is_beginning=may_begin(phrase[0]))
+    return (phrase, *(tuple(tokens(name)) for name in types))
+
+
+def has_phrases(wanted: tuple[Phrases, ...], *texts: list[str]) -> bool:
+    """Return whether the tokens of the texts contain one of the alternatives for each searched phrase."""
+    return all(any(_has(phrase, text) for phrase in alternatives for text in texts) for alternatives in wanted)
+
+
+def _has(phrase: tuple[str, ...], text: list[str]) -> bool:
+    *whole, last = phrase
+    begins = may_begin(last)
+    if not whole:
+        return last in text or (begins and any(token.startswith(last) for token in text))
+    first, length = whole[0], len(whole)
+    return any(
+        token == last or (begins and token.startswith(last))
+        for at, token in enumerate(text[length:])
+        if text[at] == first and text[at : at + length] == whole
+    )
+
+
+class PatternError(Exception):
+    """The pattern is invalid or too slow. The message is a sentence for the user."""
+
+
+class Finder:
+    """Searches for the text and the pattern of a filter. Raises `PatternError` if the pattern is invalid."""
+
+    def __init__(self, condition: EventFilter) -> None:
+        self._phrases = tuple(with_synonyms(phrase) for phrase in phrases(condition.text))
+        self._pattern = _compile(condition.pattern) if condition.pattern else None
+
+    @property
+    def is_idle(self) -> bool:
+        """Whether there is neither a text nor a pattern."""
+        return not self._phrases and self._pattern is None
+
+    @property
+    def has_words(self) -> bool:
+        """Whether the raw text is searched as well."""
+        return bool(self._phrases)
+
+    def _may_find(self, text: str) -> bool:
+        """Return False if some searched word is nowhere in the text. This is faster than to split it into words."""
+        if not text.isascii():
+            return True
+        lower = text.lower()
+        return all(any(all(token in lower for token in phrase) for phrase in phrases) for phrases in self._phrases)
+
+    def finds(self, row: str, raw: str) -> bool:
+        """Return whether a row matches. `row` is its visible text (`seen_text`); only words are searched in `raw`.
+
+        Raises `PatternError` if the pattern takes too long: some never end.
+        """
+        if self._phrases and not (
+            self._may_find(f"{row}\n{raw}") and has_phrases(self._phrases, tokens(row), tokens(raw))
+        ):
+            return False
+        if self._pattern is None:
+            return True
+        try:
+            return self._pattern.search(row, timeout=LONGEST_MATCH_S, concurrent=True) is not None
+        except TimeoutError:
+            sentence = f"“{self._pattern.pattern}” takes too long. Simplify it: avoid nested repeats such as (a+)+."
+            raise PatternError(sentence) from None
+
+
+def _compile(pattern: str) -> "regex.Pattern[str]":
+    # Importing it slows down the start of the window, and few filters have a pattern.
+    import regex  # noqa: PLC0415 - see above
+
+    try:
+        return regex.compile(pattern, regex.IGNORECASE | regex.MULTILINE)
+    except regex.error as error:
+        raise PatternError(f"“{pattern}” is not a valid regular expression: {error}.") from None
+
+
+def seen_text(summary: str, event_type: str, node: str, observer: str) -> str:
+    """Return the visible text of a row without its time."""
+    return SEPARATOR.join((summary, event_type, node, observer))
+
+
+def finds_event(finder: Finder, event: Event) -> bool:
+    """Return whether an event in memory matches."""
+    return finder.is_idle or finder.finds(
+        seen_text(summary(event), event.type, event.node, event.observer), event.observation.text
+    )

@@ -1,0 +1,728 @@
+"""The bodies of all messages that a gateway sends (guide, "Message Types" and "Server Message Types").
+
+Each type has the documented fields. Where the Go gateway uses others (wire.md §3 and §4), these are optional fields of
+the same type, and the documented ones are filled from them when a message is decoded. None means unknown. It is left
+out when a message is encoded, so a gateway that sets only the documented fields sends exactly these.
+
+The limits are far above those of any real cluster. They keep one message from taking seconds or gigabytes: what exceeds
+them is left out.
+
+All `*_ms` are milliseconds, `*_bytes` bytes; `*_index` and `term` start at 1, and 0 means none yet.
+"""
+
+from typing import Annotated, Any, Final
+
+import msgspec
+from msgspec import Meta, Struct
+from msgspec.structs import replace
+
+from helios_desktop.core.model.timestamps import format_duration, parse_duration, parse_timestamp, parse_unix
+
+_NS_PER_MS: Final = 1_000_000
+LARGEST_WHOLE: Final = 2**63 - 1
+"""The largest int64. Terms and indices are uint64, but a larger value is an underflow (0 - 1) in the gateway."""
+Whole = Annotated[int, Meta(ge=-LARGEST_WHOLE, le=LARGEST_WHOLE)]
+LAST_TIME_S: Final = 253_402_300_799
+"""The end of the year 9999, which RFC 5280 uses for a certificate that never expires."""
+
+MAX_TEXT: Final = 1_000
+"""Characters per name, address, error or other text."""
+MAX_MEMBERS: Final = 100
+"""Members of a cluster. A Raft cluster rarely has more than nine."""
+MAX_METRICS: Final = 2_000
+MAX_LABELS: Final = 100
+"""Labels per metric."""
+MAX_ITEMS: Final = 10_000
+"""Items per list of numbers or of past events."""
+
+Text = Annotated[str, Meta(max_length=MAX_TEXT)]
+
+
+class UptimeEvent(Struct, frozen=True, gc=False, omit_defaults=True):
+    """An event in the uptime history: `type` is start, stop, restart, crash, election or demote (wire.md §5).
+
+    duration_ms: how long the period lasted that ended with it; None if none did
+    """
+
+    type: Text = ""
+    timestamp: Text = ""
+    timestamp_unix: Whole | None = None
+    reason: Text | None = None
+    duration_ms: Whole | None = None
+    duration_str: Text | None = None
+    state: Text | None = None
+    term: Whole | None = None
+    leader_id: Text | None = None
+
+    @property
+    def at_ns(self) -> int | None:
+        """The time in nanoseconds since the epoch; None if it is unknown."""
+        reported_ns = parse_timestamp(self.timestamp)
+        return reported_ns if reported_ns is not None else parse_unix(self.timestamp_unix)
+
+
+class UptimeSession(Struct, frozen=True, gc=False, omit_defaults=True):
+    """One run of the node's process, which may still be running."""
+
+    start_time: Text = ""
+    start_time_unix: Whole | None = None
+    end_time: Text | None = None
+    end_time_unix: Whole | None = None
+    duration_ms: Whole | None = None
+    duration_str: Text | None = None
+    end_reason: Text | None = None
+    leader_time_ms: Whole | None = None
+    leader_time_str: Text | None = None
+    follower_time_ms: Whole | None = None
+    follower_time_str: Text | None = None
+    candidate_time_ms: Whole | None = None
+    candidate_time_str: Text | None = None
+    elections: Whole | None = None
+    terms_served: Whole | None = None
+
+
+class Stats(Struct, frozen=True, gc=False, omit_defaults=True):
+    """Latency of one RPC kind. Percentiles are over the last 100 samples (wire.md §3.1)."""
+
+    count: Whole
+    avg_value_ms: float
+    min_value_ms: float
+    max_value_ms: float
+    p50_value_ms: float | None = None
+    p90_value_ms: float | None = None
+    p99_value_ms: float | None = None
+    last_value_ms: float | None = None
+    std_dev_ms: float | None = None
+    error_count: Whole | None = None
+    last_error_unix: Whole | None = None
+
+    def summary(self) -> str:
+        """Return average, 99th percentile and maximum as text."""
+        if not self.count:
+            return "—"  # without samples, the zeros are not measurements
+        p99 = "" if self.p99_value_ms is None else f", p99 {self.p99_value_ms:.4g} ms"
+        return f"avg {self.avg_value_ms:.4g} ms{p99}, max {self.max_value_ms:.4g} ms"
+
+
+class PeerLatency(Struct, frozen=True, gc=False, omit_defaults=True):
+    """Latency of all RPCs to one peer (wire.md §3.5)."""
+
+    peer_id: Text
+    address: Text = ""
+    append_entries: Stats | None = None
+    request_vote: Stats | None = None
+    install_snapshot: Stats | None = None
+    aggregated: Stats | None = None
+    last_contact: Text | None = None
+    last_contact_unix: Whole | None = None
+    reachable: bool | None = None
+    consecutive_errors: Whole | None = None
+    connection_healthy: bool | None = None
+
+
+class StatusPeerLatency(Struct, frozen=True, gc=False):
+    """The latency of a peer in the Go gateway's status (wire.md §3.1)."""
+
+    avg_latency_ms: float | None = None
+    min_latency_ms: float | None = None
+    max_latency_ms: float | None = None
+    p50_latency_ms: float | None = None
+    p90_latency_ms: float | None = None
+    p99_latency_ms: float | None = None
+    last_latency_ms: float | None = None
+    sample_count: Whole | None = None
+    error_count: Whole | None = None
+    error_rate: float | None = None
+    last_contact_unix: Whole | None = None
+    reachable: bool | None = None
+    connection_healthy: bool | None = None
+    consecutive_errors: Whole | None = None
+
+
+class StatusPeer(Struct, frozen=True, gc=False, omit_defaults=True):
+    """A peer in the Go gateway's status. Only the leader reports indices, and only above 0.
+
+    is_learner, member_id, is_started: only from etcd, where the id is the name of the member, which it can change.
+    `member_id` is the number that `etcdctl` needs. A member that was never started already counts for the quorum
+    """
+
+    id: Text
+    address: Text = ""
+    match_index: Whole | None = None
+    next_index: Whole | None = None
+    latency: StatusPeerLatency | None = None
+    is_learner: bool = False
+    member_id: Text = ""
+    is_started: bool = True
+
+
+class StatusNode(Struct, frozen=True, gc=False):
+    """The Go gateway's `node` part."""
+
+    id: Text
+    state: Text | None = None
+    term: Whole | None = None
+
+
+class StatusLeader(Struct, frozen=True, gc=False):
+    """The Go gateway's `leader` part; the id is empty on every node but the leader itself."""
+
+    id: Text = ""
+    address: Text = ""
+    is_leader: bool = False
+
+
+class StatusIndices(Struct, frozen=True, gc=False):
+    """The Go gateway's `indices` part."""
+
+    last_log: Whole | None = None
+    last_log_term: Whole | None = None
+    commit_index: Whole | None = None
+    applied_index: Whole | None = None
+
+
+class StatusClusterHealth(Struct, frozen=True, gc=False):
+    """How many peers are healthy according to the Go gateway. Removed peers are still counted."""
+
+    healthy_peers: Whole | None = None
+    unhealthy_peers: Whole | None = None
+    total_peers: Whole | None = None
+    avg_cluster_latency_ms: float | None = None
+    max_cluster_latency_ms: float | None = None
+    cluster_error_rate: float | None = None
+
+
+class UptimeStatistics(Struct, frozen=True, gc=False, omit_defaults=True):
+    """The Go gateway's uptime statistics (wire.md §3.5). Its status has only some of them."""
+
+    current_uptime_ms: Whole
+    current_session_start: Text | None = None
+    current_uptime_str: Text | None = None
+    total_sessions: Whole | None = None
+    total_uptime_ms: Whole | None = None
+    total_uptime_str: Text | None = None
+    total_downtime_ms: Whole | None = None
+    total_downtime_str: Text | None = None
+    longest_session_ms: Whole | None = None
+    longest_session_str: Text | None = None
+    shortest_session_ms: Whole | None = None
+    shortest_session_str: Text | None = None
+    average_session_ms: Whole | None = None
+    average_session_str: Text | None = None
+    uptime_percentage_24h: float | None = None
+    uptime_percentage_7d: float | None = None
+    uptime_percentage_30d: float | None = None
+    uptime_percentage_all: float | None = None
+    total_leader_time_ms: Whole | None = None
+    total_leader_time_str: Text | None = None
+    total_follower_time_ms: Whole | None = None
+    total_follower_time_str: Text | None = None
+    total_candidate_time_ms: Whole | None = None
+    total_candidate_time_str: Text | None = None
+    leadership_ratio: float | None = None
+    total_elections: Whole | None = None
+    total_terms_as_leader: Whole | None = None
+    total_restarts: Whole | None = None
+    total_crashes: Whole | None = None
+    last_restart: Text | None = None
+    last_crash: Text | None = None
+    mtbf_ms: Whole | None = None
+    mtbf_str: Text | None = None
+    first_tracked_time: Text | None = None
+
+    def to_uptime(self) -> "Uptime":
+        """Return the documented form of the statistics."""
+        total_ms = self.total_uptime_ms
+        return Uptime(
+            format_duration(self.current_uptime_ms * _NS_PER_MS),
+            self.total_sessions,
+            None if total_ms is None else format_duration(total_ms * _NS_PER_MS),
+            self,
+        )
+
+
+class Uptime(Struct, frozen=True, gc=False, omit_defaults=True):
+    """Uptime of one node (guide, "Uptime Update")."""
+
+    current_uptime: Text
+    total_sessions: Whole | None = None
+    total_uptime: Text | None = None
+    statistics: UptimeStatistics | None = None
+
+    @property
+    def current_ns(self) -> int | None:
+        """Uptime of the running process in nanoseconds; None if the text is not a duration."""
+        if self.statistics is not None:
+            return self.statistics.current_uptime_ms * 1_000_000
+        return parse_duration(self.current_uptime)
+
+    def summary(self, _event_type: str) -> str:
+        sessions = "" if self.total_sessions is None else f", session {self.total_sessions}"
+        total = "" if self.total_uptime is None else f", {self.total_uptime} in total"
+        return f"up {self.current_uptime}{sessions}{total}"
+
+    def record(self) -> dict[str, object]:
+        return {
+            "current_uptime": self.current_uptime,
+            "total_sessions": self.total_sessions,
+            "total_uptime": self.total_uptime,
+        }
+
+
+class UptimeHistory(Struct, frozen=True, gc=False, omit_defaults=True):
+    """All runs of a node's process, as REST reports them. Lists are oldest first (wire.md §5)."""
+
+    node_id: Text = ""
+    events: Annotated[tuple[UptimeEvent, ...], Meta(max_length=MAX_ITEMS)] = ()
+    stats: UptimeStatistics | None = None
+    recent_sessions: Annotated[tuple[UptimeSession, ...], Meta(max_length=MAX_ITEMS)] = ()
+
+    def summary(self, _event_type: str) -> str:
+        return f"uptime history, {len(self.events)} event" + ("" if len(self.events) == 1 else "s")
+
+    def record(self) -> dict[str, object]:
+        return {"events": len(self.events)}
+
+
+class SnapshotStatistics(Struct, frozen=True, gc=False, omit_defaults=True):
+    """The Go gateway's snapshot statistics (wire.md §3.5). Its status has only some of them."""
+
+    has_snapshot: bool
+    latest_snapshot_id: Text | None = None
+    latest_snapshot_index: Whole | None = None
+    latest_snapshot_term: Whole | None = None
+    latest_snapshot_size: Whole | None = None
+    latest_snapshot_time: Text | None = None
+    latest_snapshot_time_unix: Whole | None = None
+    latest_snapshot_age_ms: Whole | None = None
+    latest_snapshot_age: Text | None = None
+    total_snapshots: Whole | None = None
+    total_snapshots_created: Whole | None = None
+    total_snapshots_received: Whole | None = None
+    total_restores: Whole | None = None
+    total_bytes_written: Whole | None = None
+    total_entries_compacted: Whole | None = None
+    failed_creations: Whole | None = None
+    failed_restores: Whole | None = None
+    avg_snapshot_size: Whole | float | None = None
+    largest_snapshot_size: Whole | None = None
+    avg_creation_time_ms: Whole | float | None = None
+    max_creation_time_ms: Whole | float | None = None
+    last_creation_time_ms: Whole | float | None = None
+    avg_restore_time_ms: Whole | float | None = None
+    last_restore_time_ms: Whole | float | None = None
+    snapshot_interval_ms: Whole | None = None
+    snapshot_interval: Text | None = None
+    snapshot_threshold: Whole | None = None
+    retention_count: Whole | None = None
+    time_since_last_snapshot_ms: Whole | None = None
+    time_since_last_snapshot: Text | None = None
+    snapshots_on_disk: Whole | None = None
+
+    def latest(self) -> "Snapshot":
+        """Return the documented form of the latest snapshot; its index is None if there is none yet."""
+        if not self.has_snapshot:
+            return Snapshot(None, statistics=self)
+        return Snapshot(
+            index=self.latest_snapshot_index,
+            term=self.latest_snapshot_term,
+            size_bytes=self.latest_snapshot_size,
+            duration_ms=self.last_creation_time_ms,
+            statistics=self,
+        )
+
+
+class Snapshot(Struct, frozen=True, gc=False, omit_defaults=True):
+    """A snapshot of the log up to `index` (guide, "Snapshot Update"). `index` is None if there is no snapshot yet."""
+
+    index: Whole | None
+    term: Whole | None = None
+    size_bytes: Whole | None = None
+    duration_ms: Whole | float | None = None
+    statistics: SnapshotStatistics | None = None
+
+    def summary(self, _event_type: str) -> str:
+        if self.index is None:
+            return "no snapshot yet"
+        parts = [f"snapshot up to index {self.index}"]
+        if self.term is not None:
+            parts.append(f"term {self.term}")
+        if self.size_bytes is not None:
+            parts.append(f"{self.size_bytes} bytes")
+        if self.duration_ms is not None:
+            parts.append(f"took {self.duration_ms:g} ms")
+        return ", ".join(parts)
+
+    def record(self) -> dict[str, object]:
+        return {
+            "index": self.index,
+            "term": self.term,
+            "size_bytes": self.size_bytes,
+            "duration_ms": self.duration_ms,
+        }
+
+
+class Metric(Struct, frozen=True, gc=False, omit_defaults=True):
+    """One custom metric. `type` is counter, gauge, histogram, or any other text that the server sends."""
+
+    type: Text
+    value: Whole | float
+    help: Text = ""
+    name: Text | None = None
+    labels: Annotated[dict[str, Text], Meta(max_length=MAX_LABELS)] | None = None
+    buckets: Annotated[tuple[float, ...], Meta(max_length=MAX_ITEMS)] | None = None
+    created_at: Text | None = None
+    updated_at: Text | None = None
+    observations: Annotated[tuple[float, ...], Meta(max_length=MAX_ITEMS)] | None = None
+
+
+class MetricsTable(Struct, frozen=True, gc=False, omit_defaults=True):
+    """All custom metrics, as the Go gateway sends them (wire.md §3.3)."""
+
+    metrics: Annotated[dict[str, Metric], Meta(max_length=MAX_METRICS)]
+    total_metrics: Whole
+    counter_metrics: Whole | None = None
+    gauge_metrics: Whole | None = None
+    histogram_metrics: Whole | None = None
+
+
+class Alarm(Struct, frozen=True, gc=False):
+    """An alarm that a cluster has raised, and keeps until someone disarms it.
+
+    kind:    "no_space" stops writes until there is room, and "corrupt" means that the data of a member is damaged
+    node_id: the member that raised it; "" if that is unknown
+    """
+
+    kind: Text
+    node_id: Text = ""
+
+
+class Status(Struct, frozen=True, gc=False, omit_defaults=True):
+    """What one node knows about the cluster (guide, "Status Update"; wire.md §3.1).
+
+    alarms, cluster_id: only from sources that are polled
+    revision: of the data of an etcd member; a restored snapshot keeps it, although its log begins again
+    """
+
+    node_id: Text = ""
+    state: Text | None = None
+    term: Whole | None = None
+    commit_index: Whole | None = None
+    last_applied: Whole | None = None
+    leader: Text | StatusLeader | None = None
+    peers: Annotated[tuple[Text | StatusPeer, ...], Meta(max_length=MAX_MEMBERS - 1)] | None = None
+    snapshot_last: Whole | None = None
+    node: StatusNode | None = None
+    indices: StatusIndices | None = None
+    uptime: Text | None = None
+    uptime_stats: UptimeStatistics | None = None
+    cluster_health: StatusClusterHealth | None = None
+    snapshot: SnapshotStatistics | None = None
+    custom_metrics: MetricsTable | None = None
+    alarms: tuple[Alarm, ...] = ()
+    cluster_id: Text = ""
+    revision: Whole | None = None
+
+    def flattened(self) -> "Status":
+        """Return the status with the documented flat fields filled from the Go gateway's nested ones (wire.md §4)."""
+        node, indices, snapshot = self.node, self.indices, self.snapshot
+        if node is None:
+            return self
+        commit_index, last_applied, snapshot_last = self.commit_index, self.last_applied, self.snapshot_last
+        if indices is not None:
+            commit_index = indices.commit_index if indices.commit_index is not None else commit_index
+            last_applied = indices.applied_index if indices.applied_index is not None else last_applied
+        if snapshot is not None and snapshot.has_snapshot:
+            snapshot_last = snapshot.latest_snapshot_index
+        return replace(
+            self,
+            node_id=node.id,
+            state=node.state if node.state is not None else self.state,
+            term=node.term if node.term is not None else self.term,
+            commit_index=commit_index,
+            last_applied=last_applied,
+            snapshot_last=snapshot_last,
+        )
+
+    @property
+    def leader_id(self) -> str | None:
+        """The leader's id; None if this node does not know it, which does not mean that there is no leader."""
+        leader = self.leader
+        if leader is None or isinstance(leader, str):
+            return leader or None
+        return leader.id or None
+
+    @property
+    def peer_ids(self) -> tuple[str, ...] | None:
+        """Ids of the other members, sorted; None if they are unknown."""
+        if self.peers is None:
+            return None
+        return tuple(sorted(peer if isinstance(peer, str) else peer.id for peer in self.peers))
+
+    @property
+    def peer_details(self) -> tuple[StatusPeer, ...]:
+        """Details of each peer, sorted by id. Only the Go gateway reports them."""
+        peers = [peer for peer in self.peers or () if not isinstance(peer, str)]
+        return tuple(sorted(peers, key=lambda peer: peer.id)) if peers else ()
+
+    def summary(self, _event_type: str) -> str:
+        parts = [self.state or "state unknown"]
+        if self.term is not None:
+            parts.append(f"term {self.term}")
+        if self.commit_index is not None:
+            parts.append(f"commit {self.commit_index}")
+        if self.last_applied is not None and self.last_applied != self.commit_index:
+            parts.append(f"applied {self.last_applied}")
+        leader = self.leader_id
+        if leader is not None and leader != self.node_id:
+            parts.append(f"leader {leader}")
+        if self.peers is not None:
+            parts.append(f"{len(self.peers)} peer" + ("" if len(self.peers) == 1 else "s"))
+        return ", ".join(parts)
+
+    def record(self) -> dict[str, object]:
+        return {
+            "node_id": self.node_id,
+            "state": self.state,
+            "term": self.term,
+            "commit_index": self.commit_index,
+            "last_applied": self.last_applied,
+            "leader": self.leader_id,
+            "peers": None if self.peer_ids is None else list(self.peer_ids),
+        }
+
+
+class StateChange(Struct, frozen=True, gc=False, omit_defaults=True):
+    """A role change of the gateway's node. `old_state` "" and `term` 0 mean unknown."""
+
+    old_state: Text
+    new_state: Text
+    term: Whole
+
+    def summary(self, _event_type: str) -> str:
+        term = f", term {self.term}" if self.term else ""
+        return f"{self.old_state or 'unknown'} → {self.new_state or 'unknown'}{term}"
+
+    def record(self) -> dict[str, object]:
+        return {"old_state": self.old_state or None, "new_state": self.new_state, "term": self.term or None}
+
+
+class PeerChange(Struct, frozen=True, gc=False, omit_defaults=True):
+    """A peer added to the cluster or removed from it (guide, "Peer Change"; wire.md §3.2)."""
+
+    peer_id: Text
+    event_type: Text = ""
+    peer_address: Text | None = None
+    event: Text | None = None
+    action: Text | None = None
+    address: Text | None = None
+
+    def summary(self, _event_type: str) -> str:
+        return f"{self.peer_id} {self.event_type}" + (f" ({self.peer_address})" if self.peer_address else "")
+
+    def record(self) -> dict[str, object]:
+        return {"event_type": self.event_type, "peer_id": self.peer_id, "peer_address": self.peer_address or None}
+
+
+class HealthSummary(Struct, frozen=True, gc=False):
+    """How many peers respond, in the REST response for latency (wire.md §5)."""
+
+    healthy: Whole
+    unhealthy: Whole
+    total: Whole
+
+
+class Latency(Struct, frozen=True, gc=False, omit_defaults=True):
+    """Latency of the RPCs that one node sends: by kind of RPC, by peer, and in total, as far as it is known."""
+
+    aggregated: Annotated[dict[str, Stats], Meta(max_length=MAX_MEMBERS)] | None = None
+    peers: Annotated[dict[str, PeerLatency], Meta(max_length=MAX_MEMBERS)] | None = None
+    total: Stats | None = None
+    health_summary: HealthSummary | None = None
+
+    def summary(self, _event_type: str) -> str:
+        by_name = self.aggregated or {
+            name: stats
+            for name, peer in sorted((self.peers or {}).items())
+            if (stats := peer.append_entries or peer.aggregated) is not None
+        }
+        return "; ".join(f"{name} {stats.summary()}" for name, stats in by_name.items()) or "no latency reported"
+
+    def record(self) -> dict[str, object]:
+        if self.aggregated is None:
+            return {"aggregated": None}
+        keys = ("count", "avg_value_ms", "min_value_ms", "max_value_ms")
+        return {"aggregated": {rpc: {k: getattr(stats, k) for k in keys} for rpc, stats in self.aggregated.items()}}
+
+
+class CustomMetrics(Struct, frozen=True, gc=False):
+    """The metrics in a message: those that changed, or all of them (`is_complete`), so that a missing one was removed.
+
+    removed: names that no longer exist, found by comparing two complete sets
+    """
+
+    metrics: Annotated[dict[str, Metric], Meta(max_length=MAX_METRICS)]
+    is_complete: bool = False
+    removed: tuple[str, ...] = ()
+
+    def summary(self, _event_type: str) -> str:
+        shown = [
+            f"{name} {metric.value}" if isinstance(metric.value, int) else f"{name} {metric.value:g}"
+            for name, metric in list(self.metrics.items())[:4]
+        ]
+        if len(self.metrics) > len(shown):
+            shown.append(f"{len(self.metrics) - len(shown)} more")
+        shown += [f"{name} removed" for name in self.removed[:4]]
+        return ", ".join(shown) or "no metrics"
+
+    def record(self) -> dict[str, object]:
+        return {
+            name: {"type": metric.type, "help": metric.help, "value": metric.value}
+            for name, metric in self.metrics.items()
+        }
+
+
+class ServerError(Struct, frozen=True, gc=False, omit_defaults=True):
+    """The documented `error` message. `lost` is from the demo gateway: how many messages it dropped."""
+
+    error: Text = ""
+    message: Text | None = None
+    lost: Whole | None = None
+
+    def summary(self, _event_type: str) -> str:
+        return self.error or "error without a text"
+
+    def record(self) -> dict[str, object]:
+        return {"error": self.error}
+
+
+class Pong(Struct, frozen=True, gc=False):
+    """The response to a JSON ping. It has no body."""
+
+    def summary(self, _event_type: str) -> str:
+        return "pong"
+
+    def record(self) -> None:
+        return None
+
+
+class Unknown(Struct, frozen=True, gc=False):
+    """A message of an unknown type."""
+
+    raw: str
+
+    def summary(self, _event_type: str) -> str:
+        return self.raw
+
+    def record(self) -> Any:
+        """Return the `data` of the message, whatever it is; None if there is none."""
+        try:
+            message = msgspec.json.decode(self.raw)
+        except (msgspec.MsgspecError, RecursionError, UnicodeError):
+            return None
+        return message.get("data") if isinstance(message, dict) else None
+
+
+class Malformed(Struct, frozen=True, gc=False):
+    """A frame that is not a message, or a message whose body lacks what its type requires."""
+
+    reason: str
+    raw: str
+
+    def summary(self, _event_type: str) -> str:
+        return f"{self.reason}: {self.raw}"
+
+    def record(self) -> dict[str, object]:
+        return {"reason": self.reason, "raw": self.raw}
+
+
+class DiskWrites(Struct, frozen=True, gc=False):
+    """How long the writes of one kind took since the last report.
+
+    slow:           how many of them took so long that they disturb the cluster
+    recommended_ms: the 99th percentile should be below this, by the documentation of the source
+    """
+
+    name: Text
+    stats: Stats
+    slow: Whole
+    recommended_ms: float
+
+
+class StorageReport(Struct, frozen=True, gc=False, omit_defaults=True):
+    """The disk and the database of one member, and its connections to the others.
+
+    late_heartbeats:  how many heartbeats it sent late since the last report
+    size_bytes:       of the database file, which may not grow beyond `quota_bytes`
+    used_bytes:       the part of it that has data. New data fills the rest first
+    is_defragmenting: it rewrites the file, and responds to no other request until that is finished
+    silent_peers:     the members from which it received nothing since the last report
+    """
+
+    writes: tuple[DiskWrites, ...] = ()
+    late_heartbeats: Whole = 0
+    size_bytes: Whole | None = None
+    used_bytes: Whole | None = None
+    quota_bytes: Whole | None = None
+    is_defragmenting: bool = False
+    silent_peers: tuple[Text, ...] = ()
+
+
+class Certificate(Struct, frozen=True, gc=False):
+    """The TLS certificate that a server presents: until when it is valid, in seconds since the epoch.
+
+    Not in nanoseconds like other times: these end in 2262, and are moved if this machine's clock is corrected.
+    """
+
+    expires_s: Annotated[int, Meta(ge=0, le=LAST_TIME_S)]
+
+
+class DataHash(Struct, frozen=True, gc=False):
+    """The hash of all data of a member, from its last compaction up to a revision.
+
+    compact_revision: that of the compaction, as the member wrote it. Equal data has other hashes after another one
+    comparison:       the same number for the hashes that were asked for together, and higher for later ones
+    """
+
+    hash: Text
+    revision: Whole
+    compact_revision: Text
+    comparison: Whole
+
+
+Body = (
+    Status
+    | StateChange
+    | PeerChange
+    | Latency
+    | Uptime
+    | UptimeHistory
+    | Snapshot
+    | CustomMetrics
+    | ServerError
+    | Pong
+    | Unknown
+    | Malformed
+)
+"""All types of body.
+
+Each body has `summary(event_type)`, one line of English for the timeline, and `record()`: the guide's keys with JSON
+values, None if the server did not report them.
+"""
+
+PolledBody = Body | StorageReport | Certificate | DataHash
+"""What a source that is polled can report. No gateway sends the additional types, and no event has them."""
+
+SERVER_MESSAGE_TYPES: Final = (
+    "status",
+    "status_update",
+    "state_change",
+    "peer_change",
+    "latency",
+    "uptime",
+    "snapshot",
+    "custom_metrics",
+    "error",
+    "pong",
+)
+"""The ten documented types, in the order of the guide."""

@@ -1,0 +1,172 @@
+"""Observations: what arrived from a gateway at one point in time.
+
+They are the only input of the fold. A live session produces them and a recording contains them, and nothing that uses
+them has to know the difference. They contain the raw text, which is decoded whenever it is needed.
+"""
+
+from enum import StrEnum
+from typing import Annotated, Final
+
+import msgspec
+from msgspec import Meta, Struct
+
+from helios_desktop.core.model.timestamps import NS, format_duration_in_days
+
+STATUS_PERIOD_S: Final = 5.0
+"""How often a Helios gateway sends a status (guide, "Status Update")."""
+STATUS_PERIOD_NS: Final = round(STATUS_PERIOD_S * NS)
+Int64 = Annotated[int, Meta(ge=-(2**63), le=2**63 - 1)]
+"""JSON allows larger numbers, but no time is larger."""
+MONITOR: Final = ""
+"""The `observer` of ticks, which come from the monitor itself."""
+
+
+class Kind(StrEnum):
+    """What the text of an observation is."""
+
+    FRAME = "frame"  # a text frame from the gateway
+    SENT = "sent"  # a text frame that we sent: a ping, a subscribe
+    REST = "rest"  # an HTTP response; `source` names the request
+    CONNECTION = "connection"  # a `ConnectionChange` as JSON
+    TICK = "tick"  # comes once per second; no text, or a `ClockChange` as JSON
+
+
+class Observation(Struct, frozen=True, gc=False):
+    """A text that was received from a gateway, or sent to it.
+
+    observer:    the name of the gateway's session: the node in `?node=`, otherwise host:port
+    epoch:       the number of the connection, from 1 on; 0 before the first
+    received_ns: wall clock, nanoseconds since the Unix epoch; never falls within one recording session
+    source:      for a REST response, the method, path and query, without any secret
+    status:      for a REST response, the HTTP status; otherwise 0
+    """
+
+    observer: str
+    epoch: int
+    received_ns: Int64
+    kind: Kind
+    text: str = ""
+    source: str = ""
+    status: int = 0
+
+
+class Phase(StrEnum):
+    """The state of a connection. It is called phase because Raft has states as well."""
+
+    IDLE = "idle"  # has not connected yet
+    AUTHENTICATING = "authenticating"  # logging in
+    CONNECTING = "connecting"  # opening the WebSocket
+    SYNCING = "syncing"  # connected, no message yet
+    LIVE = "live"
+    POLLING = "polling"  # WebSockets are blocked, so the status is requested over REST
+    BACKOFF = "backoff"  # waiting before the next attempt
+    REJECTED = "rejected"  # stopped until the user changes something
+    CLOSED = "closed"  # disconnected by us
+
+
+RECEIVING: Final = frozenset({Phase.LIVE, Phase.POLLING})
+"""Phases in which status messages are expected."""
+
+
+class Cause(StrEnum):
+    """Why the phase of a connection changed."""
+
+    NONE = ""
+    ASKED = "asked"  # the user connected, reconnected or disconnected
+    UNKNOWN_HOST = "unknown_host"
+    REFUSED = "refused"  # nothing is listening on that port
+    UNREACHABLE = "unreachable"  # any other network error
+    TIMEOUT = "timeout"  # no response in time
+    TLS = "tls"  # an untrusted certificate, or a port without TLS
+    PROXY = "proxy"  # the configured proxy is unreachable, or refuses the connection
+    PLAIN_TEXT = "plain_text"  # a secret would be sent unencrypted, which is not allowed
+    BAD_CREDENTIALS = "bad_credentials"  # 401, after one fresh login
+    NOT_ADMIN = "not_admin"  # 403
+    NOT_FOUND = "not_found"  # 404: a wrong address, or a node that the gateway does not know
+    NOT_HELIOS = "not_helios"  # there is a server, but not a Helios gateway
+    TOO_MANY_LOGINS = "too_many_logins"  # the response to a login was 429
+    REST_REFUSED = "rest_refused"  # the WebSocket works, but REST requests are refused, so their data is missing
+    SERVER_ERROR = "server_error"  # 5xx, and 429 except for a login
+    SERVER_CLOSED = "server_closed"  # the server closed the connection
+    LOGIN_EXPIRED = "login_expired"  # close code 4401: the token expired
+    REVOKED = "revoked"  # close code 4403: the session was ended, or the user lost the role
+    TOO_SLOW = "too_slow"  # close code 4408: we read too slowly, and messages were dropped
+    TOO_MANY = "too_many"  # close code 4429: we sent too many messages
+    SILENT = "silent"  # no data and no response to pings
+    HUB_NOT_RUNNING = "hub_not_running"  # connected, but no response even to the first ping (wire.md §2)
+    RAFT_NOT_ENABLED = "raft_not_enabled"  # pongs but no status, and REST reports why
+    NO_STATUS = "no_status"  # pongs but no status, and REST does not report why
+    STATUS_BY_REST = "status_by_rest"  # pongs, but a status only over REST
+    SOCKET_BLOCKED = "socket_blocked"  # REST works, but a proxy blocks WebSockets
+    MESSAGE_TOO_BIG = "message_too_big"  # a message exceeded our size limit
+    SLEPT = "slept"  # this machine was asleep, or the program was frozen
+    INTERNAL_ERROR = "internal_error"  # an unexpected exception in this program
+
+
+class ConnectionChange(Struct, frozen=True, gc=False, omit_defaults=True):
+    """The text of a CONNECTION observation.
+
+    detail:              the error of the system or the server, without secrets
+    attempt:             how many attempts have failed in a row
+    retry_at_ns:         when the next attempt starts, in backoff
+    token_expires_at_ns: when the present token expires
+    login_path:          where the last login worked; "" before the first
+    status_period_ns:    how often a status arrives from this source
+    is_member:           the server is the member itself, not a gateway beside it
+    """
+
+    phase: Phase
+    cause: Cause = Cause.NONE
+    detail: str = ""
+    attempt: int = 0
+    retry_at_ns: int | None = None
+    token_expires_at_ns: int | None = None
+    login_path: str = ""
+    status_period_ns: Annotated[int, Meta(gt=0)] = STATUS_PERIOD_NS
+    is_member: bool = False
+
+
+_change = msgspec.json.Decoder(ConnectionChange).decode
+_encode = msgspec.json.Encoder().encode
+
+
+def connection_observation(observer: str, epoch: int, received_ns: int, change: ConnectionChange) -> Observation:
+    """Return an observation of a changed connection."""
+    return Observation(observer, epoch, received_ns, Kind.CONNECTION, _encode(change).decode())
+
+
+def connection_change(observation: Observation) -> ConnectionChange:
+    """Return the change in such an observation. Raises `msgspec.ValidationError` for another kind."""
+    return _change(observation.text)
+
+
+class ClockChange(Struct, frozen=True, gc=False):
+    """This machine's clock was corrected by `by_ns`, which is negative if it was set back."""
+
+    by_ns: int
+
+    def summary(self, _event_type: str) -> str:
+        """Return a summary of one line, in English, like the bodies of events."""
+        seconds = round(abs(self.by_ns) / NS)
+        direction = "forward" if self.by_ns > 0 else "back"
+        return f"this machine's clock was set {direction} by {format_duration_in_days(seconds * NS)}"
+
+    def record(self) -> dict[str, object]:
+        """Return the JSON object, like the bodies of events."""
+        return {"by_s": round(self.by_ns / NS, 3)}
+
+
+_clock_change = msgspec.json.Decoder(ClockChange).decode
+
+
+def tick(at_ns: int, clock_change: ClockChange | None = None) -> Observation:
+    """Return the observation that a second has passed. It is recorded, so that a replay shows the same timeouts.
+
+    clock_change: how the clock was corrected since the last tick; `at_ns` is the time after it
+    """
+    return Observation(MONITOR, 0, at_ns, Kind.TICK, "" if clock_change is None else _encode(clock_change).decode())
+
+
+def clock_change(observation: Observation) -> ClockChange | None:
+    """Return how the clock was corrected before a tick; None if it was not. Raises `msgspec.MsgspecError`."""
+    return _clock_change(observation.text) if observation.text else None

@@ -1,0 +1,172 @@
+"""Finds the alerts of a cluster while it is monitored, and notifies the user as the settings say. Needs no window."""
+
+from collections.abc import AsyncIterator, Callable, Sequence
+from contextlib import asynccontextmanager
+from datetime import datetime
+
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.alerts import Alerts, check_alerts, find_conditions
+from helios_desktop.core.cluster.health import DATA_LOSS_NS
+from helios_desktop.core.config.settings import AlertSettings
+from helios_desktop.core.model.event import Alert, Condition, Event, Incident, IncidentCause
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.observation import ClockChange, Kind, Observation
+from helios_desktop.core.monitor.clock import shifted
+from helios_desktop.core.monitor.cluster_source import ClusterSource, environment_of
+from helios_desktop.core.monitor.notifications import Notification, Notifier
+from helios_desktop.core.system.tasks import in_background
+
+FindLimits = Callable[[ClusterSource], Sequence[Condition]]
+"""Returns which thresholds of the user are crossed at present."""
+
+
+def local_time() -> datetime:
+    """Return the present in local time."""
+    return datetime.now().astimezone()
+
+
+class ClusterAlerting:
+    """The alerts of one cluster. Once per second, it checks the source that was last passed to `follow`.
+
+    `notify` is called with each alert that the user wants to know about, when it begins, gets a higher severity, or is
+    resolved. During quiet hours it is called later: when they end, and not for what began and was resolved meanwhile.
+    """
+
+    def __init__(
+        self,
+        settings: Callable[[], AlertSettings],
+        notify: Callable[[Alert], None],
+        *,
+        find_limits: FindLimits = lambda _source: (),
+        on_change: Callable[[], None] = lambda: None,
+        now: Callable[[], datetime] = local_time,
+    ) -> None:
+        """`on_change` is called after each change of `all`."""
+        self._settings = settings
+        self._notify = notify
+        self._profile_id = ""
+        self._find_limits = find_limits
+        self._on_change = on_change
+        self._now = now
+        # So a number does not return when the program is started again, or the cluster opened again.
+        self._alerts = Alerts(last=int(now().timestamp()))
+        self._data_losses: tuple[Incident, ...] = ()
+        self._waiting: dict[int, Alert] = {}
+        self._notified: set[int] = set()
+        self.source: ClusterSource | None = None
+        """The source that is checked at present."""
+        self._remove_listener: Callable[[], None] = lambda: None
+
+    @property
+    def all(self) -> tuple[Alert, ...]:
+        """The active and the resolved alerts that the user wants to know about."""
+        return tuple(alert for alert in (*self._alerts.lasting.values(), *self._alerts.over) if self._is_wanted(alert))
+
+    def follow(self, source: ClusterSource | None) -> None:
+        """Check this source from now on. The alerts continue."""
+        if source is not self.source:
+            self.stop()
+            self.source = source
+            if source is not None:
+                self._profile_id = source.target.profile_id
+                self._remove_listener = source.listen(self._on_observation)
+
+    def stop(self) -> None:
+        """Stop checking."""
+        self._remove_listener()
+        self._remove_listener = lambda: None
+        self.source = None
+
+    def _is_wanted(self, alert: Alert) -> bool:
+        return self._settings().notifies(alert.kind, self._profile_id)
+
+    def _on_observation(self, observation: Observation, events: tuple[Event, ...]) -> None:
+        if observation.kind is not Kind.TICK or self.source is None:
+            return
+        for event in events:
+            match event.body:
+                case ClockChange(by_ns=by_ns):
+                    # What has not lasted long enough, or is not gone for long enough, is counted from now on.
+                    self._alerts = replace(shifted(self._alerts, by_ns), waiting={}, gone={})
+                    self._data_losses = shifted(self._data_losses, by_ns)
+                case Incident(cause=IncidentCause.DATA_LOST) as loss:
+                    self._data_losses = (*self._data_losses, loss)
+        self._data_losses = tuple(
+            loss for loss in self._data_losses if observation.received_ns - loss.since_ns <= DATA_LOSS_NS
+        )
+        found = find_conditions(self.source.state, events, self._data_losses)
+        conditions = (*found.conditions, *_not_recording(self.source), *self._find_limits(self.source))
+        before = self._alerts
+        self._alerts, changed = check_alerts(before, replace(found, conditions=conditions), observation.received_ns)
+        if changed or _texts(before) != _texts(self._alerts):
+            self._on_change()
+        self._notify_about(changed)
+
+    def _notify_about(self, changed: Sequence[Alert]) -> None:
+        for alert in changed:
+            if alert.until_ns is not None and alert.number not in self._notified:
+                self._waiting.pop(alert.number, None)
+            elif self._is_wanted(alert):
+                self._waiting[alert.number] = alert
+        if not self._waiting or self._settings().is_quiet(self._now()):
+            return
+        waiting, self._waiting = self._waiting, {}
+        for number, alert in waiting.items():
+            if alert.until_ns is None:
+                self._notified.add(number)
+            else:
+                self._notified.discard(number)
+            self._notify(alert)
+
+
+def _texts(alerts: Alerts) -> list[str]:
+    return [alert.text for alert in alerts.lasting.values()]
+
+
+def _not_recording(source: ClusterSource) -> tuple[Condition, ...]:
+    status = source.recording
+    if status is None or not status.problem:
+        return ()
+    text = f"Not recording: {status.problem}."
+    return (Condition("not_recording", "", text, Severity.WARNING),)
+
+
+def send_alert(notifier: Notifier, source: ClusterSource, alert: Alert) -> None:
+    """Send a notification that an alert of this cluster is active or resolved."""
+    notifier.send(
+        Notification(
+            source.target.name,
+            environment_of(source),
+            # Another gateway may report that it is resolved, and the numbers of that one are different.
+            "-".join(filter(None, (source.target.name, alert.kind, alert.subject))),
+            alert.until_ns is not None,
+            alert.severity,
+            alert.text,
+            alert.since_ns,
+            alert.until_ns,
+        )
+    )
+
+
+@asynccontextmanager
+async def notifying(
+    settings: AlertSettings, is_sending: Callable[[], bool] = lambda: True
+) -> AsyncIterator[ClusterAlerting]:
+    """Find the alerts of a cluster, and send them to the webhook and the command in the settings.
+
+    Call `follow` of the result with the monitor of the cluster. Of several gateways that watch it, one `is_sending`.
+    The others only report if their own recording fails.
+    """
+    notifier = Notifier(lambda: settings)
+
+    def notify(alert: Alert) -> None:
+        if alerting.source is not None and (is_sending() or alert.kind == "not_recording"):
+            send_alert(notifier, alerting.source, alert)
+
+    alerting = ClusterAlerting(lambda: settings, notify)
+    async with in_background(notifier.run(), "notifier"):
+        try:
+            yield alerting
+        finally:
+            alerting.stop()

@@ -1,0 +1,58 @@
+"""What panels show: a cluster that is monitored live, or a replay."""
+
+from collections.abc import Callable
+from pathlib import Path
+from typing import Protocol
+
+from helios_desktop.core.cluster.event_log import EventLog
+from helios_desktop.core.cluster.projection import Listener
+from helios_desktop.core.cluster.series import SeriesBook
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.journal.writer_thread import RecordingStatus
+
+
+class ClusterSource(Protocol):
+    """The data of one cluster, read-only.
+
+    `state` is replaced, so that it can be compared by identity. `log` and `series` grow, and are replaced after a jump
+    to another time.
+    """
+
+    @property
+    def target(self) -> ClusterConfig:
+        """Return how to connect to the cluster."""
+
+    @property
+    def state(self) -> ClusterState:
+        """Return the state at `now_ns`."""
+
+    @property
+    def log(self) -> EventLog:
+        """Return the latest events. Their numbers are those of the journal."""
+
+    @property
+    def series(self) -> SeriesBook:
+        """Return the data of the graphs."""
+
+    @property
+    def history(self) -> Path | None:
+        """Return the file with older events, by the same numbers; None if nothing is recorded."""
+
+    @property
+    def recording(self) -> RecordingStatus | None:
+        """Return the status of the recording; None if there is none."""
+
+    def now_ns(self) -> int:
+        """Return the time that is shown: the current time, or the position of a replay."""
+
+    def listen(self, listener: Listener) -> Callable[[], None]:
+        """Call `listener` with each observation and its events. Return a function that stops this.
+
+        Observations can arrive in batches. `state` then already includes the whole batch.
+        """
+
+
+def environment_of(cluster: ClusterSource) -> str:
+    """Return the environment label: DEMO for simulated data, otherwise the one that the user chose, which can be ""."""
+    return "DEMO" if cluster.state.is_simulated else cluster.target.environment

@@ -1,0 +1,234 @@
+"""All open clusters. Each is watched by its own task, so an error in one does not affect the others."""
+
+import asyncio
+import ssl
+from collections.abc import Callable, Coroutine
+from contextlib import AbstractAsyncContextManager
+from dataclasses import replace
+from functools import partial
+from typing import Any
+
+from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.sources.credentials import RefusedPasswords
+from helios_desktop.core.system.tasks import Tasks
+
+Show = Callable[[Monitor], None]
+"""Sets what to show from now on."""
+Say = Callable[[str], None]
+"""Sets the sentence that says why there is nothing to show."""
+Watch = Callable[[ClusterConfig, Show, Say], Coroutine[Any, Any, None]]
+"""Watches a cluster until cancelled."""
+ServeDemo = Callable[[], AbstractAsyncContextManager[tuple[ClusterConfig, DemoAccess]]]
+"""Serves the demo cluster while it is entered. Raises OSError if that fails."""
+
+
+class OpenCluster:
+    """One open cluster. Only its fleet changes it.
+
+    target:   how to connect at present
+    watched:  what to show; None at first. After an error it is no longer updated
+    sentence: why there is nothing to show, or nothing new; "" if there is no problem
+    demo:     access to fault injection if this program serves the cluster
+    is_ready: set as soon as there is something to show, or a sentence
+    """
+
+    def __init__(self, target: ClusterConfig, demo: DemoAccess | None = None) -> None:
+        self.target = target
+        self.monitor: Monitor | None = None
+        self.message = ""
+        self.demo = demo
+        self.is_ready = asyncio.Event()
+
+
+class Fleet:
+    """Opens and closes clusters. All methods must be called on one event loop, and `end` must be the last call.
+
+    If a caller is cancelled while it waits, the cluster is opened or closed anyway: its window may have been closed.
+
+    refused: shared by all monitors
+    """
+
+    def __init__(self, watch: Watch, serve_demo: ServeDemo) -> None:
+        self.refused = RefusedPasswords()
+        self._watch = watch
+        self._serve_demo = serve_demo
+        self._opened: dict[OpenCluster, asyncio.Task[None] | None] = {}
+        self._demo: asyncio.Future[OpenCluster] | None = None
+        self._running = Tasks()
+        self._tasks: dict[asyncio.Task[None], ClusterConfig | None] = {}
+        """All tasks that have not ended, also of closed clusters; None is the demo."""
+        self._listeners: tuple[Callable[[], None], ...] = ()
+
+    @property
+    def opened(self) -> tuple[OpenCluster, ...]:
+        """Return the open clusters, in the order in which they were opened."""
+        return tuple(self._opened)
+
+    def listen(self, listener: Callable[[], None]) -> Callable[[], None]:
+        """Call `listener` when a cluster is opened, closed or changed. Return a function that stops this."""
+        self._listeners = (*self._listeners, listener)
+
+        def stop() -> None:
+            self._listeners = tuple(other for other in self._listeners if other is not listener)
+
+        return stop
+
+    async def open(self, target: ClusterConfig) -> OpenCluster:
+        """Watch a cluster, and return it as soon as there is something to show, or a sentence.
+
+        If it is already open, it is returned as it is. With other settings, such as a new password, it reconnects.
+        """
+        is_retry = target.credentials.is_typed and self.refused.allow(target.credentials)
+        opened = next(
+            (other for other in self._opened if other.demo is None and is_same_cluster(other.target, target)), None
+        )
+        if opened is None:
+            opened = OpenCluster(target)
+            self._start_watching(opened)
+        elif is_retry or not (self._is_running(opened) and _has_same_settings(opened.target, target)):
+            self._cancel(opened)
+            opened.target = target
+            opened.is_ready.clear()
+            self._start_watching(opened)
+        await opened.is_ready.wait()
+        return opened
+
+    async def open_demo(self) -> OpenCluster:
+        """Serve and watch the demo cluster, or return it if it is open. Raises OSError if it cannot be served."""
+        if self._demo is not None and self._demo.done() and not self._is_running(self._demo.result()):
+            await self.close(self._demo.result())
+        if self._demo is None:
+            self._demo = asyncio.get_running_loop().create_future()
+            self._create_task(self._run_demo(self._demo, self._previous_tasks(None)), None)
+        opened = await asyncio.shield(self._demo)
+        await opened.is_ready.wait()
+        return opened
+
+    async def reconnect(self, opened: OpenCluster) -> None:
+        """Reconnect now. A cluster whose monitor has stopped is opened again. Raises like `open_demo`."""
+        if self._is_running(opened):
+            if opened.monitor is not None:
+                opened.monitor.reconnect_now()
+        elif opened.demo is None:
+            await self.open(opened.target)
+        else:
+            await self.open_demo()
+
+    def add(self, opened: OpenCluster) -> None:
+        """List a cluster whose monitor the caller runs and stops."""
+        self._opened[opened] = None
+        self._notify()
+
+    async def close(self, opened: OpenCluster) -> None:
+        """Stop watching a cluster. It is removed immediately; the method returns when its recording is written."""
+        if opened not in self._opened:
+            return
+        task = self._cancel(opened)
+        del self._opened[opened]
+        if opened.demo is not None:
+            self._demo = None
+        self._notify()
+        if task is not None:
+            await asyncio.wait({task})
+
+    async def end(self) -> None:
+        """Close all clusters. None may be opened afterwards."""
+        await self._running.close()
+
+    # Tasks
+
+    def _is_running(self, opened: OpenCluster) -> bool:
+        task = self._opened.get(opened)
+        return task is not None and not task.done()
+
+    def _start_watching(self, opened: OpenCluster) -> None:
+        task = self._create_task(self._run(opened, self._previous_tasks(opened.target)), opened.target)
+        task.add_done_callback(partial(self._on_stopped, opened))
+        self._opened[opened] = task
+        self._notify()
+
+    def _create_task(self, coroutine: Coroutine[Any, Any, None], target: ClusterConfig | None) -> asyncio.Task[None]:
+        task = self._running.start(coroutine, "monitor")
+        self._tasks[task] = target
+        task.add_done_callback(self._tasks.pop)
+        return task
+
+    def _previous_tasks(self, target: ClusterConfig | None) -> set[asyncio.Task[None]]:
+        """Return the tasks that watched this cluster before, and still use its journal."""
+        if target is None:
+            return {task for task, other in self._tasks.items() if other is None}
+        return {task for task, other in self._tasks.items() if other is not None and is_same_cluster(other, target)}
+
+    async def _run(self, opened: OpenCluster, previous: set[asyncio.Task[None]]) -> None:
+        if previous:
+            await asyncio.wait(previous)
+
+        def show(watched: Monitor) -> None:
+            opened.monitor, opened.message = watched, ""
+            opened.is_ready.set()
+            self._notify()
+
+        def say(sentence: str) -> None:
+            opened.message = sentence
+            opened.is_ready.set()
+            self._notify()
+
+        await self._watch(opened.target, show, say)
+
+    async def _run_demo(self, demo: asyncio.Future[OpenCluster], previous: set[asyncio.Task[None]]) -> None:
+        """Serve and watch the demo cluster. Set the result of `demo` when it is served, or its exception."""
+        try:
+            if previous:
+                await asyncio.wait(previous)
+            async with self._serve_demo() as (target, access):
+                opened = OpenCluster(target, access)
+                task = asyncio.current_task()
+                if task is not None:
+                    task.add_done_callback(partial(self._on_stopped, opened))
+                self._opened[opened] = task
+                demo.set_result(opened)
+                await self._run(opened, set())
+        except Exception as error:
+            if demo.done():
+                raise
+            self._demo = None
+            demo.set_exception(error)
+        finally:
+            demo.cancel()  # has no effect if it is done
+
+    def _cancel(self, opened: OpenCluster) -> asyncio.Task[None] | None:
+        task = self._opened[opened]
+        if task is not None:
+            task.cancel()
+        return task
+
+    def _on_stopped(self, opened: OpenCluster, task: asyncio.Task[None]) -> None:
+        if self._opened.get(opened, task) is not task:
+            return  # another task watches it now
+        error = None if task.cancelled() else task.exception()
+        if error is not None:
+            opened.message = f"The monitor stopped because of an error in Helios Desktop: {error}"
+        opened.is_ready.set()
+        self._notify()
+
+    def _notify(self) -> None:
+        for listener in self._listeners:
+            listener()
+
+
+def is_same_cluster(one: ClusterConfig, other: ClusterConfig) -> bool:
+    """Return whether both are the same saved cluster, or have the same gateways if at most one of them is saved."""
+    if one.profile_id and other.profile_id:
+        return one.profile_id == other.profile_id
+    return set(one.addresses) == set(other.addresses)
+
+
+def _has_same_settings(one: ClusterConfig, other: ClusterConfig) -> bool:
+    # The login path may have been learnt since, and each reading of a CA file creates a new context.
+    plain, other_plain = (replace(target, tls=None, login_path="") for target in (one, other))
+    return plain == other_plain and _trusted_certificates(one.tls) == _trusted_certificates(other.tls)
+
+
+def _trusted_certificates(tls: ssl.SSLContext | None) -> list[bytes] | None:
+    return None if tls is None else tls.get_ca_certs(binary_form=True)

@@ -1,0 +1,647 @@
+"""Watches one cluster: connects to its gateways, and keeps what is known about it up to date.
+
+An observation takes this way:
+
+1. A `Session` per gateway observes messages, REST responses and changes of its connection.
+2. `Monitor` collects what arrives in one turn of the event loop.
+3. `ClusterProjection` folds it into the state, the event log and the series.
+4. `ProjectionRecorder` records it.
+5. `Monitor` passes it to its listeners, such as the window.
+
+Once a second, `calls_to_poll` decides which data a session must request over REST. A process can have any number of
+monitors, and nothing here depends on the user interface.
+
+A gateway that watches a real cluster passes on its own observations (`relay.py`). Then the monitor continues from the
+gateway's checkpoint, and folds these observations as if it had made them itself. Gateways that share a stream do so,
+too.
+"""
+
+import asyncio
+import logging
+import random
+from collections.abc import Awaitable, Callable, Container, Coroutine, Mapping, Sequence
+from pathlib import Path
+from typing import Any, Final
+
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.checkpoint import CheckpointError, restore
+from helios_desktop.core.cluster.connection_stats import is_missing_status, is_reported_down
+from helios_desktop.core.cluster.event_log import EventLog
+from helios_desktop.core.cluster.projection import ClusterProjection, Listener, blank_projection
+from helios_desktop.core.cluster.series import SamplesError, SeriesBook, book_of
+from helios_desktop.core.cluster.state import ClusterState, ObserverState, find_reporters
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.journal.database import FAILURES
+from helios_desktop.core.journal.notes import Note
+from helios_desktop.core.journal.recorder import Recorder
+from helios_desktop.core.journal.recording import RecordingError
+from helios_desktop.core.journal.writer import Checkpoint
+from helios_desktop.core.journal.writer_thread import RecordingStatus
+from helios_desktop.core.model.observation import (
+    RECEIVING,
+    Cause,
+    ClockChange,
+    ConnectionChange,
+    Kind,
+    Observation,
+    Phase,
+    connection_change,
+    connection_observation,
+    tick,
+)
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.monitor.clock import shifted
+from helios_desktop.core.monitor.data_comparison import ComparisonResult, compare_data
+from helios_desktop.core.monitor.relay import PROTOCOL, read_relayed
+from helios_desktop.core.recordings.projection_recorder import ProjectionRecorder, checkpoint_of
+from helios_desktop.core.sources.address import Address
+from helios_desktop.core.sources.credentials import RefusedPasswords
+from helios_desktop.core.sources.failures import CallError
+from helios_desktop.core.sources.helios.rest import RestCall
+from helios_desktop.core.sources.helios.subscription import Topic
+from helios_desktop.core.sources.registry import SOURCES
+from helios_desktop.core.sources.source import ComparingSession, Download, SourceSession
+from helios_desktop.core.system.tasks import error_name, keep_running, run_until_first_end
+
+TICK_S: Final = 1.0
+MAX_BATCH: Final = 64
+"""Maximum number of frames that are folded in one batch, which takes about 2 ms."""
+CLOCK_JUMP_NS: Final = 2 * NS
+"""A smaller correction of the clock needs no event and no new run of the recording."""
+_CLOCK_NOISE_NS: Final = NS // 10
+HISTORY_NS: Final = 86_400 * NS
+"""How far back to fetch what a gateway has recorded."""
+PUSH_TIMEOUT_NS: Final = 30 * NS
+"""Three times the slowest period: a topic that was pushed within this time need not be polled."""
+
+NO_CALLS: Final[frozenset[RestCall]] = frozenset()
+_CALLS: Final = (
+    (Topic.LATENCY, RestCall.LATENCY),
+    (Topic.UPTIME, RestCall.UPTIME),
+    (Topic.UPTIME, RestCall.UPTIME_HISTORY),
+    (Topic.SNAPSHOT, RestCall.SNAPSHOT),
+    (Topic.CUSTOM_METRICS, RestCall.METRICS),
+)
+_PUSHED_ON_CHANGE: Final = frozenset({Topic.SNAPSHOT, Topic.CUSTOM_METRICS})
+"""Topics without a period: the documented API pushes each change, so no message means no change."""
+_FRAME: Final = Kind.FRAME
+"""A constant, because it is compared for each message, and Python 3.11 looks up enum members slowly."""
+
+HistoryFetcher = Callable[[Path, Download, Callable[[], None]], Awaitable[None]]
+"""Completes a journal. The last argument is called whenever it has older data than before.
+
+Raises `CallError`, `RecordingError`, and `sqlite3.Error` or OSError.
+"""
+
+_log = logging.getLogger(__name__)
+
+
+class Monitor:
+    """Watches one cluster while `run` runs, and records it if it has a recorder.
+
+    All methods must be called on the event loop of `run`.
+
+    target: how to connect
+    topics: the current subscription
+    """
+
+    def __init__(
+        self,
+        target: ClusterConfig,
+        *,
+        now_ns: Callable[[], int],
+        rng: random.Random,
+        recorder: Recorder | None = None,
+        refused: RefusedPasswords | None = None,
+        wall_ns: Callable[[], int] | None = None,
+        fetch_history: HistoryFetcher | None = None,
+        relay: "Relay | None" = None,
+    ) -> None:
+        """Prepare a monitor; `run` connects.
+
+        now_ns:        the time by a clock that is never set, for the timeouts of the connections
+        recorder:      must be open; `close_recording` closes it
+        refused:       shared by all monitors of the program
+        wall_ns:       the time by this machine's clock, which is checked once a second; `now_ns` by default
+        fetch_history: adds to the recording what a gateway has recorded before; None if it shall only have the present
+        relay:         runs instead of sessions, and calls `apply_relayed` with what another process observes
+        """
+        self.target = target
+        self.topics = target.topics
+        self._steady_ns = now_ns
+        self._wall_ns = wall_ns or now_ns
+        self._clock_shift_ns = 0
+        self._min_time_ns = 0
+        """No observation gets an earlier time, since times never fall within a run."""
+        self._projection = (
+            blank_projection(now_ns())
+            if recorder is None
+            else blank_projection(recorder.started_ns, recorder.first_event)
+        )
+        self._journal = None if recorder is None else ProjectionRecorder(recorder, self._projection)
+        self._rng = rng
+        self._refused = RefusedPasswords() if refused is None else refused
+        self._relay = relay
+        self._sessions: dict[str, SourceSession] = {}
+        self._fold_errors: dict[str, asyncio.Future[Exception]] = {}
+        """By session: it fails with the first exception that one of its observations raises."""
+        self._found: dict[str, str] = {}
+        """The members that a source has found, by session. Their address may have belonged to another one before."""
+        self._group: asyncio.TaskGroup | None = None
+        self._is_relayed = False
+        """Whether a gateway passes on its observations, ticks included."""
+        self._is_cut_off = False
+        """Whether the connection to such a gateway is lost. What happens here meanwhile is not recorded."""
+        self._held_checkpoint: Checkpoint | None = None
+        self.is_recording = True
+        """False while the relay repeats what happened before this process started."""
+        self._history_fetcher = fetch_history if relay is None else None
+        self._fetching: asyncio.Task[None] | None = None
+        self._unfetched_ns = 0
+        """When the gateway's checkpoint arrived, if its recording of the time before was not fetched yet."""
+        self._pending: list[Observation] = []
+        # A tuple that is replaced, because a listener may be removed while all are called.
+        self._listeners: tuple[Listener, ...] = ()
+        self._jump_listeners: list[Callable[[], None]] = []
+
+    def now_ns(self) -> int:
+        """Return the time by this machine's clock, as of the last tick."""
+        return self._steady_ns() + self._clock_shift_ns
+
+    @property
+    def state(self) -> ClusterState:
+        """Return the current state. It is replaced, so that it can be compared by identity."""
+        return self._projection.state
+
+    @property
+    def log(self) -> EventLog:
+        """Return the latest events."""
+        return self._projection.log
+
+    @property
+    def series(self) -> SeriesBook:
+        """Return the data of the graphs."""
+        return self._projection.series
+
+    @property
+    def history(self) -> Path | None:
+        """Return the journal; None if nothing is recorded."""
+        return None if self._journal is None else self._journal.recorder.path
+
+    @property
+    def recording(self) -> RecordingStatus | None:
+        """Return the status of the recording; None if there is none."""
+        return None if self._journal is None else self._journal.recorder.status
+
+    def checkpoint(self) -> Checkpoint:
+        """Return the current state and series."""
+        return checkpoint_of(self._projection, {})
+
+    async def run(self) -> None:
+        """Watch the cluster until cancelled."""
+        async with asyncio.TaskGroup() as group:
+            self._group = group
+            # After `continue_from`, times continue from those of another machine, whose clock may be ahead.
+            self._clock_shift_ns += max(0, self.state.now_ns - self.now_ns())
+            try:
+                if self._relay is not None:
+                    group.create_task(self._relay(self), name="relay")
+                elif self.target.follows_members:
+                    for member in self.target.first_members:
+                        self._start_session(group, member, self.target.address, member)
+                else:
+                    for address in self.target.addresses:
+                        self._start_session(group, address.name, address, None)
+                while True:
+                    await asyncio.sleep(TICK_S)
+                    if self._is_relayed and not self._is_cut_off:
+                        continue
+                    if not self._is_relayed:
+                        self._check_clock()
+                    self._on_observation(tick(self._steady_ns()))
+                    self._update_polling()
+            finally:
+                # A task group that ends accepts no more tasks, but frames may still arrive.
+                self._group = None
+
+    def listen(self, listener: Listener) -> Callable[[], None]:
+        """Call `listener` for each observation. Return a function that stops this."""
+        self._listeners = (*self._listeners, listener)
+
+        def stop() -> None:
+            remaining = list(self._listeners)
+            remaining.remove(listener)
+            self._listeners = tuple(remaining)
+
+        return stop
+
+    def listen_to_jumps(self, listener: Callable[[], None]) -> Callable[[], None]:
+        """Call `listener` when `log` and `series` were replaced, or the journal has older events than before.
+
+        Return a function that stops this.
+        """
+        self._jump_listeners.append(listener)
+        return lambda: self._jump_listeners.remove(listener)
+
+    # Connections
+
+    def subscribe(self, topics: frozenset[Topic]) -> None:
+        """Subscribe to exactly these topics at every gateway, now and after each reconnect."""
+        self.topics = topics
+        for session in self._sessions.values():
+            session.subscribe(topics)
+
+    def reconnect_now(self, observers: Container[str] | None = None) -> None:
+        """Connect now: skip a backoff, and retry what was rejected. None means all observers."""
+        for name, session in self._sessions.items():
+            if observers is None or self._is_relayed or name in observers:
+                session.reconnect_now()
+
+    def _reconnect_to(self, node: str) -> None:
+        """Connect to the gateways of a node now, because another node reports that it is back."""
+        for name, session in self._sessions.items():
+            observer = self.state.observers.get(name)
+            if observer is not None and observer.node == node and observer.phase is Phase.BACKOFF:
+                session.reconnect_now()
+
+    def disconnect(self) -> None:
+        """Disconnect from all gateways, and stay offline until `reconnect_now`."""
+        for session in self._sessions.values():
+            session.disconnect()
+
+    @property
+    def can_compare_data(self) -> bool:
+        """Return whether `compare_data` works with this source."""
+        return any(SOURCES[address.source].compares_data for address in self.target.addresses)
+
+    async def compare_data(self) -> ComparisonResult:
+        """Let one member after the other compute the hash of its data, and return what that proves.
+
+        Each of them reads its whole database, which can take minutes, and does so again to confirm a difference.
+        """
+        sessions = {
+            node: session
+            for node, own in sorted(find_reporters(self.state.observers.values()).items())
+            if node in self.state.members and isinstance(session := self._sessions.get(own.name), ComparingSession)
+        }
+        return await compare_data(sessions, lambda: self.state)
+
+    def _start_session(self, group: asyncio.TaskGroup, name: str, address: Address, node: str | None) -> None:
+        """Run a session. If it raises an exception, that is a problem of its connection, and a new one replaces it."""
+        session = self._sessions[name] = self._open_session(name, address, node)
+
+        async def run() -> None:
+            if self._sessions.get(name) is not session:
+                return  # its member was removed
+            await run_until_first_end(session.run(), _raise_result(self._fold_errors[name]))
+
+        def on_failure(error: Exception, pause_s: float) -> None:
+            nonlocal session
+            if self._sessions.get(name) is not session:
+                return
+            # Replaced before the pause, so that the new one gets what the user asks for meanwhile.
+            session = self._sessions[name] = self._open_session(name, address, node)
+            before, now_ns = self.state.observers.get(name) or ObserverState(name), self._steady_ns()
+            change = replace(
+                internal_error(error, now_ns, pause_s),
+                status_period_ns=before.status_period_ns,
+                is_member=before.is_member,
+            )
+            self._on_observation(connection_observation(name, before.epoch, now_ns, change))
+
+        group.create_task(keep_running(run, f"the session with {name}", on_failure), name=f"session {name}")
+
+    def _open_session(self, name: str, address: Address, node: str | None) -> SourceSession:
+        self._fold_errors[name] = asyncio.get_running_loop().create_future()
+        before = self.state.observers.get(name)
+        return SOURCES[address.source].open_session(
+            name,
+            address,
+            self.target.credentials,
+            on_observation=self._on_observation,
+            now_ns=self._steady_ns,
+            rng=self._rng,
+            node=node,
+            topics=self.topics,
+            tls=self.target.tls,
+            tls_server_name=self.target.tls_server_name,
+            allows_plain_text=self.target.allows_plain_text,
+            opaque_token_life_s=self.target.opaque_token_life_s,
+            login_path=self.target.login_path,
+            epoch=0 if before is None else before.epoch,
+            refused=self._refused,
+            on_members=self._watch_members,
+            relay_protocol=PROTOCOL if len(self.target.addresses) == 1 and not self.target.follows_members else "",
+            on_relayed=self._on_relayed,
+        )
+
+    def _update_sessions(self) -> None:
+        """Start a session for each new member of the cluster, and stop those of removed members."""
+        members = self.state.nodes.keys()
+        if not members or self._group is None:
+            return
+        for member in sorted(members - self._sessions.keys()):
+            self._start_session(self._group, member, self.target.address, member)
+        for removed in self._sessions.keys() - members:
+            self._sessions.pop(removed).stop()
+
+    def _watch_members(self, members: Mapping[str, Address]) -> None:
+        """Open a session for each new member that a source has found, and stop those of removed members."""
+        if self._group is None:
+            return
+        observers = self.state.observers
+        nodes = {name: self._found.get(name) or (name in observers and observers[name].node) for name in self._sessions}
+        for name, node in nodes.items():
+            if node and node not in self.state.members:
+                self._found.pop(name, None)
+                self._sessions.pop(name).stop()
+        for node in sorted(members.keys() & self.state.members - set(nodes.values())):
+            address = members[node]
+            if address.name not in self._sessions:
+                self._found[address.name] = node
+                self._start_session(self._group, address.name, address, None)
+
+    def _update_polling(self) -> None:
+        now_ns = self.now_ns()
+        for name, session in self._sessions.items():
+            observer = self.state.observers.get(name)
+            if observer is not None:
+                session.poll(calls_to_poll(self.state, observer, now_ns))
+
+    # Observations
+
+    def _on_observation(self, observation: Observation) -> None:
+        """Queue an observation. Frames wait until the end of this turn of the event loop, since batches are faster."""
+        if self._clock_shift_ns:
+            observation = self._with_wall_time(observation)
+        if self._is_relayed and observation.kind is not Kind.TICK:
+            self._on_relay_session(observation)
+            return
+        pending = self._pending
+        pending.append(observation)
+        if observation.kind is not _FRAME or len(pending) >= MAX_BATCH:
+            self._apply()
+        elif len(pending) == 1:
+            asyncio.get_running_loop().call_soon(self._flush_at_end_of_turn)
+
+    def _flush_at_end_of_turn(self) -> None:
+        try:
+            self._apply()
+        except Exception as error:  # noqa: BLE001 - `run` raises it
+            self._fail(error)
+
+    def _fail_session(self, observation: Observation, error: Exception) -> bool:
+        """Restart the session whose observation has raised an exception. Return False if it is not from one."""
+        fold_error = None if self._is_relayed else self._fold_errors.get(observation.observer)
+        if fold_error is not None and not fold_error.done():
+            fold_error.set_result(error)
+        return fold_error is not None
+
+    def _fail(self, error: Exception) -> None:
+        """Let `run` raise an error that is not one of a single session: observations were lost."""
+        if self._group is None:
+            raise error
+        self._group.create_task(_raise(error))
+
+    def _apply(self, *further: Observation) -> None:
+        """Apply the observations that are pending, and then `further` ones."""
+        observations, self._pending = (*self._pending, *further), []
+        if not observations:
+            return
+        projection = self._projection
+        nodes = projection.state.nodes
+        applied = projection.apply_all(observations, self._fail_session)
+        try:
+            if self._journal is not None and self.is_recording and not self._is_cut_off:
+                self._journal.record(applied)
+            for listener in self._listeners:
+                for recorded in applied:
+                    listener(recorded.observation, recorded.events)
+        except Exception as error:  # noqa: BLE001 - `run` raises it
+            self._fail(error)
+        for recorded in applied:
+            for event in recorded.events:
+                if event.type == "node_reachable":
+                    self._reconnect_to(event.node)
+        if self.target.follows_members and nodes is not projection.state.nodes:
+            self._update_sessions()
+
+    # A gateway that passes on its observations
+
+    def _on_relayed(self, text: str) -> None:
+        message = read_relayed(text)
+        if self._is_cut_off and isinstance(message, Checkpoint):
+            # A gateway whose monitor is stuck sends its old state, too. Only an observation shows that it works again.
+            self._held_checkpoint = message
+        elif message:
+            held, self._held_checkpoint = self._held_checkpoint, None
+            if held is not None:
+                self.apply_relayed(held)
+            self.apply_relayed(message)
+
+    def apply_relayed(self, message: Checkpoint | Sequence[Observation]) -> None:
+        """Apply what another process has observed. It begins with a checkpoint, also after `cut_off`."""
+        if isinstance(message, Checkpoint):
+            if self.continue_from(message):
+                self._is_relayed, self._is_cut_off = True, False
+        elif message and self._is_relayed and not self._is_cut_off:
+            self._apply(*message)
+            # All ages are relative to the gateway's clock, if it differs.
+            by_ns = self.state.now_ns - self.now_ns()
+            if abs(by_ns) > CLOCK_JUMP_NS:
+                self._clock_shift_ns += by_ns
+            if self._unfetched_ns:
+                self._start_fetching()
+
+    def continue_from(self, checkpoint: Checkpoint) -> bool:
+        """Adopt the state of another process. Return False if it is invalid."""
+        try:
+            state, series = restore(checkpoint.state), book_of((checkpoint.samples,))
+        except (CheckpointError, SamplesError) as error:
+            _log.error("the gateway's checkpoint is invalid: %s", error)
+            return False
+        self._apply()
+        if self._history_fetcher is None:
+            self._replace_projection(state, series, self.state.now_ns)
+        else:
+            self._unfetched_ns = state.now_ns
+            self._replace_projection(state, series, self.state.now_ns, state.now_ns - HISTORY_NS)
+        return True
+
+    def cut_off(self, name: str, change: ConnectionChange) -> None:
+        """Show that nothing is known at present, because the connection to `name`, which relays, is lost."""
+        self._is_relayed = True
+        self._on_relay_session(connection_observation(name, 0, self.now_ns(), change))
+
+    def _start_fetching(self) -> None:
+        """Fetch what the gateway has recorded, as soon as the gap for it is on the disk."""
+        recording, is_busy = self.recording, self._fetching is not None and not self._fetching.done()
+        is_written = recording is not None and recording.started_ns == self._unfetched_ns
+        if is_written and not is_busy and self._group is not None:
+            self._unfetched_ns = 0
+            self._fetching = self._group.create_task(self._fetch_history(), name="history")
+
+    async def _fetch_history(self) -> None:
+        """Add what the gateway has recorded to the journal. After an error, the rest follows at the next connect."""
+        (session,) = self._sessions.values()
+        if self._history_fetcher is None or self.history is None:
+            return
+        try:
+            await self._history_fetcher(self.history, session.download_recording, self._notify_of_jump)
+        except (CallError, RecordingError, *FAILURES) as error:
+            _log.warning("the gateway's recording was not fetched: %s", error)
+
+    def _on_relay_session(self, observation: Observation) -> None:
+        """Handle what happens to the connection to the gateway: without it, nothing is known about any member."""
+        if observation.kind is _FRAME:
+            # It now serves something else.
+            self._is_relayed = self._is_cut_off = False
+            self._replace_projection(ClusterState(now_ns=observation.received_ns), SeriesBook(), self.state.now_ns)
+            self._on_observation(observation)
+        elif observation.kind is Kind.CONNECTION and (change := connection_change(observation)).phase not in RECEIVING:
+            self._is_cut_off = True
+            if change.cause is Cause.REFUSED:
+                # This gateway is down. From a member's own address, it would mean that the member has stopped.
+                change = replace(change, cause=Cause.UNREACHABLE)
+            names = self.state.observers or (observation.observer,)
+            epoch, at_ns = observation.epoch, observation.received_ns
+            self._apply(*(connection_observation(name, epoch, at_ns, change) for name in names))
+
+    def _replace_projection(
+        self,
+        state: ClusterState,
+        series: SeriesBook,
+        ended_ns: int,
+        history_since_ns: int | None = None,
+    ) -> None:
+        """Continue with another state, in a new run of the recording. The other parameters are those of `NewRun`.
+
+        Recorded events keep their times, so a log with events from before and after would not be in order.
+        """
+        first_event = self.log.end
+        if history_since_ns is not None:
+            first_event = max(first_event, state.now_ns // 1_000)  # leaves room for events that are fetched later
+        log = EventLog(self.log.capacity, start=first_event)
+        self._projection = ClusterProjection(state, log, series)
+        if self._journal is not None and self.is_recording:
+            self._journal.begin_run(self._projection, ended_ns, history_since_ns)
+        self._notify_of_jump()
+
+    def _notify_of_jump(self) -> None:
+        for listener in tuple(self._jump_listeners):
+            listener()
+
+    # This machine's clock
+
+    def _with_wall_time(self, observation: Observation) -> Observation:
+        """Convert the times of an observation from the steady clock to this machine's clock."""
+        at_ns = max(observation.received_ns + self._clock_shift_ns, self._min_time_ns)
+        if observation.kind is Kind.CONNECTION:
+            change = shifted(connection_change(observation), self._clock_shift_ns)
+            return connection_observation(observation.observer, observation.epoch, at_ns, change)
+        return replace(observation, received_ns=at_ns)
+
+    def _check_clock(self) -> None:
+        """Adopt a correction of this machine's clock. Sleep is not one: the steady clock counts it too."""
+        now_ns = self.now_ns()
+        by_ns = self._wall_ns() - now_ns
+        if abs(by_ns) < _CLOCK_NOISE_NS:
+            return
+        self._apply()
+        self._clock_shift_ns += by_ns
+        if abs(by_ns) < CLOCK_JUMP_NS:
+            self._min_time_ns = self.state.now_ns
+            return
+        _log.warning("this machine's clock was set by %.1f s", by_ns / NS)
+        self._min_time_ns = 0
+        self.series.shift(by_ns / NS)
+        self._replace_projection(shifted(self.state, by_ns), self.series, now_ns)
+        self._apply(tick(self.now_ns(), ClockChange(by_ns)))
+
+    # Recording
+
+    def put_note(self, note: Note) -> None:
+        """Save a bookmark or note in the journal, if there is one. It replaces the one with the same ID."""
+        if self._journal is not None:
+            self._journal.recorder.put_note(note)
+
+    def remove_note(self, note_id: int) -> None:
+        """Delete a note from the journal."""
+        if self._journal is not None:
+            self._journal.recorder.remove_note(note_id)
+
+    async def flush_recording(self) -> None:
+        """Wait until everything that was observed so far is in the journal, unless it cannot be written now."""
+        if self._journal is not None:
+            await self._journal.recorder.flush()
+
+    async def close_recording(self) -> int:
+        """Write what is queued, and close the journal. Return how many observations could not be recorded."""
+        journal, self._journal = self._journal, None
+        if journal is None:
+            return 0
+        journal.put_checkpoint()
+        return await journal.recorder.close()
+
+
+Relay = Callable[[Monitor], Coroutine[Any, Any, None]]
+"""Passes on what another process observes to the monitor, until cancelled."""
+
+
+def internal_error(error: Exception, now_ns: int, pause_s: float) -> ConnectionChange:
+    """Return the state of a connection that an unexpected exception has ended, and that is retried after a pause."""
+    return ConnectionChange(Phase.BACKOFF, Cause.INTERNAL_ERROR, error_name(error), 1, now_ns + round(pause_s * NS))
+
+
+async def _raise(error: Exception) -> None:
+    raise error
+
+
+async def _raise_result(error: Awaitable[Exception]) -> None:
+    raise await error
+
+
+def calls_to_poll(state: ClusterState, observer: ObserverState, now_ns: int) -> frozenset[RestCall]:
+    """Return the REST resources to poll at a gateway: those of subscribed topics that it does not push.
+
+    A status is also requested once when the leader or its gateway is lost, instead of waiting for the next one.
+
+    The Go gateway pushes only two kinds of changes (wire.md §3). Its statuses show which gateway it is.
+    """
+    if observer.phase not in RECEIVING or observer.opened_ns is None:
+        return NO_CALLS
+    if is_reported_down(observer):
+        return NO_CALLS  # the gateway also reports when the node runs again
+    if observer.raft_disabled is not None:
+        return frozenset({RestCall.STATUS})
+    calls = {call for topic, call in _CALLS if _must_poll(observer, topic, call, now_ns)}
+    if is_missing_status(observer, now_ns) or (observer.is_go_gateway and observer.last_report_ns < _lost_ns(state)):
+        calls.add(RestCall.STATUS)
+    return frozenset(calls)
+
+
+def _lost_ns(state: ClusterState) -> int:
+    """Return when the leader changed, or the connection to its gateway was lost; 0 before the first leader."""
+    span = state.leaderships[-1] if state.leaderships else None
+    if span is None:
+        return 0
+    lost = [
+        observer.since_ns or 0
+        for observer in state.observers.values()
+        if observer.node == span.leader and observer.phase is Phase.BACKOFF and observer.attempt <= 1
+    ]
+    return max([span.since_ns if span.until_ns is None else span.until_ns, *lost])
+
+
+def _must_poll(observer: ObserverState, topic: Topic, call: RestCall, now_ns: int) -> bool:
+    stats = observer.topics[topic]
+    if not stats.requested or observer.report.status is None or observer.opened_ns is None:
+        return False
+    is_pushed = stats.last_seen_ns is not None and now_ns - stats.last_seen_ns <= PUSH_TIMEOUT_NS
+    if observer.is_go_gateway:
+        # No message of it contains the uptime history, even if it pushes the uptime one day.
+        return call is RestCall.UPTIME_HISTORY or not is_pushed
+    if topic in _PUSHED_ON_CHANGE or call is RestCall.UPTIME_HISTORY:
+        return False
+    return now_ns - observer.opened_ns > PUSH_TIMEOUT_NS and not is_pushed

@@ -1,0 +1,137 @@
+"""Watches a cluster and records it into its journal, as the window and the gateway do."""
+
+import asyncio
+import random
+import time
+from collections.abc import Callable
+from contextlib import suppress
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.journal.database import DEMO, SUFFIX, in_thread, is_locked, journal_path, remove, remove_lock
+from helios_desktop.core.journal.recorder import Recorder
+from helios_desktop.core.journal.recording import RecordingError, opened
+from helios_desktop.core.journal.retention import RetentionLimits
+from helios_desktop.core.journal.writer_thread import Opening, RecorderRun
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.core.monitor.monitor import Monitor, Relay
+from helios_desktop.core.recordings.fetching import fetch_history
+from helios_desktop.core.sources.credentials import RefusedPasswords
+from helios_desktop.core.system.tasks import in_background
+from helios_desktop.core.system.version import program_version
+
+
+def run_of(target: ClusterConfig, now_ns: int) -> RecorderRun:
+    """Return the description of a recording session that starts now."""
+    about = {
+        "cluster": target.name,
+        "environment": target.environment,
+        "sources": "\n".join(str(address) for address in target.addresses),
+    }
+    return RecorderRun(now_ns, program_version(), FOLD_VERSION, about)
+
+
+KEPT_DEMOS: Final = 3
+"""How many journals of earlier demo clusters stay."""
+
+LOCK_POLL_S: Final = 1.0
+"""How often to check whether another process still records the cluster."""
+
+
+async def watch(
+    target: ClusterConfig,
+    folder: Path,
+    now_ns: Callable[[], int],
+    show: Callable[[Monitor], None],
+    say: Callable[[str], None],
+    limits: Callable[[], RetentionLimits] = RetentionLimits,
+    refused: RefusedPasswords | None = None,
+    relay: Relay | None = None,
+) -> None:
+    """Watch a cluster and record it into `folder`, until cancelled.
+
+    show:   is called with each new monitor
+    say:    is called with a sentence if the cluster cannot be recorded
+    limits: the retention settings; called by the thread that writes
+    relay:  see `Monitor`
+    """
+    refused = RefusedPasswords() if refused is None else refused
+    path = journal_of(target, folder, now_ns())
+    if _is_own_demo(target):
+        await in_thread(partial(remove_old_demos, folder))
+    while True:
+        steady_ns = make_clock(now_ns)
+        make_monitor = partial(
+            Monitor,
+            target,
+            now_ns=steady_ns,
+            rng=random.SystemRandom(),
+            wall_ns=now_ns,
+            refused=refused,
+            fetch_history=fetch_history,
+            relay=relay,
+        )
+        recorder = Recorder(path, run_of(target, steady_ns()), limits=limits)
+        try:
+            if await recorder.open() is not Opening.BUSY:
+                monitor = make_monitor(recorder=recorder)
+                show(monitor)
+                try:
+                    await monitor.run()
+                finally:
+                    await monitor.close_recording()
+        finally:
+            await recorder.close()
+        monitor = make_monitor()
+        show(monitor)
+        say(
+            f"Not recorded: another process is recording this cluster to {path}. "
+            "Recording starts when that process exits."
+        )
+        await _run_until_unlocked(monitor, path)
+
+
+async def _run_until_unlocked(monitor: Monitor, path: Path) -> None:
+    async with in_background(monitor.run(), "unrecorded monitor"):
+        while await in_thread(partial(is_locked, path)):  # noqa: ASYNC110 - another process has the lock
+            await asyncio.sleep(LOCK_POLL_S)
+
+
+def saved_journal(profile_id: str, folder: Path) -> Path:
+    """Return the journal of a saved cluster."""
+    return journal_path(f"profile-{profile_id}", folder)
+
+
+def journal_of(target: ClusterConfig, folder: Path, now_ns: int = 0) -> Path:
+    """Return the journal of a cluster: named by the id of a saved cluster, otherwise by all its addresses.
+
+    Each start of the demo is another cluster, so its journal is named by the present time.
+    """
+    if target.profile_id:
+        return saved_journal(target.profile_id, folder)
+    if _is_own_demo(target):
+        start = time.strftime("%Y%m%d-%H%M%S", time.localtime(now_ns // NS))
+        return journal_path(f"{DEMO}-{start}-{target.address.port}", folder)
+    addresses = (f"{address.scheme}-{address.host}-{address.port}{address.path}" for address in target.addresses)
+    return journal_path("+".join(addresses), folder)
+
+
+def remove_old_demos(folder: Path) -> None:
+    """Delete the journals of earlier demo clusters, except the last ones and those with notes."""
+    with suppress(OSError):
+        paths = sorted(folder.glob(f"{DEMO}*{SUFFIX}"), key=lambda path: path.stat().st_mtime, reverse=True)
+        for path in paths[KEPT_DEMOS:]:
+            with suppress(RecordingError), opened(path) as reader:
+                if reader.notes():
+                    continue
+            if not is_locked(path):
+                remove(path)
+                remove_lock(path)
+
+
+def _is_own_demo(target: ClusterConfig) -> bool:
+    return target.follows_members and not target.profile_id

@@ -1,0 +1,117 @@
+"""Opens a recording for replay, and repairs a copy of it if that is necessary."""
+
+import asyncio
+import sqlite3
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Final
+
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.journal.database import FAILURES, RECORDING_SUFFIX, DamagedError
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.journal.recording import Manifest, RecordingError, open_reader, read_manifest, unreadable
+from helios_desktop.core.journal.search import first_led_ns
+from helios_desktop.core.model.observation import STATUS_PERIOD_NS
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.recordings.replay import Replay, open_replay
+from helios_desktop.core.recordings.saving import Maker, needs_rebuild, rebuild
+from helios_desktop.core.recordings.state_at import EmptyError
+from helios_desktop.core.sources.address import Address, AddressError, parse_address
+from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.system.version import program_version
+
+_MAX_CHECKED_BYTES: Final = 256 * 1024 * 1024
+"""A larger recording is not checked for damage before it is shown, because that takes too long."""
+
+_MAX_ADDRESSES: Final = 1_000
+"""More than any cluster has. A manipulated recording can contain millions."""
+
+
+@dataclass(frozen=True)
+class _Readable:
+    """A file that can be replayed: the recording, or a repaired copy of it.
+
+    at_ns:    where the replay begins
+    sentence: what is missing, "" if nothing is
+    """
+
+    path: Path
+    manifest: Manifest
+    at_ns: int | None
+    sentence: str = ""
+
+
+class Opener:
+    """Opens recordings. If one is damaged or from another version, a repaired copy is created in `folder`."""
+
+    def __init__(self, folder: Path) -> None:
+        self._folder = folder
+        self._copies = 0
+
+    async def open(self, path: Path, now_ns: int) -> tuple[Replay, str]:
+        """Return a replay, and a sentence about missing parts, "" if the recording is complete.
+
+        The replay begins when the leader and the members are known. Raises `RecordingError`.
+        """
+        found = await asyncio.to_thread(self._find_readable, path, now_ns)
+        try:
+            return await open_replay(found.path, target_of(found.manifest, path), found.at_ns), found.sentence
+        except EmptyError:
+            raise RecordingError(f"{path} is empty.") from None
+        except FAILURES as error:
+            raise unreadable(path, error) from error
+
+    def _find_readable(self, path: Path, now_ns: int) -> _Readable:
+        try:
+            with open_reader(path) as reader:
+                if not needs_rebuild(reader) and _is_intact(reader):
+                    manifest = read_manifest(reader)
+                    return _Readable(path, manifest, _start_ns(reader, manifest))
+        except RecordingError as error:
+            if not error.is_damaged:
+                raise
+        except (sqlite3.DatabaseError, DamagedError):
+            pass  # the damage is in a part that `open_reader` does not check
+        return self._repair(path, now_ns)
+
+    def _repair(self, path: Path, now_ns: int) -> _Readable:
+        self._copies += 1
+        target = self._folder / f"{path.stem[:60]}-{self._copies}{RECORDING_SUFFIX}"
+        made = rebuild(path, target, Maker(program_version(), now_ns))
+        with open_reader(target) as reader:
+            found = _Readable(target, made.manifest, _start_ns(reader, made.manifest))
+        reason = f"{path} is damaged, or was recorded by another version of Helios Desktop."
+        if made.lost:
+            reason = (
+                f"{path} is damaged: at least {made.lost} message could not be read, and is shown as a gap."
+                if made.lost == 1
+                else f"{path} is damaged: at least {made.lost} messages could not be read, and are shown as gaps."
+            )
+        copy = "You see a temporary copy: save it as a recording to keep it and the notes that you add."
+        return replace(found, sentence=f"{reason} {copy}")
+
+
+def _start_ns(reader: JournalReader, manifest: Manifest) -> int | None:
+    """Return when every gateway has sent a status after the first leader was known, None if there never was one."""
+    led_ns = first_led_ns(reader)
+    return None if led_ns is None else min(led_ns + STATUS_PERIOD_NS + NS, manifest.last_ns or led_ns)
+
+
+def _is_intact(reader: JournalReader) -> bool:
+    """Return whether SQLite finds no damage."""
+    if reader.path.stat().st_size > _MAX_CHECKED_BYTES:
+        return True
+    (found,) = reader.connection.execute("PRAGMA quick_check(1)").fetchone()
+    return bool(found == "ok")
+
+
+def target_of(manifest: Manifest, path: Path) -> ClusterConfig:
+    """Return the cluster that a recording is about, without credentials."""
+    addresses: list[Address] = []
+    for source in manifest.sources[:_MAX_ADDRESSES]:
+        with suppress(AddressError):
+            addresses.append(parse_address(source))
+    return ClusterConfig(
+        manifest.cluster or path.stem, tuple(addresses), Credentials(), environment=manifest.environment
+    )

@@ -1,0 +1,240 @@
+"""An overview of a whole recording: leaders, missing periods, number of events, and critical events."""
+
+import time
+from collections.abc import Iterator
+from dataclasses import dataclass
+from enum import StrEnum
+from itertools import pairwise
+from pathlib import Path
+from typing import Final
+
+import numpy as np
+
+from helios_desktop.core.cluster.role_history import LeadershipInterval, leads
+from helios_desktop.core.cluster.state import MAX_SPANS, ClusterState
+from helios_desktop.core.journal.event_counts import Ints, counts_by_minute, event_times, latest_critical_events
+from helios_desktop.core.journal.notes import Note
+from helios_desktop.core.journal.reader import JournalReader, RunRow
+from helios_desktop.core.recordings.state_at import EmptyError, state_at
+
+STRETCHES: Final = 1_500
+"""Number of bins in the visible range: more than the strip has pixels."""
+COUNTED_EVENTS: Final = 50_000
+"""Up to this number, events are counted one by one; otherwise per minute."""
+MAX_CRITICAL_EVENTS: Final = 10_000
+MAX_SCAN_S: Final = 0.3
+"""Time limit of one call for finished runs. The next call continues with the rest."""
+_MIN_WIDTH_NS: Final = 100_000_000
+_MINUTE_NS: Final = 60_000_000_000
+_MAX_MINUTES: Final = 1_000_000
+"""Nearly two years."""
+_UNSETTLED_MINUTES: Final = 10
+"""A count that is not older can still change, because later observations complete events."""
+
+
+class Missing(StrEnum):
+    """Why a period has no data."""
+
+    NOT_RECORDED = "not_recorded"  # observations were received, but not written
+    NOT_RUNNING = "not_running"  # between two runs of the program
+    NO_DATA = "not_heard"  # no gateway reported anything
+
+
+@dataclass(frozen=True)
+class Blind:
+    """A period without complete data. `reason` is a clause for the user, which may be empty."""
+
+    since_ns: int
+    until_ns: int
+    why: Missing
+    reason: str = ""
+
+
+@dataclass(frozen=True)
+class EventDensity:
+    """Number of events and critical events in bins of `width_ns`. The first bin begins at `since_ns`."""
+
+    since_ns: int
+    width_ns: int
+    counts: Ints
+    problems: Ints
+
+
+@dataclass(frozen=True)
+class Survey:
+    """The contents of a recording from `first_ns` to `last_ns`.
+
+    leads:    leaders and their terms, oldest first; unknown periods are in `blinds`
+    blinds:   periods with missing data, oldest first; they can overlap
+    density:  of the visible range
+    problems: times of the latest critical events, at most `MAX_CRITICAL_EVENTS`, oldest first
+    is_whole: False until all finished runs were read
+    """
+
+    first_ns: int
+    last_ns: int
+    leads: tuple[LeadershipInterval, ...]
+    blinds: tuple[Blind, ...]
+    density: EventDensity
+    problems: Ints
+    is_whole: bool
+
+
+@dataclass(frozen=True)
+class _RunSummary:
+    """The leaders of one run, and when its last observation was received, None if it has none."""
+
+    leads: tuple[LeadershipInterval, ...]
+    end_ns: int | None
+
+
+class Surveyor:
+    """Reads the overview of one recording, again and again while it grows. Use it in one thread at a time."""
+
+    def __init__(self, path: Path) -> None:
+        """Raises the same errors as `JournalReader`."""
+        self._reader = JournalReader(path)
+        self._over: dict[int, _RunSummary] = {}
+        self._latest: tuple[int, ClusterState, int] | None = None
+        self._minutes: dict[int, tuple[int, int]] = {}
+        self._problems: list[tuple[int, int]] = []
+
+    def close(self) -> None:
+        """Close the file."""
+        self._reader.close()
+
+    def read(self, view: tuple[int, int] | None = None, state: ClusterState | None = None) -> Survey:
+        """Return the current overview, with the density of `view` or of the whole recording.
+
+        If the monitor that records it passes its `state`, the latest run is not folded again.
+        Raises `EmptyError` and `sqlite3.Error`.
+        """
+        reader = self._reader
+        span_ns, runs = reader.span_ns(), reader.runs()
+        if span_ns is None or not runs:
+            raise EmptyError
+        first_ns, last_ns = span_ns[0], max(span_ns)
+        self._read_finished_runs(runs[:-1], [run.first_seq - 1 for run in runs[1:]])
+        latest = leads(state) if state is not None else self._leads_of_active_run(runs[-1])
+        known = [self._over[run.id] for run in runs[:-1] if run.id in self._over]
+        intervals = [lead for run in known for lead in run.leads] + list(latest)
+        since_ns, until_ns = (first_ns, last_ns + 1) if view is None else view
+        return Survey(
+            first_ns,
+            last_ns,
+            tuple(lead for lead in intervals if lead.is_known and lead.until_ns > first_ns),
+            tuple(sorted(self._blinds(runs, intervals, first_ns), key=lambda blind: (blind.since_ns, blind.until_ns))),
+            self._density(since_ns, max(until_ns, since_ns + 1)),
+            self._critical_times(first_ns),
+            is_whole=len(known) == len(runs) - 1,
+        )
+
+    def notes(self) -> list[Note]:
+        """Return bookmarks and notes in order of their time. Raises `sqlite3.Error`."""
+        return self._reader.notes()
+
+    # Leaders
+
+    def _read_finished_runs(self, runs: list[RunRow], last_seqs: list[int]) -> None:
+        """Read the runs that are finished, the latest first."""
+        started = time.monotonic()
+        for run, last_seq in reversed(list(zip(runs, last_seqs, strict=True))):
+            if run.id in self._over:
+                continue
+            if time.monotonic() - started > MAX_SCAN_S:
+                return
+            last = self._reader.observation(last_seq) if last_seq >= run.first_seq else None
+            if last is None:
+                self._over[run.id] = _RunSummary((), None)
+                continue
+            intervals = self._all_leads(run, state_at(self._reader, run, last_seq))
+            self._over[run.id] = _RunSummary(intervals, last.received_ns)
+
+    def _leads_of_active_run(self, run: RunRow) -> tuple[LeadershipInterval, ...]:
+        last_seq = self._reader.seq_at(2**63 - 1)
+        previous = self._latest
+        known = (previous[1], previous[2]) if previous is not None and previous[0] == run.id else None
+        state = state_at(self._reader, run, last_seq, known)
+        self._latest = run.id, state, last_seq
+        return self._all_leads(run, state)
+
+    def _all_leads(self, run: RunRow, state: ClusterState) -> tuple[LeadershipInterval, ...]:
+        """Return the leaders of a whole run. A state has only the latest `MAX_SPANS`, so read earlier states, too."""
+        intervals = leads(state)
+        while len(state.leaderships) >= MAX_SPANS:
+            first_ns = state.leaderships[0].since_ns
+            seq = self._reader.seq_at(first_ns)
+            if seq < run.first_seq:
+                break
+            state = state_at(self._reader, run, seq)
+            earlier = tuple(lead for lead in leads(state) if lead.since_ns < first_ns)
+            if not earlier:
+                break
+            intervals = earlier + intervals
+        return intervals
+
+    # Missing data
+
+    def _blinds(self, runs: list[RunRow], intervals: list[LeadershipInterval], first_ns: int) -> Iterator[Blind]:
+        gaps = self._reader.gaps()
+        for gap in gaps:
+            yield Blind(gap.since_ns, gap.until_ns, Missing.NOT_RECORDED, gap.reason)
+        for run, following in pairwise(runs):
+            seen = self._over.get(run.id)
+            if seen is None or seen.end_ns is None or following.started_ns <= seen.end_ns:
+                continue
+            if following.clock_change_ns is not None:
+                continue  # the clock was set, so no time is missing
+            # If the run was killed, a gap already covers this time.
+            if not any(gap.covers(seen.end_ns, following.started_ns) for gap in gaps):
+                yield Blind(seen.end_ns, following.started_ns, Missing.NOT_RUNNING)
+        for lead in intervals:
+            if not lead.is_known and lead.until_ns > first_ns:
+                yield Blind(lead.since_ns, lead.until_ns, Missing.NO_DATA)
+
+    # Number of events
+
+    def _density(self, since_ns: int, until_ns: int) -> EventDensity:
+        self._count_minutes()
+        first, end = since_ns // _MINUTE_NS, -(-until_ns // _MINUTE_NS)
+        minutes = self._minutes
+        span = range(first, end) if end - first < len(minutes) else sorted(minutes)
+        counted = [(minute - first, *minutes[minute]) for minute in span if minute in minutes and first <= minute < end]
+        if sum(count for _minute, count, _problems in counted) > COUNTED_EVENTS:
+            # Bins are longer than a minute only if the times in the file are absurd.
+            each = -(-(end - first) // _MAX_MINUTES)
+            at, counts, problems = np.array(counted, dtype=np.int64).T
+            bins = -(-(end - first) // each)
+            return EventDensity(
+                first * _MINUTE_NS,
+                each * _MINUTE_NS,
+                np.bincount(at // each, counts, bins).astype(np.int64),
+                np.bincount(at // each, problems, bins).astype(np.int64),
+            )
+        # A view can have a margin around absurd times, which are 64-bit numbers.
+        since_ns = min(max(since_ns, -(2**63)), 2**63 - 1)
+        until_ns = max(min(until_ns, 2**63), since_ns + 1)
+        width_ns = max(_MIN_WIDTH_NS, (until_ns - since_ns) // STRETCHES)
+        bins = -(-(until_ns - since_ns) // width_ns)
+        times, critical = event_times(self._reader, since_ns, until_ns)
+        return EventDensity(
+            since_ns,
+            width_ns,
+            _binned(times - since_ns, width_ns, bins),
+            _binned(critical - since_ns, width_ns, bins),
+        )
+
+    def _count_minutes(self) -> None:
+        since = max(self._minutes) - _UNSETTLED_MINUTES if self._minutes else 0
+        self._minutes |= counts_by_minute(self._reader, since)
+
+    def _critical_times(self, first_ns: int) -> Ints:
+        last = self._problems[-1][0] if self._problems else -1
+        found = self._problems + latest_critical_events(self._reader, last, MAX_CRITICAL_EVENTS)
+        self._problems = found[-MAX_CRITICAL_EVENTS:]
+        return np.array(sorted(at_ns for _number, at_ns in self._problems if at_ns >= first_ns), dtype=np.int64)
+
+
+def _binned(after_ns: Ints, width_ns: int, bins: int) -> Ints:
+    """Count times after the begin of the first bin. They are below 2**64, so absurd ones look negative."""
+    return np.bincount((after_ns.view(np.uint64) // width_ns).astype(np.int64), minlength=bins)

@@ -1,0 +1,52 @@
+"""Records the observations of a projection, with regular checkpoints of its state."""
+
+from collections.abc import Sequence
+
+from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, store
+from helios_desktop.core.cluster.projection import ClusterProjection
+from helios_desktop.core.cluster.series import Versions, new_samples, versions
+from helios_desktop.core.journal.recorder import Recorder
+from helios_desktop.core.journal.writer import Checkpoint, NewRun
+from helios_desktop.core.model.event import RecordedObservation
+
+
+def checkpoint_of(picture: ClusterProjection, known: Versions) -> Checkpoint:
+    """Return the current state, with the samples that were added to the series since the versions `known`."""
+    samples = new_samples(picture.series, known)
+    return Checkpoint(picture.state.now_ns, picture.log.end, FOLD_VERSION, store(picture.state), samples)
+
+
+class ProjectionRecorder:
+    """Records a projection: each observation, and regular checkpoints."""
+
+    def __init__(self, recorder: Recorder, projection: ClusterProjection) -> None:
+        self.recorder = recorder
+        self._projection = projection
+        self._recorded: Versions = {}
+
+    def record(self, observations: Sequence[RecordedObservation]) -> None:
+        """Record what the projection has just applied."""
+        self.recorder.record(*observations)
+        if self.recorder.wants_checkpoint:
+            self.put_checkpoint()
+
+    def put_checkpoint(self) -> None:
+        """Record the current state and series."""
+        self.recorder.put_checkpoint(checkpoint_of(self._projection, self._recorded))
+        self._recorded = versions(self._projection.series)
+
+    def begin_run(
+        self,
+        projection: ClusterProjection,
+        ended_ns: int,
+        history_since_ns: int | None = None,
+    ) -> None:
+        """Begin a new run with another state, because the clock was set or a gateway has sent its own state.
+
+        The other parameters are those of `NewRun`.
+        """
+        self._projection = projection
+        checkpoint = checkpoint_of(projection, {})
+        run = NewRun(ended_ns, checkpoint.at_ns, checkpoint.next_event, history_since_ns)
+        self.recorder.begin_run(run, checkpoint)
+        self._recorded = versions(projection.series)

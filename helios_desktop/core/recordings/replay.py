@@ -1,0 +1,287 @@
+"""Replays a recording: at any time and any speed. It has no connection to a cluster."""
+
+import asyncio
+import sqlite3
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+from typing import Final, TypeVar
+
+from helios_desktop.core.cluster.event_log import EventLog
+from helios_desktop.core.cluster.projection import Listener
+from helios_desktop.core.cluster.series import SeriesBook
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.journal.database import in_thread
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.journal.search import event_after, event_before
+from helios_desktop.core.journal.writer_thread import RecordingStatus
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.monitor.cluster_source import ClusterSource
+from helios_desktop.core.recordings.state_at import EmptyError, ReplayPosition, goes_on, place_at
+from helios_desktop.core.system.tasks import Tasks
+
+FRAME_S: Final = 1 / 30
+"""The time between two updates while playing."""
+SPEEDS: Final = (0.1, 0.5, 1.0, 2.0, 5.0, 10.0, 60.0, 300.0, 1000.0)
+MAX_PER_FRAME: Final = 500
+"""Maximum number of observations to fold per update. If there are more, the replay jumps to the nearest checkpoint."""
+MAX_IDLE_NS: Final = 10_000_000_000
+"""A longer period without observations is skipped, since a recording has at least one per second."""
+PROBLEMS: Final = EventFilter(severities=frozenset({Severity.CRITICAL}))
+ALL: Final = EventFilter()
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True)
+class _Move:
+    """How to get from the current position to another time.
+
+    observations: those to fold into the current state, with their numbers
+    position:     the position to jump to instead, None for none
+    """
+
+    at_ns: int
+    observations: list[tuple[int, Observation]]
+    position: ReplayPosition | None = None
+
+
+class Replay:
+    """A `ClusterSource` whose time can be set. Create it with `open_replay`, and `close` it.
+
+    All methods must be called on the event loop.
+
+    first_ns, last_ns: the time range. If the journal is still being written, `refresh_end` updates it
+    speed:             that of playing, 1.0 for real time
+    jumped:            called when `log` and `series` have been replaced
+    moved:             called when the time has changed, or playing has stopped
+    failed:            called if the file cannot be read while playing
+    """
+
+    def __init__(
+        self,
+        reader: JournalReader,
+        target: ClusterConfig,
+        place: ReplayPosition,
+        at_ns: int,
+        first_ns: int,
+        last_ns: int,
+    ) -> None:
+        self.target = target
+        self.first_ns = first_ns
+        self.last_ns = last_ns
+        self.speed = 1.0
+        self.jumped: Callable[[], None] = lambda: None
+        self.moved: Callable[[], None] = lambda: None
+        self.failed: Callable[[sqlite3.Error], None] = lambda _error: None
+        self._reader = reader
+        self._position = place
+        self._seq = place.seq
+        self._at_ns = min(max(at_ns, first_ns), last_ns)
+        self._moving = asyncio.Lock()
+        self._reading = asyncio.Lock()
+        self._playing: asyncio.Task[None] | None = None
+        self._tasks = Tasks()
+        self._listeners: list[Listener] = []
+
+    @property
+    def state(self) -> ClusterState:
+        """Return the state at the current position."""
+        return self._position.picture.state
+
+    @property
+    def log(self) -> EventLog:
+        """Return the events since the last jump. Older ones are in `history`."""
+        return self._position.picture.log
+
+    @property
+    def series(self) -> SeriesBook:
+        """Return the data of the graphs."""
+        return self._position.picture.series
+
+    @property
+    def history(self) -> Path:
+        """Return the recording."""
+        return self._reader.path
+
+    @property
+    def recording(self) -> RecordingStatus | None:
+        """Return None, since a replay is not recorded."""
+        return None
+
+    @property
+    def is_playing(self) -> bool:
+        """Return whether time advances by itself."""
+        return self._playing is not None
+
+    def now_ns(self) -> int:
+        """Return the time that is shown."""
+        return self._at_ns
+
+    def listen(self, listener: Listener) -> Callable[[], None]:
+        """Call `listener` for each observation while playing. Return a function that stops this."""
+        self._listeners.append(listener)
+        return lambda: self._listeners.remove(listener)
+
+    async def seek(self, at_ns: int) -> None:
+        """Go to a time, or to the nearest recorded one. Raises `sqlite3.Error`."""
+        at_ns = min(max(at_ns, self.first_ns), self.last_ns)
+        async with self._moving:
+            self._apply(await self._read(lambda: self._plan_move(self._reader.seq_at(at_ns), at_ns)))
+
+    async def seek_event(self, number: int) -> bool:
+        """Go to the time of an event. Return False if the event is not stored. Raises `sqlite3.Error`."""
+        async with self._moving:
+            move = await self._read(lambda: self._plan_move_to_event(number))
+            if move is not None:
+                self._apply(move)
+            return move is not None
+
+    async def step(self, forwards: bool, chosen: EventFilter = ALL) -> int | None:
+        """Go to the next or previous event that passes the filter. Return its number, None if there is none.
+
+        Events of one observation count as one step. Raises `sqlite3.Error`.
+        """
+
+        def find() -> tuple[int, _Move] | None:
+            end, seq = self.log.end, self._seq
+            number = (
+                event_after(self._reader, end, chosen) if forwards else event_before(self._reader, end, seq, chosen)
+            )
+            move = None if number is None else self._plan_move_to_event(number)
+            return None if number is None or move is None else (number, move)
+
+        async with self._moving:
+            found = await self._read(find)
+            if found is None:
+                return None
+            number, move = found
+            self._apply(move)
+            return number
+
+    async def refresh_end(self) -> None:
+        """Update the time range of a journal that is still being written."""
+        span_ns = await self._read(self._reader.span_ns)
+        if span_ns is not None:
+            self.first_ns, self.last_ns = span_ns[0], max(span_ns)
+
+    def play(self) -> None:
+        """Advance the time at `speed` until `pause`, or until the end of the recording."""
+        if self._playing is None:
+            self._playing = self._tasks.start(self._play(), "replay")
+
+    def pause(self) -> None:
+        """Stop playing."""
+        self._playing = None
+
+    async def close(self) -> None:
+        """Stop playing, and close the file."""
+        self.pause()
+        await self._tasks.wait()
+        async with self._moving, self._reading:
+            self._reader.close()
+
+    async def _play(self) -> None:
+        loop, playing = asyncio.get_running_loop(), asyncio.current_task()
+        last = loop.time()
+        try:
+            while self._playing is playing and await self._has_more():
+                await asyncio.sleep(FRAME_S)
+                now = loop.time()
+                passed_ns = int((now - last) * self.speed * NS)
+                last = now
+                async with self._moving:
+                    if self._playing is playing:
+                        until_ns = min(self.last_ns, self._at_ns + passed_ns)
+                        self._apply(await self._read(partial(self._plan_advance, until_ns)))
+        except sqlite3.Error as error:
+            self.failed(error)
+        finally:
+            if self._playing is playing:
+                self._playing = None
+        self.moved()
+
+    async def _has_more(self) -> bool:
+        if self._at_ns >= self.last_ns:
+            await self.refresh_end()
+        return self._at_ns < self.last_ns
+
+    async def _read(self, call: Callable[[], T]) -> T:
+        async with self._reading:
+            return await in_thread(call)
+
+    # These methods read the file, so they run in a thread
+
+    def _plan_advance(self, until_ns: int) -> _Move:
+        following = next(self._reader.observations(self._seq, self._seq + 1), None)
+        if following is not None and following[1].received_ns - self._at_ns > MAX_IDLE_NS:
+            until_ns = max(until_ns, following[1].received_ns)
+        return self._plan_move(self._reader.seq_at(until_ns), until_ns)
+
+    def _plan_move_to_event(self, number: int) -> _Move | None:
+        row = self._reader.rows((number,)).get(number)
+        return None if row is None else self._plan_move(row.seq, row.at_ns)
+
+    def _plan_move(self, seq: int, at_ns: int) -> _Move:
+        if 0 <= seq - self._seq <= MAX_PER_FRAME and goes_on(self._reader, self._position, seq, at_ns):
+            observations = list(self._reader.observations(self._seq, seq))
+            if len(observations) == seq - self._seq:  # otherwise retention has deleted some
+                return _Move(at_ns, observations)
+        return _Move(at_ns, [], place_at(self._reader, seq))
+
+    # This method changes what is shown, so it runs on the event loop
+
+    def _apply(self, move: _Move) -> None:
+        if move.position is not None:
+            self._position, self._seq, self._at_ns = move.position, move.position.seq, move.at_ns
+            self.jumped()
+        for seq, observation in move.observations:
+            self._seq = seq
+            self._at_ns = observation.received_ns
+            recorded = self._position.picture.apply(observation)
+            for listener in tuple(self._listeners):
+                listener(observation, recorded.events)
+        self._at_ns = move.at_ns
+        self.moved()
+
+
+async def open_replay(path: Path, target: ClusterConfig, at_ns: int | None = None) -> Replay:
+    """Open a recording, or a journal that is still being written, at a time; by default at its beginning.
+
+    Raises `EmptyError`, and as `JournalReader` does.
+    """
+
+    def load() -> tuple[JournalReader, ReplayPosition, int, int]:
+        reader = JournalReader(path)
+        try:
+            span_ns = _span_of(reader)
+            # The first observation may have another number than 1, because retention deletes the oldest ones.
+            position = place_at(reader, reader.seq_at(span_ns[0] if at_ns is None else max(span_ns[0], at_ns)))
+        except BaseException:
+            with suppress(sqlite3.Error):
+                reader.close()
+            raise
+        return reader, position, span_ns[0], max(span_ns)
+
+    reader, position, first_ns, last_ns = await asyncio.to_thread(load)
+    return Replay(reader, target, position, first_ns if at_ns is None else at_ns, first_ns, last_ns)
+
+
+def _span_of(reader: JournalReader) -> tuple[int, int]:
+    span_ns = reader.span_ns()
+    if span_ns is None:
+        raise EmptyError
+    return span_ns
+
+
+def opened_recording(shown: ClusterSource | None, live: ClusterSource | None) -> Replay | None:
+    """Return the replay that is shown if it is of an opened file; None if it is the history of the live cluster."""
+    if isinstance(shown, Replay) and (live is None or live.history != shown.history):
+        return shown
+    return None

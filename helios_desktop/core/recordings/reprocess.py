@@ -1,0 +1,205 @@
+"""Derives the events of a recording again and writes them into a new file.
+
+A slice that begins in the middle of a run needs the state before it: from a checkpoint, or by folding the earlier part.
+"""
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from dataclasses import replace as with_other
+from typing import Final
+
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, CheckpointError, restore, store
+from helios_desktop.core.cluster.event_log import EventLog
+from helios_desktop.core.cluster.projection import ClusterProjection, blank_projection
+from helios_desktop.core.cluster.series import SeriesBook, Versions, new_samples, versions
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.journal.copying import TimeSlice, Within, gaps_within, notes_within, unbroken
+from helios_desktop.core.journal.notes import PutNote
+from helios_desktop.core.journal.reader import CheckpointRow, JournalReader
+from helios_desktop.core.journal.recorder import CHECKPOINT_EVERY
+from helios_desktop.core.journal.writer import Checkpoint, Item, Writer
+from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.recordings.projection_recorder import checkpoint_of
+
+_STEP: Final = 1_000
+Step = Callable[[int], None]
+_BATCH: Final = 1_000
+
+
+@dataclass(frozen=True)
+class SliceStart:
+    """The state before the first observation of a slice, and the number of its first event.
+
+    samples: those of the graphs since the last checkpoint
+    """
+
+    state: ClusterState
+    next_event: int
+    samples: bytes
+
+    def projection(self) -> ClusterProjection:
+        """Return a projection that continues from this state, with empty graphs."""
+        return ClusterProjection(self.state, EventLog(start=self.next_event), SeriesBook())
+
+
+def beginning_of(reader: JournalReader, time_slice: TimeSlice, step: Step) -> SliceStart:
+    """Return the state before a slice. `step` is called with 0 regularly; it may raise to cancel."""
+    run, before = time_slice.run, time_slice.first_seq - 1
+    projection, at = blank_projection(run.started_ns, run.first_event), run.first_seq - 1
+    checkpoint = reader.checkpoint(before, FOLD_VERSION)
+    if checkpoint is not None and checkpoint.run == run.id:
+        try:
+            state = restore(checkpoint.state)
+        except CheckpointError:
+            pass  # fold the observations instead
+        else:
+            projection, at = (
+                ClusterProjection(state, EventLog(start=checkpoint.next_event), SeriesBook()),
+                checkpoint.seq,
+            )
+            if at == before:
+                return SliceStart(state, checkpoint.next_event, checkpoint.samples)
+    for observation in _with_steps(reader, at, before, step):
+        projection.apply(observation)
+    return SliceStart(projection.state, projection.log.end, new_samples(projection.series, {}))
+
+
+def start_checkpoints(reader: JournalReader, time_slice: TimeSlice, step: Step) -> tuple[CheckpointRow, ...]:
+    """Return the checkpoints that a copy of this slice needs: its start, and the next one with new samples."""
+    run, before = time_slice.run, time_slice.first_seq - 1
+    checkpoint = reader.checkpoint(before, run.fold)
+    if checkpoint is not None and checkpoint.run == run.id and checkpoint.seq == before:
+        return (checkpoint,)
+    start = beginning_of(reader, time_slice, step)
+    state = start.state
+    first = CheckpointRow(before, state.now_ns, run.id, start.next_event, FOLD_VERSION, store(state), start.samples)
+    following = _first_within(reader, time_slice)
+    if following is None:
+        return (first,)
+    projection = start.projection()
+    for observation in _with_steps(reader, before, following.seq, step):
+        projection.apply(observation)
+    return first, CheckpointRow(
+        following.seq,
+        following.at_ns,
+        following.run,
+        following.next_event,
+        following.fold,
+        following.state,
+        new_samples(projection.series, {}),
+    )
+
+
+def _first_within(reader: JournalReader, time_slice: TimeSlice) -> CheckpointRow | None:
+    (seq,) = reader.connection.execute(
+        "SELECT min(seq) FROM checkpoint WHERE run = ? AND seq >= ? AND seq <= ? AND fold = ?",
+        (time_slice.run.id, time_slice.first_seq, time_slice.last_seq, FOLD_VERSION),
+    ).fetchone()
+    return None if seq is None else reader.checkpoint(seq, FOLD_VERSION)
+
+
+def _with_steps(reader: JournalReader, after: int, until: int, step: Step) -> Iterator[Observation]:
+    for count, (_seq, observation) in enumerate(reader.observations(after, until)):
+        if count % _STEP == 0:
+            step(0)
+        yield observation
+
+
+class RunWriter:
+    """Folds and writes one run. If the run began earlier, call `add_checkpoint` first. Then call `add` and `finish`.
+
+    step: called with the number of observations that were written
+    states_every: number of observations between two checkpoints
+    """
+
+    def __init__(
+        self,
+        writer: Writer,
+        projection: ClusterProjection,
+        step: Callable[[int], None],
+        states_every: int = CHECKPOINT_EVERY,
+    ) -> None:
+        self._writer = writer
+        self._projection = projection
+        self._step = step
+        self._states_every = states_every
+        self._stored_versions: Versions = {}
+        self._waiting: list[Item] = []
+        self._count = 0
+
+    def add_checkpoint(self) -> None:
+        """Add a checkpoint with the current state."""
+        self._waiting.append(self._checkpoint())
+
+    def add(self, observations: Iterable[Observation]) -> None:
+        """Fold and write observations."""
+        for observation in observations:
+            self._waiting.append(self._projection.apply(observation))
+            self._count += 1
+            if self._count % self._states_every == 0:
+                self._waiting.append(self._checkpoint())
+            if len(self._waiting) >= _BATCH:
+                self._write()
+
+    def finish(self) -> None:
+        """Write everything that waits, and a last checkpoint."""
+        self._waiting.append(self._checkpoint())
+        self._write()
+
+    def _write(self) -> None:
+        waiting, self._waiting = self._waiting, []
+        self._writer.write(waiting)
+        self._step(len(waiting))
+
+    def _checkpoint(self) -> Checkpoint:
+        checkpoint = checkpoint_of(self._projection, self._stored_versions)
+        self._stored_versions = versions(self._projection.series)
+        return checkpoint
+
+
+@dataclass(frozen=True)
+class Rewriting:
+    """How to change each text, and a state that was folded from the original texts."""
+
+    text: Callable[[str], str]
+    state: Callable[[ClusterState], ClusterState]
+
+
+UNCHANGED = Rewriting(lambda text: text, lambda state: state)
+
+
+def write_again(
+    writer: Writer, reader: JournalReader, slices: Sequence[TimeSlice], within: Within, rewriting: Rewriting, step: Step
+) -> None:
+    """Write these slices, and the gaps and notes in the time range. `step` gets the number of observations."""
+    for time_slice in slices:
+        for part in unbroken(reader, time_slice):
+            _write(writer, reader, part, rewriting, step)
+    text = rewriting.text
+    writer.write([with_other(gap, reason=text(gap.reason)) for gap in gaps_within(reader, within)])
+    writer.write([PutNote(replace(note, text=text(note.text))) for note in notes_within(reader, within)])
+
+
+def _write(writer: Writer, reader: JournalReader, part: TimeSlice, rewriting: Rewriting, step: Step) -> None:
+    run = part.run
+    projection = blank_projection(run.started_ns, run.first_event)
+    if part.is_begun:
+        start = beginning_of(reader, part, step)
+        projection = with_other(start, state=rewriting.state(start.state)).projection()
+    program = rewriting.text(run.program)
+    writer.begin_run(run.started_ns, projection.log.start, program, FOLD_VERSION, part.first_seq)
+    refold = RunWriter(writer, projection, step)
+    if part.is_begun:
+        refold.add_checkpoint()
+    refold.add(_rewritten(reader.observations(part.first_seq - 1, part.last_seq), rewriting.text))
+    refold.finish()
+    ended_ns = run.ended_ns if part.is_ended else part.last_ns
+    if ended_ns is not None:
+        writer.end_run(ended_ns)
+
+
+def _rewritten(observations: Iterable[tuple[int, Observation]], text: Callable[[str], str]) -> Iterable[Observation]:
+    for _seq, seen in observations:
+        yield replace(seen, observer=text(seen.observer), text=text(seen.text), source=text(seen.source))

@@ -1,0 +1,113 @@
+"""Parses times of the command line: a date and time, a time of day, or a duration before the end of the recording."""
+
+import re
+from collections.abc import Iterator
+from dataclasses import dataclass
+from datetime import UTC, datetime, time, timedelta, tzinfo
+from decimal import Decimal
+from typing import Final
+
+from helios_desktop.core.model.timestamps import NS, parse_timestamp
+
+_SPAN: Final = re.compile(r"(?:\d+(?:\.\d+)?[smhd])+|\d+(?:\.\d+)?", re.ASCII)
+_PART: Final = re.compile(r"(\d+(?:\.\d+)?)([smhd]?)", re.ASCII)
+_CLOCK: Final = re.compile(r"(\d\d?):(\d\d)(?::(\d\d))?", re.ASCII)
+_UNITS_S: Final = {"": 1, "s": 1, "m": 60, "h": 3600, "d": 86_400}
+_SHORTEST_DAY_NS: Final = 22 * 3600 * NS
+_MAX_NS: Final = 2**62
+"""As a time, this is in the year 2116; as a duration, 146 years."""
+
+
+class InstantError(ValueError):
+    """The time is invalid. The message is a sentence for the user."""
+
+
+@dataclass(frozen=True)
+class TimeOfDay:
+    """A time of day, on the day of the recording."""
+
+    hour: int
+    minute: int
+    second: int = 0
+
+
+@dataclass(frozen=True)
+class BeforeEnd:
+    """A duration before the end of the recording."""
+
+    span_ns: int
+
+
+Instant = int | TimeOfDay | BeforeEnd
+"""An int is a time in epoch nanoseconds."""
+
+
+def parse_span(text: str) -> int:
+    """Return the nanoseconds of `90`, `90s`, `30m`, `1h30m` or `2d`. Raises `InstantError`."""
+    span_ns = 0
+    if _SPAN.fullmatch(text):
+        span_ns = round(sum(Decimal(count) * _UNITS_S[unit] * NS for count, unit in _PART.findall(text)))
+    if not 0 < span_ns < _MAX_NS:
+        raise InstantError(f"Invalid duration “{text}”: use 90s, 30m or 1h30m.")
+    return span_ns
+
+
+def parse_instant(text: str) -> Instant:
+    """Parse `2024-01-15T10:30:00Z`, `10:30`, `10:30:15` or `-30m`. Raises `InstantError`."""
+    if text.startswith("-"):
+        return BeforeEnd(parse_span(text[1:]))
+    clock = _CLOCK.fullmatch(text)
+    if clock is not None:
+        hour, minute, second = (int(part or 0) for part in clock.groups())
+        if hour < 24 and minute < 60 and second < 60:
+            return TimeOfDay(hour, minute, second)
+    at_ns = parse_timestamp(text)
+    if at_ns is None or abs(at_ns) > _MAX_NS:
+        raise InstantError(f"Invalid time “{text}”: use 2024-01-15T10:30:00+01:00, 10:30 or -30m (before the end).")
+    return at_ns
+
+
+def resolve(instant: Instant, first_ns: int, last_ns: int, zone: tzinfo | None) -> int:
+    """Return a time in epoch nanoseconds, for a recording from `first_ns` to `last_ns`.
+
+    A time of day is on the only day on which the recording contains it, in `zone` (None for this machine's). Raises
+    `InstantError` if there is no such day, or more than one.
+    """
+    match instant:
+        case BeforeEnd(span_ns):
+            return last_ns - span_ns
+        case TimeOfDay():
+            return _resolve_time_of_day(instant, first_ns, last_ns, zone)
+        case _:
+            return instant
+
+
+def _resolve_time_of_day(clock: TimeOfDay, first_ns: int, last_ns: int, zone: tzinfo | None) -> int:
+    times = list(_times_on_each_day(clock, first_ns, last_ns, zone))
+    recorded = [at_ns for at_ns in times if first_ns <= at_ns <= last_ns]
+    if len(recorded) == 1:
+        return recorded[0]
+    if not recorded and times[-1] - times[0] < _SHORTEST_DAY_NS:
+        return times[0]  # the recording is of one day
+    text = f"{clock.hour:02d}:{clock.minute:02d}:{clock.second:02d}"
+    if not recorded:
+        raise InstantError(f"{text} is outside the recording ({_format(first_ns, zone)} to {_format(last_ns, zone)}).")
+    raise InstantError(
+        f"The recording contains {text} more than once: add the date, like {_format(recorded[-1], zone)}."
+    )
+
+
+def _times_on_each_day(clock: TimeOfDay, first_ns: int, last_ns: int, zone: tzinfo | None) -> Iterator[int]:
+    at = time(clock.hour, clock.minute, clock.second)
+    day, last = (datetime.fromtimestamp(at_ns // NS, UTC).astimezone(zone).date() for at_ns in (first_ns, last_ns))
+    while day <= last:
+        # Without a zone, Python uses this machine's offset on that day, which differs in summer.
+        first, second = (int(datetime.combine(day, at.replace(fold=fold), zone).timestamp()) for fold in (0, 1))
+        yield first * NS
+        if second > first:
+            yield second * NS  # the clock was set back, so this time occurs twice on that day
+        day += timedelta(days=1)
+
+
+def _format(at_ns: int, zone: tzinfo | None) -> str:
+    return datetime.fromtimestamp(at_ns // NS, UTC).astimezone(zone).isoformat()

@@ -1,0 +1,170 @@
+"""Sends requests to one etcd member. `Request` lists everything that this program ever sends to etcd.
+
+A client certificate often grants full access, in a Kubernetes cluster to every secret. So nothing else in this package
+can send a request, and none of these reads a key or changes anything. Only a login is written to the Raft log.
+"""
+
+import asyncio
+import contextlib
+import re
+import ssl
+import time
+from enum import Enum
+from typing import Annotated, Final
+
+import msgspec
+
+from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.sources.address import Address
+from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.etcd.reader import DATA_HASH, MEMBER_LIST, METRICS, STATUS
+from helios_desktop.core.sources.failures import CallError, Failure
+from helios_desktop.core.sources.helios.codec import UNREADABLE
+from helios_desktop.core.sources.http import HttpClient, proxy_of, read_body
+from helios_desktop.core.sources.redaction import Redactor
+
+STATUS_TIMEOUT_S: Final = 3.0
+LOGIN_TIMEOUT_S: Final = 10.0
+"""Longer than etcd's own limit of 7 s, after which it says that there is no quorum."""
+LOGIN_PAUSE_S: Final = 60.0
+MAX_RESPONSE_BYTES: Final = 256 * 1024
+"""A status has 300 bytes, and a member list 200 per member."""
+MAX_METRICS_BYTES: Final = 8 * 1024 * 1024
+"""They usually have 160 kB."""
+_LOGIN_ERRORS: Final = re.compile("user name is empty|invalid auth token|permission denied")
+
+
+class Request(Enum):
+    """Method and path, and the body."""
+
+    STATUS = (STATUS, "{}")
+    MEMBER_LIST = (MEMBER_LIST, '{"linearizable":false}')
+    METRICS = (METRICS, "")
+    DATA_HASH = (DATA_HASH, "")  # the body has the revision. Only if the user asks, since it reads the whole database
+    LOGIN = ("POST /v3/auth/authenticate", "")  # the body has the name and the password
+
+
+class _Error(msgspec.Struct):
+    message: str = ""
+
+
+class _Token(msgspec.Struct):
+    token: Annotated[str, msgspec.Meta(pattern=r"\A[!-~]+\Z")]  # it is sent in a header
+
+
+class EtcdClient:
+    """Sends requests to one member. Create it on a running event loop, and `close` it.
+
+    The member's connection stays open, since a TLS handshake costs it more than all requests of a second.
+    """
+
+    def __init__(
+        self,
+        address: Address,
+        credentials: Credentials,
+        *,
+        tls: ssl.SSLContext | None,
+        tls_server_name: str,
+        allows_plain_text: bool,
+    ) -> None:
+        self._address = address
+        self._credentials = credentials
+        self._tls = tls
+        self._server_name = tls_server_name or None
+        self._token = ""
+        self._next_login_s = 0.0
+        self._http = HttpClient(
+            address,
+            credentials,
+            tls=tls,
+            tls_server_name=tls_server_name,
+            allows_plain_text=allows_plain_text,
+            reuses_connections=True,
+        )
+        self._redactor = self._http.redactor
+
+    async def close(self) -> None:
+        """Close all connections."""
+        await self._http.close()
+
+    async def read(self, request: Request, timeout_s: float = STATUS_TIMEOUT_S, body: bytes = b"") -> str:
+        """Return the response as text. Raises `CallError`.
+
+        If the member requires a login, log in once, and keep the token.
+        """
+        status, text = await self._send(request, timeout_s, body)
+        if _needs_login(status, text) and self._credentials.has_login:
+            await self._log_in()
+            status, text = await self._send(request, timeout_s, body)
+        if status != 200:
+            raise CallError(_failure(status, text, self._redactor))
+        return self._redactor.data(text)
+
+    async def read_certificate_expiry(self) -> int | None:
+        """Return when the member's certificate expires, in seconds since the epoch; None if it has none.
+
+        This takes a handshake of its own, because the connection for requests can be older than the certificate.
+        """
+        if not self._address.is_encrypted or proxy_of(self._address) is not None:
+            return None
+        server_name = self._server_name or self._address.server_name
+        async with asyncio.timeout(STATUS_TIMEOUT_S):
+            _reader, writer = await asyncio.open_connection(
+                self._address.host,
+                self._address.port,
+                ssl=self._tls or ssl.create_default_context(),
+                server_hostname=server_name,
+            )
+        certificate = writer.get_extra_info("ssl_object").getpeercert()
+        writer.transport.abort()
+        return int(ssl.cert_time_to_seconds(certificate["notAfter"])) if certificate else None
+
+    async def _log_in(self) -> None:
+        # Each login is an entry in the Raft log, and without a quorum it fails.
+        if time.monotonic() < self._next_login_s:
+            raise CallError(Failure(Cause.SERVER_ERROR, "the last login failed; the next attempt is within a minute"))
+        self._next_login_s = time.monotonic() + LOGIN_PAUSE_S
+        self._token = ""
+        body = {"name": self._credentials.username, "password": self._credentials.password}
+        status, text = await self._send(Request.LOGIN, LOGIN_TIMEOUT_S, msgspec.json.encode(body))
+        if status != 200:
+            cause = Cause.BAD_CREDENTIALS if status in {400, 401, 403} else Cause.SERVER_ERROR
+            raise CallError(Failure(cause, _failure(status, text, self._redactor).detail))
+        try:
+            self._token = msgspec.json.decode(text, type=_Token).token
+        except UNREADABLE:
+            raise CallError(Failure(Cause.NOT_FOUND, "the response to the login has no valid token")) from None
+
+    async def _send(self, request: Request, timeout_s: float, body: bytes = b"") -> tuple[int, str]:
+        source, fixed_body = request.value
+        method, path = source.split()
+        limit = MAX_METRICS_BYTES if request is Request.METRICS else MAX_RESPONSE_BYTES
+        self._redactor.remember(self._token)
+        async with self._http.request(
+            method,
+            path,
+            timeout_s,
+            has_secret=request is Request.LOGIN or bool(self._token),
+            data=body or fixed_body.encode(),
+            headers={"Authorization": self._token} if self._token else None,
+            skip_auto_headers=("Accept-Encoding",),
+            auto_decompress=False,  # a few kilobytes can expand to gigabytes
+        ) as response:
+            content = await read_body(response, limit + 1)
+        if len(content) > limit:
+            raise CallError(Failure(Cause.SERVER_ERROR, f"the response has more than {limit // 1024} KiB"))
+        return response.status, content.decode(errors="replace")
+
+
+def _needs_login(status: int, text: str) -> bool:
+    return status in {400, 401, 403} and _LOGIN_ERRORS.search(text) is not None
+
+
+def _failure(status: int, text: str, redactor: Redactor) -> Failure:
+    with contextlib.suppress(*UNREADABLE):
+        text = msgspec.json.decode(text, type=_Error).message or text
+    if _needs_login(status, text):
+        return Failure(Cause.BAD_CREDENTIALS, redactor.detail(f"{status} {text}"))
+    if status in {404, 405, 501}:  # the last two are how web servers refuse a POST
+        return Failure(Cause.NOT_FOUND, f"{status}: no etcd API on this port; the client port is 2379 by default")
+    return Failure(Cause.SERVER_ERROR, redactor.detail(f"{status} {text}"))

@@ -1,0 +1,262 @@
+"""Why a connection to a gateway fails: what the user reads about it, whether it is retried, and when. Pure."""
+
+import random
+from dataclasses import dataclass
+from typing import Final
+
+from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.model.timestamps import NS
+
+SERVER: Final = "gateway"
+"""What this source connects to. Sentences contain it as `{server}`, so that they also fit other sources."""
+MAX_DETAIL_CHARACTERS: Final = 200
+
+_MESSAGES: Final[dict[Cause, tuple[str, str]]] = {
+    Cause.NONE: ("", ""),
+    Cause.ASKED: ("Disconnected by you.", ""),
+    Cause.UNKNOWN_HOST: ("Host not found (DNS).", "Check the address and your network connection."),
+    Cause.REFUSED: (
+        "Connection refused: nothing is listening on that port.",
+        "Check the port, and that the {server} is running.",
+    ),
+    Cause.UNREACHABLE: ("{server} unreachable.", "Check the network path to the {server}."),
+    Cause.TIMEOUT: ("Connection timed out.", "Check the address; a firewall may be dropping packets."),
+    Cause.TLS: (
+        "TLS connection failed.",
+        (
+            "Set a CA file for its certificate, and use the host name in the certificate, or set that as the TLS "
+            "server name. If the port has no TLS, use http://."
+        ),
+    ),
+    Cause.PROXY: (
+        "The proxy did not connect to the {server}.",
+        "Check HTTPS_PROXY, or add the host to NO_PROXY to connect without the proxy.",
+    ),
+    Cause.PLAIN_TEXT: (
+        "Blocked: your password or token would be sent unencrypted.",
+        "Use https://, or allow an unencrypted connection to this host.",
+    ),
+    Cause.BAD_CREDENTIALS: ("Login failed: wrong username, password or token.", "Check them, and sign in again."),
+    Cause.TOO_MANY_LOGINS: ("Too many failed logins.", "Wait a few minutes, then try again."),
+    Cause.REST_REFUSED: (
+        "The {server} refuses REST requests, so some data is missing.",
+        "Sign in again. If that does not help, check that this user is an administrator.",
+    ),
+    Cause.NOT_ADMIN: (
+        "Access denied: this {server} requires the admin role.",
+        "Sign in as an administrator.",
+    ),
+    Cause.NOT_FOUND: (
+        "Not found (404): wrong path, or the {server} does not know this node.",
+        "Check host, port and path of the address.",
+    ),
+    Cause.NOT_HELIOS: (
+        "This is not a Helios {server}.",
+        "Check the port, and whether it should be https:// instead of http://.",
+    ),
+    Cause.SERVER_ERROR: (
+        "The {server} returned a server error (5xx).",
+        "If it persists, check the {server}'s log.",
+    ),
+    Cause.SERVER_CLOSED: ("The {server} closed the connection.", "If it persists, check the {server}'s log."),
+    Cause.LOGIN_EXPIRED: ("Your session expired.", "Sign in again."),
+    Cause.REVOKED: (
+        "Your session was revoked: signed out elsewhere, or access removed.",
+        "Sign in again. If that fails, ask the {server}'s administrator.",
+    ),
+    Cause.TOO_SLOW: (
+        "Disconnected: this client could not keep up, and messages were dropped.",
+        "If it persists, turn off subscriptions you do not need, or check the load of this machine.",
+    ),
+    Cause.TOO_MANY: (
+        "Disconnected: rate limit exceeded.",
+        "It reconnects after a pause. If it persists, please report this bug.",
+    ),
+    Cause.SILENT: (
+        "Connection timed out: no data and no reply to pings.",
+        "Check the network path to the {server}, and that it is running.",
+    ),
+    Cause.HUB_NOT_RUNNING: (
+        "Connected, but the {server} sends nothing: its WebSocket hub is not running.",
+        "Restart the {server}, and make sure that it starts its WebSocket hub (Gateway.Start).",
+    ),
+    Cause.RAFT_NOT_ENABLED: (
+        "Connected, but Raft is not enabled on this node.",
+        "Start the node with Raft enabled, or connect to the {server} of another node.",
+    ),
+    Cause.NO_STATUS: (
+        "Connected, but no status received.",
+        "Check the {server}'s log for status errors; Raft may be disabled.",
+    ),
+    Cause.STATUS_BY_REST: (
+        "No status over WebSocket; polling over REST instead.",
+        "Short events between two polls may be missed. Check the {server}'s log.",
+    ),
+    Cause.SOCKET_BLOCKED: (
+        "WebSocket blocked; polling over REST every few seconds.",
+        "Let the proxy forward WebSocket upgrades for /ws/cluster, or bypass it.",
+    ),
+    Cause.MESSAGE_TOO_BIG: (
+        "The {server} sent a message that is too large; it was ignored.",
+        "Turn off subscriptions you do not need, and check the {server} for unusually many members or metrics.",
+    ),
+    Cause.SLEPT: (
+        "Disconnected: this machine was asleep or frozen.",
+        "It reconnects by itself; the missing time shows as a gap.",
+    ),
+    Cause.INTERNAL_ERROR: (
+        "Disconnected: internal error in Helios Desktop.",
+        "It reconnects after a pause. The log has the details; please report this bug.",
+    ),
+}
+_NEXT_STEPS: Final = {
+    "requires a client certificate": "Set a client certificate and its key.",
+    "certificate has expired": "Renew the certificate of the {server}.",
+    "the port may require https": "If the port requires TLS, use https://, or etcds:// for etcd.",
+}
+"""By a part of the detail: more exact than that of the cause."""
+
+FIRST_BACKOFF_S: Final = 1.0
+MAX_BACKOFF_S: Final = 30.0
+TOO_MANY_REQUESTS: Final = 429
+
+TOKEN_REJECTED: Final = frozenset({Cause.BAD_CREDENTIALS, Cause.LOGIN_EXPIRED})
+"""A new login may fix these."""
+_NEEDS_USER: Final = frozenset(
+    {
+        Cause.BAD_CREDENTIALS,
+        Cause.NOT_ADMIN,
+        Cause.NOT_FOUND,
+        Cause.PLAIN_TEXT,
+        Cause.LOGIN_EXPIRED,
+        Cause.REVOKED,
+    }
+)
+_NEEDS_USER_AT_FIRST: Final = frozenset({Cause.NOT_HELIOS, Cause.TLS})
+"""At first the address is probably wrong. If it has worked before, the network or the gateway may recover."""
+_MAY_BE_PROXY: Final = frozenset(
+    {Cause.NOT_HELIOS, Cause.SERVER_ERROR, Cause.NOT_FOUND, Cause.TIMEOUT, Cause.UNREACHABLE}
+)
+_GATEWAY_REASONS: Final = frozenset({Cause.BAD_CREDENTIALS, Cause.NOT_ADMIN, Cause.RAFT_NOT_ENABLED})
+
+
+@dataclass(frozen=True, slots=True)
+class Failure:
+    """Why a request or a connection failed.
+
+    detail:        the message of the system or the server, on one line and without secrets
+    retry_after_s: how long the server asks to wait before the next request (`Retry-After`), 0 if it does not say
+    """
+
+    cause: Cause
+    detail: str = ""
+    retry_after_s: float = 0.0
+
+
+class CallError(Exception):
+    """A request to the gateway failed."""
+
+    def __init__(self, failure: Failure) -> None:
+        super().__init__(f"{failure.cause.value}: {failure.detail}")
+        self.failure = failure
+
+
+@dataclass(frozen=True)
+class FailureMessage:
+    """What the user reads.
+
+    sentence:  what happened, with the detail in brackets
+    next_step: what to do about it, "" for nothing
+    """
+
+    sentence: str
+    next_step: str
+
+    def __str__(self) -> str:
+        return f"{self.sentence} {self.next_step}".rstrip()
+
+
+def explain(cause: Cause, detail: str, server: str = SERVER) -> FailureMessage:
+    """Return the message for a cause. `detail` is the text of the system or the server, in its own language.
+
+    server: what the connection was for, as a noun
+    The detail of `TOO_MANY_LOGINS` is the time to wait, like "40 s".
+    """
+    sentence, usual_step = _MESSAGES[cause]
+    next_step = next((step for part, step in _NEXT_STEPS.items() if part in detail), usual_step).format(server=server)
+    sentence = sentence.format(server=server)
+    sentence = sentence[:1].upper() + sentence[1:]
+    if cause is Cause.TOO_MANY_LOGINS and detail:
+        return FailureMessage(sentence, f"Try again in {detail}.")
+    if detail and sentence and detail.lower() not in sentence.lower():
+        sentence = f"{sentence.removesuffix('.')} ({detail})."
+    return FailureMessage(sentence or detail, next_step)
+
+
+def detail_of(text: str, max_characters: int = MAX_DETAIL_CHARACTERS) -> str:
+    """Return the text on one line, printable, and shortened to `max_characters`."""
+    line = " ".join("".join(character if character.isprintable() else " " for character in text).split())
+    return line if len(line) <= max_characters else line[: max_characters - 1] + "…"
+
+
+class Backoff:
+    """Computes when to retry: exponential backoff with full jitter.
+
+    failures: how many attempts have failed in a row
+    retry_ns: when the next attempt starts
+    """
+
+    def __init__(self, rng: random.Random) -> None:
+        self.failures = 0
+        self.retry_ns = 0
+        self._rng = rng
+
+    def after_failure(self, now_ns: int, retry_after_s: float = 0.0) -> None:
+        """Count a failure and schedule the next attempt, no earlier than `retry_after_s` seconds from now."""
+        self.failures += 1
+        # Full jitter over a window that doubles, but never an immediate retry.
+        window_s = min(MAX_BACKOFF_S, FIRST_BACKOFF_S * 2.0 ** min(self.failures, 16))
+        self._wait(now_ns + int(retry_after_s * NS), FIRST_BACKOFF_S, window_s)
+
+    def after_rate_limit(self, now_ns: int) -> None:
+        """Count a failure that this client caused by sending too much, and wait long."""
+        self.failures += 1
+        self._wait(now_ns, MAX_BACKOFF_S / 2, MAX_BACKOFF_S)
+
+    def after_suspension(self, now_ns: int) -> None:
+        """Retry soon: this machine was suspended, which says nothing about the gateway."""
+        self._wait(now_ns, FIRST_BACKOFF_S, 2 * FIRST_BACKOFF_S)
+
+    def _wait(self, from_ns: int, min_s: float, max_s: float) -> None:
+        self.retry_ns = from_ns + int(self._rng.uniform(min_s, max_s) * NS)
+
+
+def needs_user(cause: Cause, *, has_worked: bool) -> bool:
+    """Return whether a retry is useless until the user has changed something."""
+    return cause in _NEEDS_USER or (cause in _NEEDS_USER_AT_FIRST and not has_worked)
+
+
+def is_rejection(cause: Cause) -> bool:
+    """Return whether the server answered a login or refresh without a token. Another way to log in may work."""
+    return cause in {*_NEEDS_USER, Cause.NOT_HELIOS, Cause.SERVER_ERROR, Cause.TOO_MANY_LOGINS}
+
+
+def may_be_proxy(cause: Cause) -> bool:
+    """Return whether a proxy that blocks WebSockets can cause this failure to open one."""
+    return cause in _MAY_BE_PROXY
+
+
+def diagnose_socket_failure(socket_failure: Failure, status: int | None, rest_failure: Failure | None) -> Failure:
+    """Return why the WebSocket could not be opened, given the result of a REST request for the status.
+
+    It is `SOCKET_BLOCKED` if only the WebSocket fails; otherwise the gateway's own reason, or that of the WebSocket.
+
+    status:       the HTTP status of the REST request, None without a response
+    rest_failure: None if the request succeeded
+    """
+    if rest_failure is None:
+        return Failure(Cause.SOCKET_BLOCKED, socket_failure.detail)
+    # The gateway limits only clients that it has authenticated.
+    if rest_failure.cause in _GATEWAY_REASONS or status == TOO_MANY_REQUESTS:
+        return rest_failure
+    return socket_failure

@@ -1,0 +1,184 @@
+"""Login and tokens of one session: which token to use, when to renew it, and how. Pure: the caller passes the time.
+
+A session is given a token, a user who can log in, or both. With a login, a new token is fetched before the old one
+expires: with the refresh token if the gateway has issued one, otherwise with the password.
+"""
+
+from dataclasses import dataclass
+from typing import Final
+
+from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.sources.failures import Failure, is_rejection
+from helios_desktop.core.sources.helios.connection_io import CancelLogin, LogIn, Refresh
+from helios_desktop.core.sources.helios.rest import LOGIN_PATHS, LoginAnswer, token_expiry_s
+
+RENEW_BEFORE_EXPIRY_S: Final = 60.0
+RENEW_BEFORE_EXPIRY_SHARE: Final = 0.2
+"""Short-lived tokens are renewed in this last part of their life."""
+MIN_RENEWAL_INTERVAL_S: Final = 10.0
+RENEWAL_RETRY_S: Final = 30.0
+FRESH_TOKEN_S: Final = 30.0
+"""An older token is renewed before a reconnect, since the gateway may have restarted and forgotten it."""
+_MAX_TIME_S: Final = 1_000 * 365 * 86_400.0
+"""A larger number is not a valid lifetime or expiry time."""
+_NEVER_ARRIVED: Final = frozenset({Cause.UNKNOWN_HOST, Cause.REFUSED, Cause.TLS})
+"""After any other failure the refresh token may be used up, and one that is used twice ends the login (RFC 9700)."""
+
+
+class Tokens:
+    """The token of one session, and when to renew it.
+
+    token:         "" if there is none now
+    refresh_token: "" if the gateway has not issued one
+    expires_ns:    None if unknown
+    renew_ns:      when to fetch the next token, None for never
+    """
+
+    def __init__(self, given: str, *, has_login: bool, opaque_life_s: float) -> None:
+        self.token = given
+        self.refresh_token = ""
+        self.expires_ns: int | None = None
+        self.renew_ns: int | None = None
+        self._expires_soon_ns: int | None = None
+        self._received_ns: int | None = None
+        self._has_given_up = False
+        self._has_login = has_login
+        self._opaque_life_s = opaque_life_s
+        expiry_s = _valid_time(token_expiry_s(given)) if given else None
+        if expiry_s is not None:
+            self.expires_ns = int(expiry_s * NS)
+            if has_login:
+                self.renew_ns = self._expires_soon_ns = self.expires_ns - int(RENEW_BEFORE_EXPIRY_S * NS)
+
+    def needs_login(self, now_ns: int) -> bool:
+        """Return whether a token must be fetched before connecting: there is none, or it expires soon."""
+        if not self._has_login:
+            return False
+        return not self.token or (self._expires_soon_ns is not None and now_ns >= self._expires_soon_ns)
+
+    def should_renew(self, now_ns: int) -> bool:
+        """Return whether to renew the token before a reconnect, although it may still be valid."""
+        if not self._has_login or self._has_given_up:
+            return False
+        return self._received_ns is None or now_ns - self._received_ns >= int(FRESH_TOKEN_S * NS)
+
+    def apply_login(self, answer: LoginAnswer, now_ns: int) -> None:
+        """Replace the token with the one from a login or refresh."""
+        self._received_ns = now_ns
+        self._has_given_up = False
+        self.token = answer.token
+        self.refresh_token = answer.refresh_token or self.refresh_token
+        life_s = self._life_s(answer, now_ns)
+        self.expires_ns = now_ns + int(life_s * NS)
+        renew_before_s = min(RENEW_BEFORE_EXPIRY_S, life_s * RENEW_BEFORE_EXPIRY_SHARE)
+        self._expires_soon_ns = self.expires_ns - int(renew_before_s * NS)
+        self.renew_ns = max(self._expires_soon_ns, now_ns + int(MIN_RENEWAL_INTERVAL_S * NS))
+
+    def clear(self) -> None:
+        """Forget the rejected token, so that the next one comes from a login."""
+        self.token = self.refresh_token = ""
+        self.expires_ns = self.renew_ns = self._expires_soon_ns = self._received_ns = None
+
+    def renewal_failed(self, now_ns: int, *, permanent: bool, retry_after_s: float = 0.0) -> None:
+        """Keep the token, which may be valid until it expires, and schedule the next renewal.
+
+        There is none if the failure is `permanent`. Otherwise it starts in `retry_after_s` seconds or later.
+        """
+        self._has_given_up = permanent
+        self.renew_ns = None if permanent else now_ns + int(max(RENEWAL_RETRY_S, retry_after_s) * NS)
+
+    def _life_s(self, answer: LoginAnswer, now_ns: int) -> float:
+        life_s = answer.expires_in
+        if life_s is None:
+            # Less reliable, since it depends on the gateway's clock as well.
+            expiry_s = token_expiry_s(answer.token)
+            life_s = None if expiry_s is None else expiry_s - now_ns / NS
+        return _valid_time(life_s) or self._opaque_life_s
+
+
+def _valid_time(seconds: float | None) -> float | None:
+    return seconds if seconds is not None and 0 < seconds < _MAX_TIME_S else None
+
+
+@dataclass(frozen=True, slots=True)
+class _Request:
+    """A login or refresh whose response is awaited. `path` is empty for a token refresh."""
+
+    number: int
+    path: str = ""
+    untried_paths: tuple[str, ...] = ()
+
+
+class Authenticator:
+    """Fetches `tokens`, one request at a time, by refresh or login.
+
+    path: where the last login succeeded, "" before the first
+    """
+
+    def __init__(self, tokens: Tokens, first_path: str) -> None:
+        """Try `first_path` before the known login paths if it is not empty."""
+        self.path = ""
+        self._tokens = tokens
+        self._paths = _moved_to_front(first_path, LOGIN_PATHS) if first_path else LOGIN_PATHS
+        self._request: _Request | None = None
+        self._requests = 0
+
+    @property
+    def is_busy(self) -> bool:
+        """Return whether a response is awaited."""
+        return self._request is not None
+
+    def is_current(self, number: int) -> bool:
+        """Return False for the late response to an older request."""
+        return self._request is not None and self._request.number == number
+
+    def fetch_token(self) -> LogIn | Refresh | None:
+        """Start a refresh or a login, unless one is in progress."""
+        if self._request is not None:
+            return None
+        if not self._tokens.refresh_token:
+            return self._log_in(self._paths)
+        self._requests += 1
+        self._request = _Request(self._requests)
+        return Refresh(self._requests, self._tokens.refresh_token)
+
+    def on_token(self, answer: LoginAnswer, now_ns: int) -> None:
+        """Use the token from the current request, and remember the path that worked."""
+        request, self._request = self._request, None
+        self._tokens.apply_login(answer, now_ns)
+        if request is not None and request.path:
+            self.path = request.path
+            self._paths = _moved_to_front(request.path, self._paths)
+
+    def on_failure(self, failure: Failure) -> LogIn | Refresh | None:
+        """Handle the failure of the current request. Return the next one to try, None if there is no other way."""
+        request, self._request = self._request, None
+        if failure.cause is Cause.TOO_MANY_LOGINS:
+            return None  # another login would be rejected too, and the refresh token was not used up
+        if request is not None and not request.path:
+            if failure.cause not in _NEVER_ARRIVED:
+                self._tokens.refresh_token = ""
+            if is_rejection(failure.cause):
+                return self.fetch_token()
+        if request is not None and request.untried_paths and failure.cause is Cause.NOT_FOUND:
+            return self._log_in(request.untried_paths)
+        return None
+
+    def cancel(self) -> CancelLogin | None:
+        """Cancel the current request, if there is one."""
+        request, self._request = self._request, None
+        if request is None:
+            return None
+        if not request.path:
+            self._tokens.refresh_token = ""  # it may be used up
+        return CancelLogin(request.number)
+
+    def _log_in(self, paths: tuple[str, ...]) -> LogIn:
+        self._requests += 1
+        self._request = _Request(self._requests, paths[0], paths[1:])
+        return LogIn(self._requests, paths[0])
+
+
+def _moved_to_front(first: str, paths: tuple[str, ...]) -> tuple[str, ...]:
+    return (first, *(path for path in paths if path != first))

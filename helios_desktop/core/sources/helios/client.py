@@ -1,0 +1,284 @@
+"""The HTTP client of one session, over aiohttp: login, refresh, REST requests, and opening the WebSocket."""
+
+import asyncio
+import ssl
+import time
+from collections.abc import AsyncGenerator, Mapping, Sequence
+from contextlib import aclosing
+from dataclasses import dataclass, replace
+from email.utils import mktime_tz, parsedate_tz
+from http import HTTPStatus
+from pathlib import Path
+from typing import Final
+
+import aiohttp
+from aiohttp import hdrs
+
+from helios_desktop.core.model.messages import Malformed
+from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.sources.address import Address
+from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.failures import TOO_MANY_REQUESTS, CallError, Failure, detail_of
+from helios_desktop.core.sources.helios.codec import decode_as, encode
+from helios_desktop.core.sources.helios.rest import (
+    RAFT_NOT_ENABLED,
+    RECORDING_PATH,
+    REFRESH_PATH,
+    LoginAnswer,
+    LoginRequest,
+    RefreshRequest,
+    RestCall,
+)
+from helios_desktop.core.sources.http import HttpClient, read_body
+
+REQUEST_TIMEOUT_S: Final = 15.0
+"""For a whole request, including the connection; for a WebSocket, until it is open."""
+READ_TIMEOUT_S: Final = 8.0
+"""For a REST request. The Go gateway's uptime history can hang forever (wire.md §5), and others must not wait."""
+DOWNLOAD_TIMEOUT_S: Final = 300.0
+MAX_RECORDING_BYTES: Final = 1024**3
+"""For an hour. Busy clusters need less than a tenth."""
+CLOSE_TIMEOUT_S: Final = 1.0
+"""How long to wait for the server's Close frame. The Go gateway sends none when it stops."""
+MAX_MESSAGE_BYTES: Final = 16 * 1024 * 1024
+TOO_BIG: Final = f"more than {MAX_MESSAGE_BYTES // 1024 // 1024} MiB"
+
+_MAX_BODY_BYTES: Final = 64 * 1024
+"""For logins and errors."""
+_CHUNK_BYTES: Final = 256 * 1024
+_MAX_RETRY_AFTER_S: Final = 86_400.0
+_LOGIN_REJECTED: Final = frozenset({401, 403, 423})
+"""Some gateways respond with 403 or 423 if the account is locked."""
+_CAUSES_BY_STATUS: Final = {
+    401: Cause.BAD_CREDENTIALS,
+    403: Cause.NOT_ADMIN,
+    404: Cause.NOT_FOUND,
+    405: Cause.NOT_FOUND,
+    407: Cause.PROXY,
+    408: Cause.TIMEOUT,
+    429: Cause.SERVER_ERROR,
+}
+
+
+@dataclass(frozen=True, slots=True)
+class RestResponse:
+    """The response to a REST request.
+
+    status:  its HTTP status
+    text:    its body
+    failure: None if the request succeeded
+    """
+
+    status: int
+    text: str
+    failure: Failure | None = None
+
+
+class GatewayClient:
+    """Sends the requests of one session to its gateway. Create it on a running event loop, and `close` it.
+
+    Every request ends within `REQUEST_TIMEOUT_S`, a REST request within `READ_TIMEOUT_S`, and raises `CallError` if it
+    fails. Secrets are sent in the body or the Authorization header, never in a URL, and only where `HttpClient` allows.
+
+    has_sent_upgrade: whether the gateway may have opened the last WebSocket that was requested
+    redactor:         knows every secret that was sent to the gateway
+    """
+
+    def __init__(
+        self,
+        address: Address,
+        credentials: Credentials,
+        *,
+        node: str | None,
+        tls: ssl.SSLContext | None,
+        tls_server_name: str = "",
+        allows_plain_text: bool = False,
+        protocols: Sequence[str] = (),
+    ) -> None:
+        """Prepare a client.
+
+        tls_server_name: the name in the certificate, "" for the host of the address
+        protocols:       the subprotocols that the WebSocket offers
+        """
+        self.has_sent_upgrade = False
+        self._address = address
+        self._credentials = credentials
+        self._node = node
+        self._protocols = protocols
+        trace = aiohttp.TraceConfig()
+        trace.on_request_headers_sent.append(self._on_headers_sent)
+        self._http = HttpClient(
+            address,
+            credentials,
+            tls=tls,
+            tls_server_name=tls_server_name,
+            allows_plain_text=allows_plain_text,
+            reuses_connections=False,  # one may turn out to be dead
+            middlewares=(self._raise_for_status,),
+            traces=(trace,),
+        )
+        self.redactor = self._http.redactor
+
+    async def close(self) -> None:
+        """Close the HTTP session."""
+        await self._http.close()
+
+    async def log_in(self, path: str) -> LoginAnswer:
+        """Request a token with username and password."""
+        request = LoginRequest(self._credentials.username, self._credentials.password)
+        return await self._fetch_token(path, encode(request))
+
+    async def refresh(self, refresh_token: str) -> LoginAnswer:
+        """Request a token with a refresh token."""
+        self.redactor.remember(refresh_token)
+        return await self._fetch_token(REFRESH_PATH, encode(RefreshRequest(refresh_token)))
+
+    async def read(self, call: RestCall, token: str) -> RestResponse:
+        """Send a REST request. Return any response, also an error; raise `CallError` only if there is none."""
+        token = self._checked_token(token)
+        query = {} if self._node is None else {"node": self._node}
+        async with self._http.request(
+            hdrs.METH_GET,
+            call.value,
+            READ_TIMEOUT_S,
+            has_secret=bool(token),
+            params=query,
+            headers=_authorization(token),
+            middlewares=(),
+        ) as response:
+            status, retry_after_s = response.status, parse_retry_after(response.headers)
+            body = await read_body(response, MAX_MESSAGE_BYTES + 1)
+        if len(body) > MAX_MESSAGE_BYTES:
+            raise CallError(Failure(Cause.MESSAGE_TOO_BIG, f"{call.value}: {TOO_BIG}"))
+        text = body.decode("utf-8", "replace")
+        failure = None
+        if status != 200:
+            failure = replace(failure_of_status(status, self.redactor.detail(text)), retry_after_s=retry_after_s)
+        elif not text.lstrip().startswith("{"):
+            # Many web servers respond to any path with their start page.
+            failure = Failure(Cause.NOT_HELIOS, f"{call.value}: not a gateway's response", retry_after_s)
+        return RestResponse(status, self.redactor.data(text), failure)
+
+    async def download_recording(self, token: str, since_ns: int, until_ns: int, target: Path) -> bool:
+        """Write a part of a gateway's recording to a new file. Return False, and write none, if it has none.
+
+        Raises `CallError`, and OSError if the file cannot be written.
+        """
+        async with aclosing(self._read_recording(token, since_ns, until_ns)) as chunks:
+            first = await anext(chunks, None)
+            if first is None:
+                return False
+            # A new file, so that no link is followed.
+            await asyncio.to_thread(target.unlink, missing_ok=True)
+            with target.open("xb") as file:
+                file.write(first)
+                async for chunk in chunks:
+                    file.write(chunk)
+        return True
+
+    async def _read_recording(self, token: str, since_ns: int, until_ns: int) -> AsyncGenerator[bytes]:
+        query = {"since": str(since_ns), "until": str(until_ns)}
+        size = 0
+        headers = _authorization(self._checked_token(token))
+        async with self._http.request(
+            hdrs.METH_GET, RECORDING_PATH, DOWNLOAD_TIMEOUT_S, params=query, headers=headers
+        ) as response:
+            if response.status == HTTPStatus.NO_CONTENT:
+                return
+            async for chunk in response.content.iter_chunked(_CHUNK_BYTES):
+                size += len(chunk)
+                if size > MAX_RECORDING_BYTES:
+                    detail = f"more than {MAX_RECORDING_BYTES >> 20} MiB for one hour"
+                    raise CallError(Failure(Cause.MESSAGE_TOO_BIG, detail))
+                yield chunk
+
+    async def open_socket(self, token: str, since: str = "") -> aiohttp.ClientWebSocketResponse:
+        """Open the WebSocket, resuming after `since` (a `ResumeCursor` as text) if it is not empty."""
+        token = self._checked_token(token)
+        self.has_sent_upgrade = False
+        return await self._http.open_socket(
+            self._address.socket_url(self._node, since),
+            REQUEST_TIMEOUT_S,
+            protocols=self._protocols,
+            headers=_authorization(token),
+            timeout=aiohttp.ClientWSTimeout(ws_close=CLOSE_TIMEOUT_S),
+            max_msg_size=MAX_MESSAGE_BYTES,
+            compress=0,
+        )
+
+    async def _fetch_token(self, path: str, body: bytes) -> LoginAnswer:
+        async with self._http.request(
+            hdrs.METH_POST, path, REQUEST_TIMEOUT_S, data=body, headers={"Content-Type": "application/json"}
+        ) as response:
+            text = await read_body(response, _MAX_BODY_BYTES)
+        token = decode_as(LoginAnswer, text)
+        if isinstance(token, Malformed):
+            # The message does not quote the response, which may contain a token anyway.
+            raise CallError(Failure(Cause.NOT_HELIOS, f"{path}: not a login response"))
+        if not (token.token and token.token.isascii() and token.token.isprintable()):
+            raise CallError(Failure(Cause.NOT_HELIOS, f"{path}: the response contains no usable token"))
+        return token
+
+    def _checked_token(self, token: str) -> str:
+        """Return the token if it is valid in a header, and remember it as a secret. Raises `CallError`."""
+        if not (token.isascii() and token.isprintable()):
+            raise CallError(Failure(Cause.BAD_CREDENTIALS, "the token contains invalid characters"))
+        self.redactor.remember(token)
+        return token
+
+    async def _raise_for_status(
+        self, request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType
+    ) -> aiohttp.ClientResponse:
+        """Raise `CallError` for an error or a redirect, with the server's message, which aiohttp would discard."""
+        response = await send(request)
+        if response.status in {101, 200, 204}:
+            return response
+        async with response:
+            if 300 <= response.status < 400:
+                body = "redirects to another address"
+            else:
+                body = (await read_body(response, _MAX_BODY_BYTES)).decode("utf-8", "replace")
+        failure = failure_of_status(response.status, self.redactor.detail(body))
+        wait_s = parse_retry_after(response.headers)
+        if request.method == hdrs.METH_POST:  # a login
+            if response.status in _LOGIN_REJECTED:
+                failure = replace(failure, cause=Cause.BAD_CREDENTIALS)
+            elif response.status == TOO_MANY_REQUESTS:
+                failure = Failure(Cause.TOO_MANY_LOGINS, f"{wait_s:.0f} s" if wait_s else "")
+        raise CallError(replace(failure, retry_after_s=wait_s))
+
+    async def _on_headers_sent(
+        self, _session: aiohttp.ClientSession, _context: object, sent: aiohttp.TraceRequestHeadersSentParams
+    ) -> None:
+        self.has_sent_upgrade = self.has_sent_upgrade or hdrs.UPGRADE in sent.headers
+
+
+def _authorization(token: str) -> dict[str, str] | None:
+    return {"Authorization": f"Bearer {token}"} if token else None
+
+
+def parse_retry_after(headers: Mapping[str, str]) -> float:
+    """Return how many seconds `Retry-After` asks to wait, 0 if it is missing or invalid (RFC 9110 §10.2.3)."""
+    text = headers.get(hdrs.RETRY_AFTER, "").strip()
+    if text.isascii() and text.isdecimal():
+        wait_s = float(text)
+    else:
+        until, now = parsedate_tz(text), parsedate_tz(headers.get(hdrs.DATE, ""))
+        try:
+            # Use the server's clock if it sends the time, since this machine's may differ.
+            wait_s = 0.0 if until is None else mktime_tz(until) - (time.time() if now is None else mktime_tz(now))
+        except (ValueError, OverflowError):
+            wait_s = 0.0
+    return min(max(0.0, wait_s), _MAX_RETRY_AFTER_S)
+
+
+def failure_of_status(status: int, body: str) -> Failure:
+    """Return the failure for an HTTP error status. `body` is the text of the response."""
+    # Some servers repeat the status in the text, like the Go gateway's "404 page not found".
+    text = detail_of(body).removeprefix(str(status)).lstrip(" :")
+    cause = _CAUSES_BY_STATUS.get(status)
+    if status in {500, 503} and RAFT_NOT_ENABLED in text.casefold():
+        cause = Cause.RAFT_NOT_ENABLED
+    elif cause is None:
+        cause = Cause.SERVER_ERROR if status >= 500 else Cause.NOT_HELIOS
+    return Failure(cause, detail_of(f"{status} {text}"))

@@ -1,0 +1,311 @@
+"""Decodes text frames into messages, and encodes messages.
+
+A message in the documented form is decoded strictly, in one pass. Every other one is decoded part by part
+(`dialects.py`). Nothing here raises an exception for bad input: such a message has the body `Malformed` or `Unknown`.
+
+All message classes have the same attributes:
+
+type, timestamp: as received, "" if there is none
+boot, seq, prev: only from the demo gateway. If `prev` is not the last `seq`, messages were lost
+simulated:       only from the demo gateway: the cluster is a simulation
+inferred:        only from our gateway: it inferred the message from what the nodes of a real cluster report
+unread:          paths of the parts that had a wrong type or were too large, and are left out
+"""
+
+import math
+from collections.abc import Callable
+from typing import Annotated, Any, ClassVar, Final, TypeVar
+
+import msgspec
+from msgspec import Meta, Struct, field
+from msgspec.structs import replace
+
+from helios_desktop.core.model.messages import (
+    MAX_METRICS,
+    MAX_TEXT,
+    Body,
+    CustomMetrics,
+    Latency,
+    Malformed,
+    Metric,
+    PeerChange,
+    Pong,
+    ServerError,
+    Snapshot,
+    StateChange,
+    Status,
+    Unknown,
+    Uptime,
+    Whole,
+)
+from helios_desktop.core.sources.helios import dialects
+from helios_desktop.core.sources.helios.dialects import PartialDecoder, Shape, UnreadableError
+
+
+class Envelope(Struct, frozen=True, gc=False, kw_only=True, tag_field="type"):
+    """The fields of a message except its body."""
+
+    timestamp: str = ""
+    boot: str | None = None
+    seq: Whole | None = None
+    prev: Whole | None = None
+    simulated: bool = False
+    inferred: bool = False
+    unread: ClassVar[tuple[str, ...]] = ()
+
+
+class StatusMessage(Envelope, frozen=True, gc=False, tag="status"):
+    """The documented "Status Update"."""
+
+    type: ClassVar[str] = "status"
+    body: Status = field(name="data")
+
+
+class StatusUpdateMessage(Envelope, frozen=True, gc=False, tag="status_update"):
+    """A status that was requested. The Go gateway also uses this type for its periodic status."""
+
+    type: ClassVar[str] = "status_update"
+    body: Status = field(name="data")
+
+
+class StateChangeMessage(Envelope, frozen=True, gc=False, tag="state_change"):
+    """The documented "State Change"."""
+
+    type: ClassVar[str] = "state_change"
+    body: StateChange = field(name="data")
+
+
+class PeerChangeMessage(Envelope, frozen=True, gc=False, tag="peer_change"):
+    """The documented "Peer Change"."""
+
+    type: ClassVar[str] = "peer_change"
+    body: PeerChange = field(name="data")
+
+
+class LatencyMessage(Envelope, frozen=True, gc=False, tag="latency"):
+    """The documented "Latency Update"."""
+
+    type: ClassVar[str] = "latency"
+    body: Latency = field(name="data")
+
+
+class UptimeMessage(Envelope, frozen=True, gc=False, tag="uptime"):
+    """The documented "Uptime Update"."""
+
+    type: ClassVar[str] = "uptime"
+    body: Uptime = field(name="data")
+
+
+class SnapshotMessage(Envelope, frozen=True, gc=False, tag="snapshot"):
+    """The documented "Snapshot Update"."""
+
+    type: ClassVar[str] = "snapshot"
+    body: Snapshot = field(name="data")
+
+
+class CustomMetricsMessage(Envelope, frozen=True, gc=False, tag="custom_metrics"):
+    """The documented "Custom Metrics Update", whose data is a flat map of metrics."""
+
+    type: ClassVar[str] = "custom_metrics"
+    metrics: Annotated[dict[str, Metric], Meta(max_length=MAX_METRICS)] = field(name="data")
+
+    @property
+    def body(self) -> CustomMetrics:
+        """The metrics as a body."""
+        return CustomMetrics(self.metrics)
+
+
+class ErrorMessage(Envelope, frozen=True, gc=False, tag="error"):
+    """The documented "Error"."""
+
+    type: ClassVar[str] = "error"
+    body: ServerError = field(name="data")
+
+
+class PongMessage(Envelope, frozen=True, gc=False, tag="pong"):
+    """The response to a JSON ping."""
+
+    type: ClassVar[str] = "pong"
+    body: ClassVar[Pong] = Pong()
+
+
+GuideMessage = (
+    StatusMessage
+    | StatusUpdateMessage
+    | StateChangeMessage
+    | PeerChangeMessage
+    | LatencyMessage
+    | UptimeMessage
+    | SnapshotMessage
+    | CustomMetricsMessage
+    | ErrorMessage
+    | PongMessage
+)
+
+
+class OtherMessage(Struct, frozen=True, gc=False):
+    """A message that is not in the documented form: from a Go gateway, incomplete, malformed, or of an unknown type."""
+
+    type: str
+    timestamp: str
+    body: Body
+    boot: str | None = None
+    seq: Whole | None = None
+    prev: Whole | None = None
+    unread: tuple[str, ...] = ()
+    simulated: bool = False
+    inferred: bool = False
+
+
+Message = GuideMessage | OtherMessage
+
+
+UNREADABLE: Final = (msgspec.MsgspecError, RecursionError, UnicodeError)
+"""Everything that msgspec raises for bad input. 100 000 nested brackets are a RecursionError."""
+
+T = TypeVar("T")
+
+
+def _finite(text: str) -> float | None:
+    """Return None for a number that is too large for a float, so that the rest of the message can be decoded."""
+    number = float(text)
+    return number if math.isfinite(number) else None
+
+
+_guide_message = msgspec.json.Decoder(GuideMessage).decode
+_json = msgspec.json.Decoder(float_hook=_finite).decode
+_ENVELOPE: Final = Shape(Envelope)
+
+
+def _pong_of(_data: Any, _decoder: PartialDecoder) -> Pong:
+    return Pong()
+
+
+_BODIES: Final[dict[str, Callable[[Any, PartialDecoder], Body]]] = {
+    "status": dialects.status_of,
+    "status_update": dialects.status_of,
+    "state_change": dialects.state_change_of,
+    "peer_change": dialects.peer_change_of,
+    "latency": dialects.latency_of,
+    "uptime": dialects.uptime_of,
+    "snapshot": dialects.snapshot_of,
+    "custom_metrics": dialects.custom_metrics_of,
+    "error": dialects.error_of,
+    "pong": _pong_of,
+}
+_REST_BODIES: Final = {**_BODIES, "uptime_history": dialects.uptime_history_of}
+"""A gateway never pushes the history, so it is not a message type."""
+
+
+def decode(frame: str | bytes) -> Message:
+    """Decode a text frame. If it is not a message, type and timestamp are ""."""
+    try:
+        message = _guide_message(frame)
+    except UNREADABLE:
+        return _decode_other(frame)
+    # A message of the Go gateway also matches the documented types, but with their fields missing.
+    finish = _FINISH.get(message.__class__)
+    return message if finish is None else finish(message, frame)
+
+
+def _finish_status(message: StatusMessage | StatusUpdateMessage, frame: str | bytes) -> Message:
+    status = message.body
+    node = status.node
+    if node is None:
+        return message if status.node_id else _decode_other(frame)
+    return replace(message, body=status.flattened()) if node.id else _decode_other(frame)
+
+
+def _finish_peer_change(message: PeerChangeMessage, frame: str | bytes) -> Message:
+    change = message.body
+    return message if change.event_type and change.address is None else _decode_other(frame)
+
+
+def _finish_latency(message: LatencyMessage, frame: str | bytes) -> Message:
+    return message if message.body.aggregated is not None else _decode_other(frame)
+
+
+def _finish_snapshot(message: SnapshotMessage, frame: str | bytes) -> Message:
+    return message if message.body.index is not None else _decode_other(frame)
+
+
+def _finish_error(message: ErrorMessage, frame: str | bytes) -> Message:
+    return message if message.body.error else _decode_other(frame)
+
+
+_FINISH: Final[dict[type[Struct], Callable[[Any, str | bytes], Message]]] = {
+    StatusMessage: _finish_status,
+    StatusUpdateMessage: _finish_status,
+    PeerChangeMessage: _finish_peer_change,
+    LatencyMessage: _finish_latency,
+    SnapshotMessage: _finish_snapshot,
+    ErrorMessage: _finish_error,
+}
+
+
+def _decode_other(frame: str | bytes) -> OtherMessage:
+    """Decode a frame that does not match a documented type, as far as possible."""
+    try:
+        message = _json(frame)
+    except UNREADABLE as error:
+        return OtherMessage("", "", Malformed(_reason(error), _text(frame)))
+    message_type = message.get("type") if isinstance(message, dict) else None
+    if not isinstance(message_type, str) or len(message_type) > MAX_TEXT:
+        return OtherMessage("", "", Malformed("a message must be an object with a short text as `type`", _text(frame)))
+    decoder = PartialDecoder()
+    envelope = decoder.read(message, _ENVELOPE, "message")
+    read = _BODIES.get(message_type)
+    body: Body
+    if read is None:
+        body = Unknown(_text(frame))
+    else:
+        try:
+            body = read(message.get("data"), decoder)
+        except UnreadableError as error:
+            body = Malformed(str(error), _text(frame))
+    return OtherMessage(
+        message_type,
+        envelope.timestamp,
+        body,
+        envelope.boot,
+        envelope.seq,
+        envelope.prev,
+        tuple(decoder.unread),
+        envelope.simulated,
+        envelope.inferred,
+    )
+
+
+def decode_body(message_type: str, raw: bytes | str, decoder: PartialDecoder | None = None) -> Body:
+    """Decode a REST response, which is only a body. `message_type` is one of `rest.BODY_TYPES`.
+
+    decoder: collects the parts that could not be decoded
+    """
+    try:
+        return _REST_BODIES[message_type](_json(raw), decoder or PartialDecoder())
+    except (*UNREADABLE, UnreadableError) as error:
+        return Malformed(_reason(error), _text(raw))
+
+
+def decode_as(kind: type[T], raw: str | bytes) -> T | Malformed:
+    """Decode a response of a known type, such as that to a login. Return `Malformed` if it does not match."""
+    try:
+        return msgspec.json.decode(raw, type=kind)
+    except UNREADABLE as error:
+        return Malformed(_reason(error), _text(raw))
+
+
+_encoder = msgspec.json.Encoder()
+
+
+def encode(value: Any) -> bytes:
+    """Return any type of the protocol as JSON on one line."""
+    return _encoder.encode(value)
+
+
+def _text(frame: str | bytes) -> str:
+    return frame if isinstance(frame, str) else frame.decode("utf-8", "replace")
+
+
+def _reason(error: BaseException) -> str:
+    return "nested too deeply" if isinstance(error, RecursionError) else str(error)

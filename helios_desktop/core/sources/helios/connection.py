@@ -1,0 +1,509 @@
+"""One session's connection as a pure state machine: `step(input, now) -> effects`, and a deadline for the next step.
+
+It has no clock, socket or event loop; `session.py` drives it. There is at most one WebSocket and one REST request at a
+time. Which failures are retried, and when, is in `failures.py`.
+"""
+
+import random
+from typing import Final
+
+from helios_desktop.core.model.observation import RECEIVING, Cause, ConnectionChange, Phase
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.sources.failures import (
+    TOKEN_REJECTED,
+    TOO_MANY_REQUESTS,
+    Backoff,
+    Failure,
+    diagnose_socket_failure,
+    is_rejection,
+    may_be_proxy,
+    needs_user,
+)
+from helios_desktop.core.sources.helios.authenticator import Authenticator, Tokens
+from helios_desktop.core.sources.helios.connection_io import (
+    Announce,
+    CloseSocket,
+    Connect,
+    Disconnect,
+    Effect,
+    FirstFrame,
+    Input,
+    LoginFailed,
+    OpenSocket,
+    Poll,
+    ReadEnded,
+    ResumeCursor,
+    Send,
+    SetSubscription,
+    SocketClosed,
+    SocketOpened,
+    StartRead,
+    TokenReceived,
+    Wake,
+)
+from helios_desktop.core.sources.helios.rest import BODY_TYPES, LoginAnswer, RestCall
+from helios_desktop.core.sources.helios.subscription import PING_FRAME, Topic, subscribe_frame
+from helios_desktop.core.sources.helios.timers import PING_INTERVAL_S, PollScheduler, ScheduledCall, SocketLiveness
+
+STABLE_S: Final = 30.0
+"""After working for this long, the next failure counts as the first."""
+SOCKET_RETRY_S: Final = 60.0
+"""How often to try the WebSocket while polling over REST."""
+MAX_FAILED_POLLS: Final = 3
+"""After this many failed status polls in a row, the connection is lost."""
+
+_CONNECTED_OR_CONNECTING: Final = frozenset({Phase.AUTHENTICATING, Phase.CONNECTING, Phase.SYNCING, Phase.LIVE})
+_STATUS_ONLY: Final = frozenset({RestCall.STATUS})
+_NO_CALLS: Final[frozenset[RestCall]] = frozenset()
+
+
+class Connection:
+    """The state of one session's connection.
+
+    Call `step` for everything that happens, and when `deadline_ns` has passed, and carry out its effects in order.
+    Inputs from an older socket or request are ignored.
+
+    phase:      where the connection stands
+    epoch:      the number of the current or last WebSocket
+    has_worked: whether data was ever received
+    """
+
+    def __init__(
+        self,
+        *,
+        rng: random.Random,
+        topics: frozenset[Topic],
+        token: str,
+        has_login: bool,
+        opaque_token_life_s: float,
+        may_send_secrets: bool,
+        login_path: str = "",
+        epoch: int = 0,
+    ) -> None:
+        """Start in phase `IDLE`. `epoch` continues the count of an earlier session."""
+        self.phase = Phase.IDLE
+        self.epoch = epoch
+        self.has_worked = False
+        self._effects: list[Effect] = []
+        self._reason = Failure(Cause.NONE)  # why the connection is in this phase
+        self._working_since_ns = 0
+        self._backoff = Backoff(rng)
+
+        self._has_login = has_login
+        self._may_send_secrets = may_send_secrets
+        self._tokens = Tokens(token, has_login=has_login, opaque_life_s=opaque_token_life_s)
+        self._authenticator = Authenticator(self._tokens, login_path)
+        self._rejected_login: Failure | None = None  # since the last token
+        self._has_retried_login = False
+        self._has_renewed_expired_login = False
+        self._has_renewed_for_read = False
+
+        self._topics = topics
+        self._socket: SocketLiveness | None = None
+        self._cursor: ResumeCursor | None = None  # where the last WebSocket ended, to resume there
+        self._socket_retry_ns = 0
+
+        self._scheduler = PollScheduler()
+        self._socket_failure: Failure | None = None  # set while a REST request finds out whether a proxy is the cause
+        self._failed_polls = 0
+        self._too_large: dict[RestCall, Failure] = {}
+
+    def step(self, event: Input, now_ns: int) -> tuple[Effect, ...]:
+        """Handle one input, and return the effects. `now_ns` is the wall clock, and never goes back."""
+        if self._socket is not None:
+            self._socket.on_activity(now_ns)
+        match event:
+            case Connect() | Disconnect() | SetSubscription() | Poll():
+                self._handle_command(event, now_ns)
+            case Wake():
+                self._on_deadline(now_ns)
+            case TokenReceived(number, answer):
+                self._on_token(number, answer, now_ns)
+            case LoginFailed(number, failure):
+                self._on_login_failed(number, failure, now_ns)
+            case ReadEnded(number, status, failure):
+                self._on_read_ended(number, status, failure, now_ns)
+            case SocketOpened(epoch):
+                self._on_socket_opened(epoch, now_ns)
+            case FirstFrame(epoch):
+                self._on_first_frame(epoch, now_ns)
+            case SocketClosed(epoch, failure, last):
+                self._on_socket_closed(epoch, failure, last, now_ns)
+        scheduled = self._next_read()
+        if scheduled is not None and now_ns >= scheduled.at_ns:
+            self._emit(self._scheduler.start(scheduled.call, self._tokens.token, now_ns))
+        self._announce_missing_data()
+        effects, self._effects = tuple(self._effects), []
+        return effects
+
+    def accept_frame(self, epoch: int, now_ns: int) -> bool:
+        """Restart the receive timeout. Return False if the frame must be dropped, because its socket is unwanted.
+
+        This is called for every frame, so it must be cheap.
+        """
+        socket = self._socket
+        if socket is None or socket.epoch != epoch or socket.is_unwanted:
+            return False
+        socket.on_frame(now_ns)
+        return True
+
+    def is_current(self, epoch: int) -> bool:
+        """Return whether the WebSocket of this epoch is in use, so that frames may be sent."""
+        socket = self._socket
+        return socket is not None and socket.epoch == epoch and not socket.is_unwanted
+
+    @property
+    def token(self) -> str:
+        """Return the present token, "" if there is none."""
+        return self._tokens.token
+
+    @property
+    def deadline_ns(self) -> int | None:
+        """Return when to step with `Wake` if nothing else happens; None if only an input can change anything."""
+        deadlines: list[int] = []
+        if self.phase is Phase.BACKOFF:
+            deadlines.append(self._backoff.retry_ns)
+        if self.phase is Phase.POLLING and self._socket is None:
+            deadlines.append(self._socket_retry_ns)
+        if self._renew_ns is not None:
+            deadlines.append(self._renew_ns)
+        if self._socket is not None and self._socket.deadline_ns is not None:
+            deadlines.append(self._socket.deadline_ns)
+        scheduled = self._next_read()
+        if scheduled is not None:
+            deadlines.append(scheduled.at_ns)
+        return min(deadlines, default=None)
+
+    @property
+    def _renew_ns(self) -> int | None:
+        return self._tokens.renew_ns if self.phase in RECEIVING and not self._authenticator.is_busy else None
+
+    # Commands of the user
+
+    def _handle_command(self, command: Connect | Disconnect | SetSubscription | Poll, now_ns: int) -> None:
+        match command:
+            case Connect():
+                self._connect(now_ns)
+            case Disconnect():
+                if self.phase is not Phase.CLOSED:
+                    self._stop(Phase.CLOSED, Failure(Cause.ASKED), now_ns)
+            case SetSubscription(topics):
+                self._subscribe(topics)
+            case Poll(calls):
+                self._scheduler.calls = calls
+
+    def _connect(self, now_ns: int) -> None:
+        if self.phase in _CONNECTED_OR_CONNECTING:
+            return
+        if not self._may_send_secrets:
+            self._reject(Failure(Cause.PLAIN_TEXT), now_ns)
+            return
+        if self.phase is Phase.POLLING:
+            self._open_socket()
+            return
+        if self.phase is Phase.BACKOFF:
+            if self._reason.cause is Cause.TOO_MANY_LOGINS and now_ns < self._backoff.retry_ns:
+                return  # another login would be rejected, and some gateways then extend the wait
+        else:
+            self._backoff.failures = 0
+            self._has_retried_login = self._has_renewed_expired_login = False
+        self._start_attempt(now_ns, Cause.ASKED)
+
+    def _subscribe(self, topics: frozenset[Topic]) -> None:
+        if topics != self._topics:
+            self._cursor = None
+        self._topics = topics
+        socket = self._socket
+        if socket is not None and socket.is_usable:
+            self._emit(Send(socket.epoch, subscribe_frame(topics)))
+
+    # Login
+
+    def _start_attempt(self, now_ns: int, cause: Cause) -> None:
+        is_reconnect = self.phase is Phase.BACKOFF or self.has_worked
+        if self._tokens.needs_login(now_ns) or (is_reconnect and self._tokens.should_renew(now_ns)):
+            self._set_phase(Phase.AUTHENTICATING, Failure(cause))
+            self._emit(self._authenticator.fetch_token())
+        else:
+            self._enter_connecting(cause)
+
+    def _on_token(self, number: int, answer: LoginAnswer, now_ns: int) -> None:
+        if not self._authenticator.is_current(number):
+            return
+        self._authenticator.on_token(answer, now_ns)
+        self._rejected_login = None
+        self._scheduler.clear_auth_pauses()
+        if self.phase is Phase.AUTHENTICATING:
+            self._enter_connecting(Cause.NONE)
+        elif self.phase in RECEIVING:
+            self._set_phase(self.phase, self._reason)  # announces when the new token expires
+
+    def _on_login_failed(self, number: int, failure: Failure, now_ns: int) -> None:
+        if not self._authenticator.is_current(number):
+            return
+        next_request = self._authenticator.on_failure(failure)
+        if next_request is None and failure.cause is Cause.BAD_CREDENTIALS:
+            self._rejected_login = failure
+        if next_request is not None:
+            self._emit(next_request)
+        elif self.phase is Phase.AUTHENTICATING and self._tokens.needs_login(now_ns):
+            if failure.cause is Cause.BAD_CREDENTIALS:
+                self._reject(failure, now_ns)
+            else:
+                self._handle_failure(failure, now_ns)
+        else:
+            permanent = needs_user(failure.cause, has_worked=True)
+            self._tokens.renewal_failed(now_ns, permanent=permanent, retry_after_s=failure.retry_after_s)
+            if self.phase is Phase.AUTHENTICATING and is_rejection(failure.cause):
+                # The renewal was a precaution: connecting shows whether the current token is still valid.
+                self._enter_connecting(Cause.NONE)
+            elif self.phase is Phase.AUTHENTICATING:
+                self._handle_failure(failure, now_ns)
+
+    # WebSocket
+
+    def _enter_connecting(self, cause: Cause) -> None:
+        self._set_phase(Phase.CONNECTING, Failure(cause))
+        self._open_socket()
+
+    def _open_socket(self) -> None:
+        # An unwanted socket must close first; `_on_socket_closed` then opens the next one.
+        if self._socket is None:
+            self.epoch += 1
+            self._socket = SocketLiveness(self.epoch)
+            self._emit(OpenSocket(self.epoch, self._tokens.token, self._cursor))
+
+    def _on_socket_opened(self, epoch: int, now_ns: int) -> None:
+        socket = self._socket_of(epoch)
+        if socket is None:
+            return
+        socket.on_open(now_ns)
+        if socket.is_unwanted:
+            self._close_socket(now_ns)
+            return
+        self._has_renewed_for_read = False
+        self._set_phase(Phase.SYNCING, Failure(Cause.NONE))
+        self._emit(Send(epoch, subscribe_frame(self._topics)))
+        self._ping(socket, now_ns)
+
+    def _on_first_frame(self, epoch: int, now_ns: int) -> None:
+        socket = self._socket_of(epoch)
+        if socket is None:
+            return
+        socket.has_message = True
+        if socket.is_unwanted:
+            self._close_socket(now_ns)
+        elif self.phase is Phase.SYNCING:
+            socket.on_frame(now_ns)
+            self._cursor = None  # replaced by the last message of this socket
+            self._enter_working(Phase.LIVE, Failure(Cause.NONE), now_ns)
+
+    def _on_socket_closed(self, epoch: int, failure: Failure, last: ResumeCursor | None, now_ns: int) -> None:
+        socket = self._socket_of(epoch)
+        if socket is None:
+            return
+        self._socket = None
+        if last is not None:
+            self._cursor = last
+        elif failure.cause is Cause.NOT_HELIOS:
+            self._cursor = None  # another server may reject the parameter
+        if socket.is_unwanted:
+            if self.phase is Phase.CONNECTING:
+                self._enter_connecting(Cause.NONE)
+        elif self.phase is Phase.POLLING:
+            self._socket_retry_ns = now_ns + _ns(SOCKET_RETRY_S)
+        elif socket.opened_ns is None and may_be_proxy(failure.cause) and self._tokens.token:
+            self._socket_failure = failure
+        elif socket.resumed_ns is not None and not needs_user(failure.cause, has_worked=True):
+            self._handle_failure(Failure(Cause.SLEPT, failure.detail), now_ns)
+        else:
+            self._handle_failure(failure, now_ns)
+
+    def _close_socket(self, now_ns: int) -> None:
+        """Close the socket as soon as that is safe."""
+        socket = self._socket
+        if socket is None:
+            return
+        socket.is_unwanted = True
+        close_ns = socket.close_ns
+        if close_ns is not None and close_ns <= now_ns:
+            socket.is_closing = True
+            self._emit(CloseSocket(socket.epoch))
+
+    def _ping(self, socket: SocketLiveness, now_ns: int) -> None:
+        socket.ping_ns = now_ns + _ns(PING_INTERVAL_S)
+        self._emit(Send(socket.epoch, PING_FRAME))
+
+    def _socket_of(self, epoch: int) -> SocketLiveness | None:
+        """Return the socket if it has this epoch; None for a late input from an older one."""
+        socket = self._socket
+        return None if socket is None or socket.epoch != epoch else socket
+
+    # REST
+
+    def _next_read(self) -> ScheduledCall | None:
+        if self._socket_failure is not None:
+            return self._scheduler.soonest(RestCall.STATUS)
+        if self.phase not in RECEIVING:
+            return None
+        return self._scheduler.next_call(_STATUS_ONLY if self.phase is Phase.POLLING else _NO_CALLS)
+
+    def _on_read_ended(self, number: int, status: int | None, failure: Failure | None, now_ns: int) -> None:
+        read = self._scheduler.end(number, status, now_ns, 0.0 if failure is None else failure.retry_after_s)
+        if read is None:
+            return
+        if failure is not None and failure.cause is Cause.MESSAGE_TOO_BIG:
+            self._too_large[read.call] = failure
+        else:
+            self._too_large.pop(read.call, None)
+        socket_failure, self._socket_failure = self._socket_failure, None
+        if socket_failure is not None:
+            diagnosis = diagnose_socket_failure(socket_failure, status, failure)
+            if diagnosis.cause is Cause.SOCKET_BLOCKED:
+                self._failed_polls = 0
+                self._socket_retry_ns = now_ns + _ns(SOCKET_RETRY_S)
+                self._enter_working(Phase.POLLING, diagnosis, now_ns)
+            else:
+                self._handle_failure(diagnosis, now_ns)
+        elif self.phase is Phase.POLLING and read.call is RestCall.STATUS:
+            self._on_status_polled(status, failure, now_ns)
+        elif failure is not None and failure.cause is Cause.BAD_CREDENTIALS:
+            self._renew_after_refused_read(read)
+
+    def _on_status_polled(self, status: int | None, failure: Failure | None, now_ns: int) -> None:
+        if failure is None:
+            self._failed_polls = 0
+        elif failure.cause in {Cause.BAD_CREDENTIALS, Cause.NOT_ADMIN}:
+            self._handle_failure(failure, now_ns)
+        elif status != TOO_MANY_REQUESTS:
+            self._failed_polls += 1
+            if self._failed_polls == MAX_FAILED_POLLS:
+                self._back_off(failure, now_ns)
+
+    def _renew_after_refused_read(self, read: StartRead) -> None:
+        if read.token != self._tokens.token:
+            self._scheduler.clear_auth_pauses()  # only the previous token was refused
+        elif self._has_login and not self._has_renewed_for_read:
+            self._has_renewed_for_read = True
+            self._emit(self._authenticator.fetch_token())
+
+    def _announce_missing_data(self) -> None:
+        """While the WebSocket works, announce which REST data is missing, and why."""
+        if self.phase is not Phase.LIVE:
+            return
+        missing = ", ".join(BODY_TYPES[call.source].replace("_", " ") for call in self._scheduler.denied)
+        if self._rejected_login is not None:
+            detail = self._rejected_login.detail
+            reason = Failure(Cause.BAD_CREDENTIALS, f"{detail}; missing data: {missing}" if missing else detail)
+        else:
+            reason = Failure(Cause.REST_REFUSED, missing) if missing else Failure(Cause.NONE)
+            reason = next(iter(self._too_large.values()), reason)
+        if reason != self._reason:
+            self._set_phase(self.phase, reason)
+
+    # Timeouts
+
+    def _on_deadline(self, now_ns: int) -> None:
+        socket = self._socket
+        if socket is not None and socket.is_unwanted:
+            self._close_socket(now_ns)
+        elif socket is not None and socket.is_usable:
+            cause = socket.timeout_cause(now_ns)
+            if cause is not None:
+                self._handle_failure(Failure(cause), now_ns)
+            elif now_ns >= socket.ping_ns:
+                self._ping(socket, now_ns)
+        if self.phase is Phase.BACKOFF and now_ns >= self._backoff.retry_ns:
+            self._start_attempt(now_ns, Cause.NONE)
+        if self.phase is Phase.POLLING and now_ns >= self._socket_retry_ns:
+            self._open_socket()
+        renew_ns = self._renew_ns
+        if renew_ns is not None and now_ns >= renew_ns:
+            self._has_renewed_for_read = False
+            self._emit(self._authenticator.fetch_token())
+
+    # Failures: log in again, retry later, or stop until the user has changed something
+
+    def _handle_failure(self, failure: Failure, now_ns: int) -> None:
+        cause = failure.cause
+        is_token_rejected = cause in TOKEN_REJECTED and self._has_login
+        if is_token_rejected or (cause is Cause.REVOKED and self._has_login):
+            self._tokens.clear()
+        if is_token_rejected and self._may_log_in_again(cause, now_ns):
+            self._has_retried_login = True
+            self._has_renewed_expired_login = self._has_renewed_expired_login or cause is Cause.LOGIN_EXPIRED
+            self._close_socket(now_ns)
+            self._set_phase(Phase.AUTHENTICATING, Failure(Cause.NONE, failure.detail))
+            self._emit(self._authenticator.fetch_token())
+        elif cause is Cause.LOGIN_EXPIRED and self._has_login:
+            self._back_off(failure, now_ns)
+        elif needs_user(cause, has_worked=self.has_worked):
+            self._reject(failure, now_ns)
+        else:
+            self._back_off(failure, now_ns)
+
+    def _may_log_in_again(self, cause: Cause, now_ns: int) -> bool:
+        """Return False if the last login already brought a token that was rejected, or that expired early."""
+        if cause is Cause.BAD_CREDENTIALS:
+            return not self._has_retried_login
+        return not self._has_renewed_expired_login or self._is_stable(now_ns)
+
+    def _is_stable(self, now_ns: int) -> bool:
+        return self.phase in RECEIVING and now_ns - self._working_since_ns >= _ns(STABLE_S)
+
+    def _back_off(self, failure: Failure, now_ns: int) -> None:
+        if self._is_stable(now_ns):
+            self._backoff.failures = 0
+        if failure.cause is Cause.SLEPT:
+            self._backoff.after_suspension(now_ns)
+        elif failure.cause is Cause.TOO_MANY:
+            self._backoff.after_rate_limit(now_ns)
+        else:
+            self._backoff.after_failure(now_ns, failure.retry_after_s)
+        self._cancel_read()
+        self._close_socket(now_ns)
+        self._set_phase(Phase.BACKOFF, failure)
+
+    def _reject(self, failure: Failure, now_ns: int) -> None:
+        self._backoff.failures += 1
+        self._stop(Phase.REJECTED, failure, now_ns)
+
+    def _stop(self, phase: Phase, failure: Failure, now_ns: int) -> None:
+        self._emit(self._authenticator.cancel())
+        self._cancel_read()
+        self._close_socket(now_ns)
+        self._set_phase(phase, failure)
+
+    def _cancel_read(self) -> None:
+        self._socket_failure = None
+        self._emit(self._scheduler.cancel())
+
+    # Phases and effects
+
+    def _enter_working(self, phase: Phase, reason: Failure, now_ns: int) -> None:
+        self.has_worked = True
+        self._has_retried_login = False
+        self._working_since_ns = now_ns
+        self._set_phase(phase, reason)
+
+    def _set_phase(self, phase: Phase, reason: Failure) -> None:
+        self.phase = phase
+        self._reason = reason
+        change = ConnectionChange(
+            phase,
+            reason.cause,
+            reason.detail,
+            attempt=0 if phase in RECEIVING else self._backoff.failures,
+            retry_at_ns=self._backoff.retry_ns if phase is Phase.BACKOFF else None,
+            token_expires_at_ns=self._tokens.expires_ns,
+            login_path=self._authenticator.path,
+        )
+        self._emit(Announce(change))
+
+    def _emit(self, effect: Effect | None) -> None:
+        if effect is not None:
+            self._effects.append(effect)
+
+
+def _ns(seconds: float) -> int:
+    return int(seconds * NS)

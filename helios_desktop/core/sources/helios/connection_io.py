@@ -1,0 +1,234 @@
+"""The inputs and effects of `Connection.step`: what happens to a connection, and what the session must do."""
+
+import re
+from dataclasses import dataclass, field
+from typing import Final
+
+import msgspec
+from msgspec import Struct
+
+from helios_desktop.core.model.observation import ConnectionChange
+from helios_desktop.core.sources.failures import Failure
+from helios_desktop.core.sources.helios.codec import UNREADABLE
+from helios_desktop.core.sources.helios.rest import LoginAnswer, RestCall
+from helios_desktop.core.sources.helios.subscription import Topic
+
+_BOOT: Final = re.compile(r"[0-9A-Za-z_-]{1,64}", re.ASCII)
+"""It is sent back in a query, which must stay short and plain whatever a server sends."""
+_MAX_SEQ: Final = 10**18
+
+
+@dataclass(frozen=True, slots=True)
+class ResumeCursor:
+    """A position in the numbered messages of the demo gateway, from which the next connection can resume.
+
+    boot: the ID of the gateway's process
+    seq:  the number of the last message received from it
+    """
+
+    boot: str
+    seq: int
+
+    def __str__(self) -> str:
+        return f"{self.boot}:{self.seq}"
+
+
+class _NumberedMessage(Struct, frozen=True, gc=False):
+    boot: str
+    seq: int
+
+
+_decode_numbers: Final = msgspec.json.Decoder(_NumberedMessage).decode
+
+
+def parse_resume_cursor(text: str) -> ResumeCursor | None:
+    """Return the position of a message; None if its gateway does not number them, like the Go gateway."""
+    try:
+        message = _decode_numbers(text)
+    except UNREADABLE:
+        return None
+    is_valid = _BOOT.fullmatch(message.boot) is not None and 0 < message.seq < _MAX_SEQ
+    return ResumeCursor(message.boot, message.seq) if is_valid else None
+
+
+# Inputs
+
+
+@dataclass(frozen=True, slots=True)
+class Connect:
+    """Connect now: skip a backoff, and retry what was rejected. Has no effect while connected or connecting."""
+
+
+@dataclass(frozen=True, slots=True)
+class Disconnect:
+    """Disconnect, and stay offline until `Connect`."""
+
+
+@dataclass(frozen=True, slots=True)
+class SetSubscription:
+    """Subscribe to exactly these topics, now and after every reconnect."""
+
+    topics: frozenset[Topic]
+
+
+@dataclass(frozen=True, slots=True)
+class Poll:
+    """Poll exactly these REST resources while the connection is live or polling."""
+
+    calls: frozenset[RestCall]
+
+
+@dataclass(frozen=True, slots=True)
+class Wake:
+    """The deadline has passed."""
+
+
+@dataclass(frozen=True, slots=True)
+class TokenReceived:
+    """The login or refresh with this number succeeded."""
+
+    number: int
+    answer: LoginAnswer
+
+
+@dataclass(frozen=True, slots=True)
+class LoginFailed:
+    """The login or refresh with this number failed."""
+
+    number: int
+    failure: Failure
+
+
+@dataclass(frozen=True, slots=True)
+class ReadEnded:
+    """The REST request with this number ended.
+
+    status:  its HTTP status, None if there was no response
+    failure: None if it succeeded
+    """
+
+    number: int
+    status: int | None
+    failure: Failure | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class SocketOpened:
+    """The WebSocket of this epoch is open."""
+
+    epoch: int
+
+
+@dataclass(frozen=True, slots=True)
+class FirstFrame:
+    """The first frame of this epoch arrived. Later ones go to `Connection.accept_frame`, which is cheap."""
+
+    epoch: int
+
+
+@dataclass(frozen=True, slots=True)
+class SocketClosed:
+    """The WebSocket of this epoch closed, or could not be opened. Follows each `OpenSocket` exactly once.
+
+    last: the position of the last accepted message; None if there was none, or it has no number
+    """
+
+    epoch: int
+    failure: Failure
+    last: ResumeCursor | None = None
+
+
+Input = (
+    Connect
+    | Disconnect
+    | SetSubscription
+    | Poll
+    | Wake
+    | TokenReceived
+    | LoginFailed
+    | ReadEnded
+    | SocketOpened
+    | FirstFrame
+    | SocketClosed
+)
+
+
+# Effects
+
+
+@dataclass(frozen=True, slots=True)
+class LogIn:
+    """Log in at `path`. `TokenReceived` or `LoginFailed` must follow within a bounded time."""
+
+    number: int
+    path: str
+
+
+@dataclass(frozen=True, slots=True)
+class Refresh:
+    """Refresh the token. The same inputs follow as for `LogIn`."""
+
+    number: int
+    refresh_token: str = field(repr=False)
+
+
+@dataclass(frozen=True, slots=True)
+class CancelLogin:
+    """Cancel the login or refresh with this number. A response that still arrives is ignored."""
+
+    number: int
+
+
+@dataclass(frozen=True, slots=True)
+class StartRead:
+    """Send a REST request with this token. `ReadEnded` must follow within a bounded time."""
+
+    number: int
+    call: RestCall
+    token: str = field(repr=False)
+
+
+@dataclass(frozen=True, slots=True)
+class CancelRead:
+    """Cancel the REST request with this number. A response that still arrives is ignored."""
+
+    number: int
+
+
+@dataclass(frozen=True, slots=True)
+class OpenSocket:
+    """Open a WebSocket. `SocketOpened` and later `SocketClosed` must follow, or `SocketClosed` alone.
+
+    This is never cancelled: the gateway may already have opened the socket, and can die if it is closed that early.
+
+    since: where to resume; None if the gateway does not number its messages, since it must not be asked then
+    """
+
+    epoch: int
+    token: str = field(repr=False)
+    since: ResumeCursor | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class CloseSocket:
+    """Close the WebSocket of this epoch. `SocketClosed` must follow within a bounded time."""
+
+    epoch: int
+
+
+@dataclass(frozen=True, slots=True)
+class Send:
+    """Send a text frame over the WebSocket of this epoch."""
+
+    epoch: int
+    text: str
+
+
+@dataclass(frozen=True, slots=True)
+class Announce:
+    """Report a change of the connection to the monitor."""
+
+    change: ConnectionChange
+
+
+Effect = LogIn | Refresh | CancelLogin | StartRead | CancelRead | OpenSocket | CloseSocket | Send | Announce

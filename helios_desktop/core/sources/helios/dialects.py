@@ -1,0 +1,358 @@
+"""Decodes message bodies that are not strictly in the documented form.
+
+There are two forms, which are distinguished by their fields alone: the documented API, and the Go gateway's
+(wire.md §4 has the differences by row). Each function here returns the documented form, and raises `UnreadableError` if
+a required field cannot be decoded.
+
+`PartialDecoder` decodes as much of a value as possible. An optional part that has a wrong type or exceeds its limit is
+left out and recorded. Null means unknown. An integer may be written as a float, but "5" and true are not numbers.
+"""
+
+from collections.abc import Mapping, Sized
+from itertools import islice
+from typing import Annotated, Any, Final, Generic, TypeGuard, TypeVar
+
+import msgspec
+from msgspec import Meta, Struct
+from msgspec.inspect import (
+    BoolType,
+    DictType,
+    FloatType,
+    IntType,
+    NoneType,
+    StrType,
+    StructType,
+    Type,
+    UnionType,
+    VarTupleType,
+)
+from msgspec.structs import replace
+
+from helios_desktop.core.model.messages import (
+    LARGEST_WHOLE,
+    MAX_MEMBERS,
+    MAX_TEXT,
+    CustomMetrics,
+    HealthSummary,
+    Latency,
+    MetricsTable,
+    PeerChange,
+    PeerLatency,
+    ServerError,
+    Snapshot,
+    SnapshotStatistics,
+    StateChange,
+    Stats,
+    Status,
+    Text,
+    Uptime,
+    UptimeHistory,
+    UptimeStatistics,
+)
+from helios_desktop.core.model.timestamps import parse_duration
+
+MAX_UNREAD: Final = 20
+_MAX_NAME_IN_PATH: Final = 60
+"""Characters of a name that a path shows, because a name can be megabytes long."""
+
+T = TypeVar("T")
+
+
+class UnreadableError(Exception):
+    """A required field could not be decoded; the message names it."""
+
+
+class Shape(Generic[T]):
+    """A type to decode values as. Creating one is slow, so each is a constant."""
+
+    def __init__(self, kind: type[T]) -> None:
+        self.type = msgspec.inspect.type_info(kind)
+
+
+class PartialDecoder:
+    """Decodes the parts of one message.
+
+    unread: paths of the parts that had a wrong type or were too large, and were left out; at most `MAX_UNREAD`
+    """
+
+    def __init__(self) -> None:
+        self.unread: list[str] = []
+
+    def read(self, value: object, shape: Shape[T], path: str = "data") -> T:
+        """Return as much of `value` as can be decoded. Raises `UnreadableError`."""
+        read: T = self._read(value, shape.type, path)
+        return read
+
+    def note(self, path: str) -> None:
+        """Record that the part at `path` could not be decoded."""
+        if len(self.unread) < MAX_UNREAD:
+            self.unread.append(path)
+
+    def _read(self, value: Any, kind: Type, path: str) -> Any:
+        match kind:
+            case StrType() if isinstance(value, str):
+                _check_length(value, kind.max_length, path)
+                return value
+            case BoolType() if isinstance(value, bool):
+                return value
+            case NoneType() if value is None:
+                return None
+            case IntType() | FloatType() if isinstance(value, int | float) and not isinstance(value, bool):
+                return _number(value, path, is_whole=isinstance(kind, IntType))
+            case StructType() if isinstance(value, dict):
+                try:
+                    return msgspec.convert(value, kind.cls)  # most parts are valid, and this is fast
+                except msgspec.ValidationError:
+                    return self._struct(value, kind, path)
+            case DictType() if isinstance(value, dict):
+                return self._dict(value, kind, path)
+            case VarTupleType() if isinstance(value, list):
+                # All or nothing: a missing item would look like a removed one.
+                _check_length(value, kind.max_length, path)
+                return tuple(self._read(item, kind.item_type, f"{path}[{at}]") for at, item in enumerate(value))
+            case UnionType():
+                return self._union(value, kind, path)
+            case msgspec.inspect.AnyType():
+                return value
+            case _:
+                raise UnreadableError(f"`{path}` is missing or of a wrong type")
+
+    def _struct(self, value: dict[str, Any], kind: StructType, path: str) -> Any:
+        read: dict[str, Any] = {}
+        for field in kind.fields:
+            item = value.get(field.encode_name)
+            below = f"{path}.{field.encode_name}"
+            if field.required:
+                read[field.name] = self._read(item, field.type, below)
+            elif item is not None:
+                try:
+                    read[field.name] = self._read(item, field.type, below)
+                except UnreadableError:
+                    self.note(below)
+        return kind.cls(**read)
+
+    def _dict(self, value: dict[str, Any], kind: DictType, path: str) -> dict[str, Any]:
+        read: dict[str, Any] = {}
+        if kind.max_length is not None and len(value) > kind.max_length:
+            self.note(path)
+        for name, item in islice(value.items(), kind.max_length):
+            below = f"{path}.{name[:_MAX_NAME_IN_PATH]}"
+            try:
+                read[self._read(name, kind.key_type, below)] = self._read(item, kind.value_type, below)
+            except UnreadableError:
+                self.note(below)
+        if value and not read:
+            raise UnreadableError(f"nothing in `{path}` can be decoded")
+        return read
+
+    def _union(self, value: Any, kind: UnionType, path: str) -> Any:
+        count = len(self.unread)
+        for option in kind.types:
+            try:
+                return self._read(value, option, path)
+            except UnreadableError:
+                del self.unread[count:]
+        raise UnreadableError(f"`{path}` is missing or of a wrong type")
+
+
+def _check_length(value: Sized, max_length: int | None, path: str) -> None:
+    if max_length is not None and len(value) > max_length:
+        raise UnreadableError(f"`{path}` is too long: {len(value)}, the limit is {max_length}")
+
+
+def _number(value: float, path: str, *, is_whole: bool) -> float:
+    if is_whole:
+        if abs(value) <= LARGEST_WHOLE and value == int(value):
+            return int(value)
+    else:
+        try:
+            return float(value)
+        except OverflowError:
+            pass  # an integer that is too large for a float
+    raise UnreadableError(f"`{path}` is not a number in the allowed range")
+
+
+# --- Bodies -----------------------------------------------------------------------------------------------------------
+
+_NS_PER_MS: Final = 1_000_000
+_STATUS: Final = Shape(Status)
+_PEER_CHANGE: Final = Shape(PeerChange)
+_ERROR: Final = Shape(ServerError)
+_UPTIME: Final = Shape(Uptime)
+_UPTIME_STATISTICS: Final = Shape(UptimeStatistics)
+_HISTORY: Final = Shape(UptimeHistory)
+_SNAPSHOT: Final = Shape(Snapshot)
+_SNAPSHOT_STATISTICS: Final = Shape(SnapshotStatistics)
+_METRICS_TABLE: Final = Shape(MetricsTable)
+
+
+_PeerLatencies = Annotated[dict[str, PeerLatency], Meta(max_length=MAX_MEMBERS)]
+
+
+class _StateChange(Struct, frozen=True, gc=False):
+    new_state: Text
+    old_state: Text = ""
+    term: int = 0
+
+
+class _RestLatency(Struct, frozen=True, gc=False):
+    peers: _PeerLatencies | None = None
+    aggregated: Stats | None = None
+    health_summary: HealthSummary | None = None
+
+
+class _GuideLatency(Struct, frozen=True, gc=False):
+    aggregated: Annotated[dict[str, Stats], Meta(max_length=MAX_MEMBERS)] | None = None
+    peers: _PeerLatencies | None = None
+
+
+_STATE_CHANGE: Final = Shape(_StateChange)
+_BY_PEER: Final = Shape(_PeerLatencies)
+_REST_LATENCY: Final = Shape(_RestLatency)
+_GUIDE_LATENCY: Final = Shape(_GuideLatency)
+
+
+def status_of(data: Any, decoder: PartialDecoder) -> Status:
+    """Decode a status. Only the id of the node is required: `node.id` or `node_id` (rows 8 to 13)."""
+    value = _object(data)
+    parts = {
+        "uptime_stats": _with_uptime_ms(value.get("uptime_stats")),
+        "snapshot": _with_has_snapshot(value.get("snapshot")),
+        "custom_metrics": _table(value.get("custom_metrics") or None),
+    }
+    status = decoder.read({**value, **parts}, _STATUS)
+    if status.node is not None and status.node.id:
+        return status.flattened()
+    if not status.node_id:
+        raise UnreadableError("a status needs `node_id` or `node.id`")
+    return replace(status, node=None)
+
+
+def state_change_of(data: Any, decoder: PartialDecoder) -> StateChange:
+    """Decode a role change. Only the new state is required; the Go gateway leaves the rest empty (row 14)."""
+    value = decoder.read(data, _STATE_CHANGE)
+    return StateChange(value.old_state, value.new_state, value.term)
+
+
+def peer_change_of(data: Any, decoder: PartialDecoder) -> PeerChange:
+    """Decode a membership change, whose fields have several names (rows 15 and 16)."""
+    change = decoder.read(data, _PEER_CHANGE)
+    event_type = change.event_type or change.event or change.action
+    if not event_type:
+        raise UnreadableError("a peer change needs `event_type` or `event`")
+    return replace(change, event_type=event_type, peer_address=change.peer_address or change.address or None)
+
+
+def latency_of(data: Any, decoder: PartialDecoder) -> Latency:
+    """Decode latency by kind of RPC, by peer, or in the form of REST; it is null if Raft is disabled (row 18)."""
+    if data is None:
+        return Latency(peers={})
+    value = _object(data)
+    aggregated, peers = value.get("aggregated"), _by_id(value.get("peers"))
+    if isinstance(aggregated, dict) and all(isinstance(kind, dict) for kind in aggregated.values()):
+        guide = decoder.read({"aggregated": aggregated, "peers": peers}, _GUIDE_LATENCY)
+        if guide.aggregated is None and guide.peers is None:
+            raise UnreadableError("nothing in `data.aggregated` can be read")
+        return Latency(aggregated=guide.aggregated, peers=guide.peers)
+    if not value or any(_is_peer(peer) for peer in value.values()):
+        return Latency(peers=decoder.read(_by_id(value), _BY_PEER))
+    rest = decoder.read({**value, "peers": peers}, _REST_LATENCY)
+    if rest.peers is None and rest.aggregated is None:
+        raise UnreadableError("a latency needs `aggregated`, `peers` or peers by their ids")
+    return Latency(peers=rest.peers, total=rest.aggregated, health_summary=rest.health_summary)
+
+
+def uptime_of(data: Any, decoder: PartialDecoder) -> Uptime:
+    """Decode an uptime, or the Go gateway's uptime statistics (row 19)."""
+    value = _object(data)
+    if isinstance(value.get("current_uptime"), str):
+        return decoder.read(value, _UPTIME)
+    return decoder.read(_with_uptime_ms(value), _UPTIME_STATISTICS).to_uptime()
+
+
+def uptime_history_of(data: Any, decoder: PartialDecoder) -> UptimeHistory:
+    """Decode the uptime history from REST. Go writes an empty list as null."""
+    value = _object(data)
+    if not value.keys() & {"events", "recent_sessions", "stats"}:
+        raise UnreadableError("an uptime history needs `events`, `recent_sessions` or `stats`")
+    return decoder.read({**value, "stats": _with_uptime_ms(value.get("stats"))}, _HISTORY)
+
+
+def snapshot_of(data: Any, decoder: PartialDecoder) -> Snapshot:
+    """Decode a snapshot, or the Go gateway's snapshot statistics (row 20)."""
+    value = _object(data)
+    if _is_number(value.get("index")):
+        return decoder.read(value, _SNAPSHOT)
+    return decoder.read(_with_has_snapshot(value), _SNAPSHOT_STATISTICS).latest()
+
+
+def custom_metrics_of(data: Any, decoder: PartialDecoder) -> CustomMetrics:
+    """Decode metrics, which are a flat map or a table with such a map (row 21)."""
+    table = decoder.read(_table(_object(data)), _METRICS_TABLE)
+    return CustomMetrics(table.metrics, is_complete=_is_table(data) and len(table.metrics) == table.total_metrics)
+
+
+def error_of(data: Any, decoder: PartialDecoder) -> ServerError:
+    """Decode an error, whose text is in `error` or `message` (row 23). A text that is too long is truncated."""
+    value = _object(data)
+    short = {key: text[:MAX_TEXT] for key in ("error", "message") if isinstance(text := value.get(key), str)}
+    error = decoder.read({**value, **short}, _ERROR)
+    return error if error.error or not error.message else replace(error, error=error.message)
+
+
+def _object(data: Any) -> dict[str, Any]:
+    if not isinstance(data, dict):
+        raise UnreadableError("`data` is missing or not an object")
+    return data
+
+
+def _is_peer(value: Any) -> bool:
+    # A peer can have any name, even "peers" or "aggregated", so only its fields show what it is.
+    return isinstance(value, dict) and isinstance(value.get("peer_id"), str)
+
+
+def _by_id(peers: Any) -> Any:
+    """Add to each peer the id that is its key."""
+    if not isinstance(peers, dict):
+        return peers
+    return {name: {**peer, "peer_id": name} if isinstance(peer, dict) else peer for name, peer in peers.items()}
+
+
+def _is_table(value: Mapping[str, Any]) -> bool:
+    """Return whether this is a table, and not a flat map with a metric that is called "metrics" or "total_metrics"."""
+    metrics, total = value.get("metrics"), value.get("total_metrics")
+    if metrics is None:
+        return _is_number(total)
+    return isinstance(metrics, dict) and not isinstance(metrics.get("type"), str) and not isinstance(total, dict)
+
+
+def _table(value: Any) -> Any:
+    """Return custom metrics of either form as a table. Its total is counted if the server does not send it."""
+    if not isinstance(value, dict):
+        return value
+    if not _is_table(value):
+        return {"metrics": value, "total_metrics": len(value)}
+    metrics = value.get("metrics") or {}
+    total = value.get("total_metrics")
+    return {**value, "metrics": metrics, "total_metrics": total if _is_number(total) else len(metrics)}
+
+
+def _with_uptime_ms(value: Any) -> Any:
+    """Add `current_uptime_ms` if only its text is there."""
+    if not isinstance(value, dict) or _is_number(value.get("current_uptime_ms")):
+        return value
+    text = value.get("current_uptime_str")
+    current_ns = parse_duration(text) if isinstance(text, str) and len(text) <= MAX_TEXT else None
+    return value if current_ns is None else {**value, "current_uptime_ms": current_ns // _NS_PER_MS}
+
+
+def _with_has_snapshot(value: Any) -> Any:
+    """Add `has_snapshot` if only the index is there."""
+    if not isinstance(value, dict) or isinstance(value.get("has_snapshot"), bool):
+        return value
+    index = value.get("latest_snapshot_index")
+    return {**value, "has_snapshot": index > 0} if _is_number(index) else value
+
+
+def _is_number(value: Any) -> TypeGuard[int | float]:
+    return isinstance(value, int | float) and not isinstance(value, bool)

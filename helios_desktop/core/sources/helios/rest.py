@@ -1,0 +1,104 @@
+"""The REST API: login (guide, "Authentication"; wire.md §1) and the requests that read the cluster (wire.md §5).
+
+No `__repr__` here contains a secret.
+"""
+
+import base64
+import binascii
+from enum import StrEnum
+from typing import Final
+
+import msgspec
+from msgspec import Struct
+
+from helios_desktop.core.sources.helios.codec import UNREADABLE
+
+LOGIN_PATHS: Final = ("/api/v1/auth/login", "/api/auth/login")
+"""The Go gateway's path comes first. It returns 404 for the documented one."""
+REFRESH_PATH: Final = "/api/auth/refresh"
+SOCKET_PATH: Final = "/ws/cluster"
+RECORDING_PATH: Final = "/api/recording"
+"""A part of the recording of a gateway that watches a real cluster, as a file. `?since=` and `?until=` are nanoseconds
+since the epoch.
+"""
+MAX_RECORDING_NS: Final = 3600 * 1_000_000_000
+"""The longest part that a gateway sends at once."""
+OPAQUE_TOKEN_LIFE_S: Final = 900
+"""Lifetime of a token that does not contain one: the Go gateway always uses 15 minutes."""
+
+
+class LoginRequest(Struct, frozen=True, gc=False):
+    """Body of the login request."""
+
+    username: str
+    password: str
+
+    def __repr__(self) -> str:
+        return f"LoginRequest(username={self.username!r}, password=…)"
+
+
+class RefreshRequest(Struct, frozen=True, gc=False):
+    """Body of the refresh request."""
+
+    refresh_token: str
+
+    def __repr__(self) -> str:
+        return "RefreshRequest(…)"
+
+
+class LoginAnswer(Struct, frozen=True, gc=False, omit_defaults=True):
+    """Response to a login or a refresh. `expires_in` is in seconds. Only `token` is always there."""
+
+    token: str
+    expires_in: float | None = None
+    refresh_token: str | None = None
+    user_id: str | None = None
+
+    def __repr__(self) -> str:
+        return f"LoginAnswer(token=…, expires_in={self.expires_in!r})"
+
+
+class _TokenClaims(Struct, frozen=True, gc=False):
+    exp: float | None = None
+
+
+def token_expiry_s(token: str) -> float | None:
+    """Return the `exp` of a JWT in seconds since the epoch; None for an opaque token. The signature is not verified."""
+    parts = token.split(".")
+    if len(parts) != 3:
+        return None
+    try:
+        payload = base64.urlsafe_b64decode(parts[1] + "=" * (-len(parts[1]) % 4))
+        return msgspec.json.decode(payload, type=_TokenClaims).exp
+    except (binascii.Error, ValueError, *UNREADABLE):
+        return None
+
+
+class RestCall(StrEnum):
+    """The GET requests below `/admin/cluster`. All need the token of an administrator."""
+
+    STATUS = "/admin/cluster/status"
+    LATENCY = "/admin/cluster/latency"
+    UPTIME = "/admin/cluster/uptime"
+    UPTIME_HISTORY = "/admin/cluster/uptime/history"
+    SNAPSHOT = "/admin/cluster/snapshot"
+    METRICS = "/admin/cluster/metrics"
+
+    @property
+    def source(self) -> str:
+        """The `source` of an observation with the response."""
+        return f"GET {self.value}"
+
+
+BODY_TYPES: Final = {
+    RestCall.STATUS.source: "status",
+    RestCall.LATENCY.source: "latency",
+    RestCall.UPTIME.source: "uptime",
+    RestCall.UPTIME_HISTORY.source: "uptime_history",
+    RestCall.SNAPSHOT.source: "snapshot",
+    RestCall.METRICS.source: "custom_metrics",
+}
+"""The message type whose body a response has, by source."""
+
+RAFT_NOT_ENABLED: Final = "raft not enabled"
+"""The text, in any case, that a gateway without Raft returns with status 503 or 500 (wire.md §5)."""

@@ -1,0 +1,466 @@
+"""The driver of one connection: it carries out the effects of `connection.py` over aiohttp."""
+
+import asyncio
+import contextlib
+import logging
+import random
+import ssl
+from collections import deque
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+import aiohttp
+
+from helios_desktop.core.model.observation import (
+    Cause,
+    ConnectionChange,
+    Kind,
+    Observation,
+    Phase,
+    connection_observation,
+)
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.sources.address import Address
+from helios_desktop.core.sources.credentials import Credentials, RefusedPasswords
+from helios_desktop.core.sources.failures import CallError, Failure, detail_of
+from helios_desktop.core.sources.helios.client import CLOSE_TIMEOUT_S, TOO_BIG, GatewayClient, RestResponse
+from helios_desktop.core.sources.helios.connection import Connection
+from helios_desktop.core.sources.helios.connection_io import (
+    Announce,
+    CancelLogin,
+    CancelRead,
+    CloseSocket,
+    Connect,
+    Disconnect,
+    Effect,
+    FirstFrame,
+    Input,
+    LogIn,
+    LoginFailed,
+    OpenSocket,
+    Poll,
+    ReadEnded,
+    Refresh,
+    ResumeCursor,
+    Send,
+    SetSubscription,
+    SocketClosed,
+    SocketOpened,
+    StartRead,
+    TokenReceived,
+    Wake,
+    parse_resume_cursor,
+)
+from helios_desktop.core.sources.helios.rest import RestCall
+from helios_desktop.core.sources.helios.subscription import Topic
+from helios_desktop.core.sources.helios.timers import MIN_SOCKET_AGE_S
+
+_log = logging.getLogger(__name__)
+
+SEND_TIMEOUT_S: Final = 10.0
+_CAUSES: Final = {
+    4401: Cause.LOGIN_EXPIRED,
+    4403: Cause.REVOKED,
+    4408: Cause.TOO_SLOW,
+    4429: Cause.TOO_MANY,
+}
+"""Close codes of the demo gateway. All others, 1001 (going away) too, say only that it closed."""
+BURST_MESSAGES: Final = 256
+BURST_NS: Final = 2_000_000
+"""After this time, or this many messages, the reader lets other tasks run."""
+MAX_SLEEP_S: Final = 5.0
+"""The event loop's clock may stop while the machine sleeps, so that a longer timeout could end much too late."""
+
+
+@dataclass(slots=True)
+class LiveSocket:
+    """An open WebSocket of a session.
+
+    opened_ns:   by the session's clock
+    has_message: whether a message was received
+    last:        the position of the last accepted message, set when the socket has closed
+    """
+
+    epoch: int
+    ws: aiohttp.ClientWebSocketResponse
+    opened_ns: int
+    has_message: bool = False
+    last: ResumeCursor | None = None
+    closing: asyncio.Lock = field(default_factory=asyncio.Lock)
+
+    async def send(self, text: str) -> None:
+        """Send a text frame. If that fails, close the socket, so that its reader ends."""
+        try:
+            async with asyncio.timeout(SEND_TIMEOUT_S):
+                await self.ws.send_str(text)
+        except ConnectionResetError:
+            # The reader still has to receive the last messages and the close code; closing would discard them.
+            return
+        except (aiohttp.ClientError, OSError):
+            await self.close()
+
+    async def close(self) -> None:
+        """Close the socket and wait until it is closed, twice `CLOSE_TIMEOUT_S` at most. May be called again."""
+        async with self.closing:
+            with contextlib.suppress(aiohttp.ClientError, OSError):
+                async with asyncio.timeout(2 * CLOSE_TIMEOUT_S):
+                    await self.ws.close()
+
+    def close_reason(self, last: aiohttp.WSMessage) -> Failure:
+        """Return why the socket was closed. `last` is the message that ended it."""
+        error = last.data if last.type is aiohttp.WSMsgType.ERROR else None
+        if isinstance(error, aiohttp.WebSocketError) and error.code == aiohttp.WSCloseCode.MESSAGE_TOO_BIG:
+            return Failure(Cause.MESSAGE_TOO_BIG, TOO_BIG)
+        code: int = last.data if last.type is aiohttp.WSMsgType.CLOSE else 0
+        return Failure(_CAUSES.get(code, Cause.SERVER_CLOSED), close_text(self.ws, last))
+
+
+def close_text(ws: aiohttp.ClientWebSocketResponse, last: aiohttp.WSMessage) -> str:
+    """Return on one line what the server said when it closed the socket. `last` is the message that ended it."""
+    match last.type:
+        case aiohttp.WSMsgType.CLOSE:
+            return detail_of(f"close code {last.data}" + (f": {last.extra}" if last.extra else ""))
+        case aiohttp.WSMsgType.ERROR:
+            return detail_of(f"invalid message: {last.data}")
+        case _:
+            return f"closed without a reason (code {ws.close_code})"
+
+
+@dataclass(frozen=True, slots=True)
+class _Running:
+    """What exists only while `run` runs."""
+
+    group: asyncio.TaskGroup
+    gateway: GatewayClient
+
+
+class Session:
+    """Connects to one gateway, and passes all that it observes to `on_observation`, in order and immediately.
+
+    All methods must be called on the event loop of `run`, and may be called from within `on_observation`.
+    """
+
+    def __init__(
+        self,
+        name: str,
+        address: Address,
+        credentials: Credentials,
+        *,
+        on_observation: Callable[[Observation], None],
+        now_ns: Callable[[], int],
+        rng: random.Random,
+        node: str | None,
+        topics: frozenset[Topic],
+        tls: ssl.SSLContext | None,
+        allows_plain_text: bool,
+        opaque_token_life_s: float,
+        tls_server_name: str = "",
+        login_path: str = "",
+        epoch: int = 0,
+        refused: RefusedPasswords | None = None,
+        relay_protocol: str = "",
+        on_relayed: Callable[[str], None] = lambda _text: None,
+    ) -> None:
+        """Prepare a session; `run` connects.
+
+        name:              the observer of each observation
+        on_observation:    must return quickly, since nothing is received meanwhile
+        now_ns:            the time in epoch nanoseconds, by a clock that is never set
+        node:              the node to request with `?node=`, None for the gateway's own
+        allows_plain_text: whether http may be used to connect to another machine
+        login_path:        tried before the known paths if it is not empty
+        epoch:             that of the last socket of an earlier session with this name, since epochs must be unique
+        refused:           shared by all sessions of a program
+        relay_protocol:    the subprotocol of gateways that pass on their observations; such messages go to `on_relayed`
+        """
+        self._name = name
+        self._address = address
+        self._credentials = credentials
+        self._refused = RefusedPasswords() if refused is None else refused
+        self._on_observation = on_observation
+        self._on_relayed = on_relayed
+        self._now_ns = now_ns
+        self._create_client = partial(
+            GatewayClient,
+            address,
+            credentials,
+            node=node,
+            tls=tls,
+            tls_server_name=tls_server_name,
+            allows_plain_text=allows_plain_text,
+            protocols=(relay_protocol,) if relay_protocol else (),
+        )
+        self._connection = Connection(
+            rng=rng,
+            topics=topics,
+            token=credentials.token,
+            has_login=credentials.has_login,
+            opaque_token_life_s=opaque_token_life_s,
+            may_send_secrets=address.is_encrypted or address.may_be_local or allows_plain_text,
+            login_path=login_path,
+            epoch=epoch,
+        )
+        self._inputs: deque[Input] = deque([Connect()])
+        self._changed = asyncio.Event()
+        self._running: _Running | None = None
+        self._is_stepping = False
+        self._is_stopping = False
+        self._polled: frozenset[RestCall] = frozenset()
+        self._login_task: asyncio.Task[None] | None = None
+        self._read_task: asyncio.Task[None] | None = None
+        self._opening: asyncio.Task[aiohttp.ClientWebSocketResponse] | None = None
+        self._socket: LiveSocket | None = None
+
+    async def run(self) -> None:
+        """Connect, and reconnect after failures, until cancelled or stopped. May be called once.
+
+        After a failure that needs the user, it waits for `reconnect_now`. If it is cancelled, it first closes its
+        socket, which takes a second at most.
+        """
+        gateway = self._create_client()
+        try:
+            async with asyncio.TaskGroup() as group:
+                self._running = _Running(group, gateway)
+                try:
+                    await self._drive()
+                finally:
+                    # A task group that ends accepts no more tasks, but methods may still be called.
+                    self._running = None
+        finally:
+            try:
+                await self._shutdown(gateway)
+            finally:
+                await gateway.close()
+
+    def subscribe(self, topics: frozenset[Topic]) -> None:
+        """Subscribe to exactly these topics, now and after each reconnect."""
+        self._add_input(SetSubscription(topics))
+
+    def poll(self, calls: frozenset[RestCall]) -> None:
+        """Poll exactly these REST resources while connected. Cheap to repeat.
+
+        Each response is passed on, errors too. If the WebSocket is blocked, the status is polled in any case.
+        """
+        if calls != self._polled:
+            self._polled = calls
+            self._add_input(Poll(calls))
+
+    async def download_recording(self, since_ns: int, until_ns: int, target: Path) -> bool:
+        """Write what the gateway recorded in that time to a new file. Return False if that is nothing.
+
+        Raises `CallError`. At most `MAX_RECORDING_NS` at once.
+        """
+        if self._running is None:
+            raise CallError(Failure(Cause.UNREACHABLE, "not connected"))
+        return await self._running.gateway.download_recording(self._connection.token, since_ns, until_ns, target)
+
+    def reconnect_now(self) -> None:
+        """Connect now: skip a backoff, and retry what was rejected. Has no effect while connected."""
+        self._add_input(Connect())
+
+    def disconnect(self) -> None:
+        """Disconnect, and stay offline until `reconnect_now`."""
+        self._add_input(Disconnect())
+
+    def stop(self) -> None:
+        """Disconnect for good: `run` returns when the socket is closed."""
+        self._is_stopping = True
+        self.disconnect()
+
+    async def _drive(self) -> None:
+        self._step()
+        # An open socket, or one that is being opened, adds an input when it closes.
+        while not self._is_stopping or self._opening is not None or self._socket is not None:
+            await self._sleep()
+            deadline_ns = self._connection.deadline_ns
+            if deadline_ns is not None and self._now_ns() >= deadline_ns:
+                self._add_input(Wake())
+
+    async def _sleep(self) -> None:
+        """Wait until the deadline, or until something has changed.
+
+        This is a task and not a timer callback: the loop runs it after a reader that became ready in the same turn. So
+        after a stall, buffered data is received before the receive timeout is checked.
+        """
+        self._changed.clear()
+        deadline_ns = self._connection.deadline_ns
+        timeout_s = None if deadline_ns is None else min(MAX_SLEEP_S, max(0.0, (deadline_ns - self._now_ns()) / NS))
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(timeout_s):
+                await self._changed.wait()
+
+    def _add_input(self, event: Input) -> None:
+        self._inputs.append(event)
+        self._step()
+
+    def _step(self) -> None:
+        """Handle all inputs. An input that is added meanwhile waits until the current one is done."""
+        running = self._running
+        if self._is_stepping or running is None:
+            return
+        self._is_stepping = True
+        try:
+            while self._inputs:
+                for effect in self._connection.step(self._inputs.popleft(), self._now_ns()):
+                    self._perform(effect, running)
+        finally:
+            self._is_stepping = False
+        self._changed.set()
+
+    def _perform(self, effect: Effect, running: _Running) -> None:
+        group = running.group
+        match effect:
+            case Announce(change):
+                self._log_change(change)
+                self._on_observation(connection_observation(self._name, self._connection.epoch, self._now_ns(), change))
+            case LogIn() | Refresh():
+                self._login_task = group.create_task(self._fetch_token(effect, running.gateway))
+            case CancelLogin():
+                if self._login_task is not None:
+                    self._login_task.cancel()
+            case StartRead():
+                self._read_task = group.create_task(self._read_rest(effect, running.gateway))
+            case CancelRead():
+                if self._read_task is not None:
+                    self._read_task.cancel()
+            case OpenSocket(epoch, token, since):
+                opening = running.gateway.open_socket(token, "" if since is None else str(since))
+                self._opening = asyncio.get_running_loop().create_task(opening)
+                group.create_task(self._run_socket(running.gateway, epoch, self._opening))
+            case Send() | CloseSocket():
+                socket = self._socket
+                if socket is not None and socket.epoch == effect.epoch:
+                    group.create_task(self._send(socket, effect.text) if isinstance(effect, Send) else socket.close())
+
+    def _log_change(self, change: ConnectionChange) -> None:
+        if change.retry_at_ns is None:
+            _log.info("%s: connection %s (cause: %s) %s", self._name, change.phase, change.cause, change.detail)
+        else:
+            wait_s = (change.retry_at_ns - self._now_ns()) / NS
+            message = "%s: connection failed, retry %d in %.1f s (cause: %s) %s"
+            _log.warning(message, self._name, change.attempt, wait_s, change.cause, change.detail)
+
+    # Requests
+
+    async def _fetch_token(self, request: LogIn | Refresh, gateway: GatewayClient) -> None:
+        try:
+            match request:
+                case LogIn(path=path):
+                    token = await self._refused.log_in(
+                        self._credentials,
+                        self._address.name,
+                        partial(gateway.log_in, path),
+                        is_renewal=self._connection.has_worked,
+                    )
+                case Refresh(refresh_token=refresh_token):
+                    token = await gateway.refresh(refresh_token)
+        except CallError as error:
+            cause, detail = error.failure.cause, error.failure.detail
+            _log.warning("%s: authentication failed (cause: %s) %s", self._name, cause, detail)
+            self._add_input(LoginFailed(request.number, error.failure))
+        else:
+            _log.info("%s: authentication succeeded", self._name)
+            self._add_input(TokenReceived(request.number, token))
+
+    async def _read_rest(self, read: StartRead, gateway: GatewayClient) -> None:
+        try:
+            response = await gateway.read(read.call, read.token)
+        except CallError as error:
+            self._add_input(ReadEnded(read.number, None, error.failure))
+            return
+        _log.debug("%s: %s over REST: HTTP status %d", self._name, read.call, response.status)
+        # An error is observed before its consequences, and data only once the connection is known to work.
+        if response.failure is not None:
+            self._observe_response(read, response)
+        self._add_input(ReadEnded(read.number, response.status, response.failure))
+        if response.failure is None and self._connection.phase is not Phase.CLOSED:
+            self._observe_response(read, response)
+
+    def _observe_response(self, read: StartRead, response: RestResponse) -> None:
+        epoch, now_ns, source = self._connection.epoch, self._now_ns(), read.call.source
+        self._on_observation(Observation(self._name, epoch, now_ns, Kind.REST, response.text, source, response.status))
+
+    # WebSocket
+
+    async def _run_socket(
+        self, gateway: GatewayClient, epoch: int, opening: asyncio.Task[aiohttp.ClientWebSocketResponse]
+    ) -> None:
+        """Read from a WebSocket from when it opens until it has closed."""
+        try:
+            # Shielded, because `_shutdown` decides when a socket that is being opened can be closed.
+            ws = await asyncio.shield(opening)
+        except CallError as error:
+            self._opening = None
+            self._add_input(SocketClosed(epoch, error.failure))
+            return
+        self._opening = None
+        self._socket = socket = LiveSocket(epoch, ws, self._now_ns())
+        self._add_input(SocketOpened(epoch))
+        reason = await self._read_socket(socket)
+        reason = Failure(reason.cause, gateway.redactor.detail(reason.detail))
+        await socket.close()
+        self._socket = None
+        self._add_input(SocketClosed(epoch, reason, socket.last))
+
+    async def _read_socket(self, socket: LiveSocket) -> Failure:
+        """Pass on every frame until the socket closes. Return why it closed."""
+        epoch, receive = socket.epoch, socket.ws.receive
+        accept_frame, on_observation = self._connection.accept_frame, self._on_observation
+        is_relayed = bool(socket.ws.protocol)
+        name, now_ns = self._name, self._now_ns
+        # Looking up an enum member takes as long as creating the observation.
+        text_type, binary_type, kind = aiohttp.WSMsgType.TEXT, aiohttp.WSMsgType.BINARY, Kind.FRAME
+        burst, burst_ns = 0, 0
+        last_text = ""
+        while True:
+            message = await receive()
+            if message.type is text_type:
+                text = message.data
+            elif message.type is binary_type:
+                text = message.data.decode("utf-8", "replace")
+            else:
+                # Only the last message is parsed, since only its number is needed.
+                socket.last = parse_resume_cursor(last_text)
+                return socket.close_reason(message)
+            if not socket.has_message:
+                socket.has_message = True
+                self._add_input(FirstFrame(epoch))
+            at_ns = now_ns()
+            if accept_frame(epoch, at_ns):
+                if is_relayed:
+                    self._on_relayed(text)
+                else:
+                    on_observation(Observation(name, epoch, at_ns, kind, text))
+                last_text = text
+            burst += 1
+            if burst == 1:
+                burst_ns = at_ns
+            elif burst == BURST_MESSAGES or at_ns - burst_ns > BURST_NS:
+                await asyncio.sleep(0)
+                burst = 0
+
+    async def _send(self, socket: LiveSocket, text: str) -> None:
+        # A gateway that passes on its observations needs no subscription, and sends a tick every second. Its pongs
+        # would keep the connection alive while it observes nothing.
+        if socket.ws.protocol or not self._connection.is_current(socket.epoch):
+            return
+        self._on_observation(Observation(self._name, socket.epoch, self._now_ns(), Kind.SENT, text))
+        await socket.send(text)
+
+    async def _shutdown(self, gateway: GatewayClient) -> None:
+        """Close the socket, but never too early (wire.md §2, Closing)."""
+        opening, socket = self._opening, self._socket
+        if opening is not None:
+            if gateway.has_sent_upgrade:
+                await asyncio.wait({opening}, timeout=2 * MIN_SOCKET_AGE_S)
+            opening.cancel()
+            await asyncio.wait({opening})
+            if not opening.cancelled() and opening.exception() is None:
+                socket = LiveSocket(0, opening.result(), self._now_ns())
+        if socket is not None:
+            if not socket.has_message:
+                await asyncio.sleep(max(0.0, MIN_SOCKET_AGE_S - (self._now_ns() - socket.opened_ns) / NS))
+            await socket.close()

@@ -1,0 +1,135 @@
+"""The seven topics, and the messages that a client sends (guide, "Subscription Management")."""
+
+from enum import StrEnum
+from typing import Final
+
+import msgspec
+from msgspec import Raw, Struct
+
+from helios_desktop.core.sources.helios.codec import UNREADABLE, encode
+
+
+class Topic(StrEnum):
+    """What a client can subscribe to."""
+
+    STATUS = "status"
+    LATENCY = "latency"
+    UPTIME = "uptime"
+    SNAPSHOT = "snapshot"
+    CUSTOM_METRICS = "custom_metrics"
+    STATE_CHANGES = "state_changes"
+    PEER_CHANGES = "peer_changes"
+
+
+ALL_TOPICS: Final = frozenset(Topic)
+"""The topics of a client that has never sent a `subscribe` (guide, "Default Subscription")."""
+
+TOPICS_BY_TYPE: Final = {
+    "status": Topic.STATUS,
+    "status_update": Topic.STATUS,
+    "state_change": Topic.STATE_CHANGES,
+    "peer_change": Topic.PEER_CHANGES,
+    "latency": Topic.LATENCY,
+    "uptime": Topic.UPTIME,
+    "snapshot": Topic.SNAPSHOT,
+    "custom_metrics": Topic.CUSTOM_METRICS,
+}
+"""The topic of each message type. `pong`, `error` and unknown types have none and are always sent."""
+
+
+def topic_of(message_type: str) -> Topic | None:
+    """Return the topic of a message type; None if messages of this type are always sent."""
+    return TOPICS_BY_TYPE.get(message_type)
+
+
+def types_of(topic: Topic) -> frozenset[str]:
+    """Return the message types of a topic."""
+    return frozenset(message_type for message_type, known in TOPICS_BY_TYPE.items() if known is topic)
+
+
+def subscribe_frame(topics: frozenset[Topic]) -> str:
+    """Return a `subscribe` message for exactly these topics. It always contains all seven keys."""
+    wanted = {topic.value: topic in topics for topic in Topic}
+    return encode({"type": "subscribe", "data": wanted}).decode()
+
+
+UNSUBSCRIBE_FRAME: Final = '{"type":"unsubscribe"}'
+PING_FRAME: Final = '{"type":"ping"}'
+"""Without a timestamp: the Go gateway disconnects a client whose timestamp it cannot parse."""
+
+
+class Ping(Struct, frozen=True, gc=False):
+    """The documented `ping`."""
+
+
+class Subscribe(Struct, frozen=True, gc=False):
+    """The documented `subscribe`, with all topics that are wanted from now on."""
+
+    topics: frozenset[Topic]
+
+
+class Unsubscribe(Struct, frozen=True, gc=False):
+    """The documented `unsubscribe`: after it only `pong` and `error` are sent."""
+
+
+class Ignored(Struct, frozen=True, gc=False):
+    """A valid message of an unknown type."""
+
+    type: str
+
+
+class Refused(Struct, frozen=True, gc=False):
+    """An invalid message. `reason` names the field."""
+
+    reason: str
+
+
+Request = Ping | Subscribe | Unsubscribe | Ignored | Refused
+
+
+class _RequestEnvelope(Struct, frozen=True, gc=False):
+    type: str
+    data: Raw = Raw()
+
+
+class _Flags(Struct, frozen=True, gc=False):
+    status: bool = False
+    latency: bool = False
+    uptime: bool = False
+    snapshot: bool = False
+    custom_metrics: bool = False
+    state_changes: bool = False
+    peer_changes: bool = False
+
+
+_request = msgspec.json.Decoder(_RequestEnvelope).decode
+_flags = msgspec.json.Decoder(_Flags).decode
+
+
+def decode_request(frame: str | bytes) -> Request:
+    """Decode a client's message. A missing topic is off, an unknown one is ignored, and an invalid one is an error."""
+    try:
+        request = _request(frame)
+    except UNREADABLE as error:
+        return Refused(f"not a message: {error}")
+    match request.type:
+        case "ping":
+            return Ping()
+        case "unsubscribe":
+            return Unsubscribe()
+        case "subscribe":
+            return _decode_subscribe(request.data)
+        case other:
+            return Ignored(other)
+
+
+def _decode_subscribe(data: Raw) -> Subscribe | Refused:
+    if not bytes(data):
+        return Refused("subscribe needs `data`, an object with a boolean for each topic")
+    try:
+        flags = _flags(data)
+    except UNREADABLE as error:
+        # msgspec ends its message with the path below `data`, as in "- at `$.status`".
+        reason = str(error).replace("`$", "`data") if "`$" in str(error) else f"{error} - at `data`"
+        return Refused(f"subscribe: {reason}")
+    return Subscribe(frozenset(topic for topic in Topic if getattr(flags, topic.value)))

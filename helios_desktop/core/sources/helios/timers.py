@@ -1,0 +1,223 @@
+"""When a connection pings, counts as dead, may be closed, and polls over REST. Pure: the caller passes the time."""
+
+from dataclasses import dataclass
+from typing import Final
+
+from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.sources.failures import TOO_MANY_REQUESTS
+from helios_desktop.core.sources.helios.connection_io import CancelRead, StartRead
+from helios_desktop.core.sources.helios.rest import RestCall
+
+RECEIVE_TIMEOUT_S: Final = 12.0
+"""Without any data for this long, although pings were sent, the connection is dead."""
+PING_INTERVAL_S: Final = 5.0
+"""Less than half of `RECEIVE_TIMEOUT_S`, so that at least one ping is unanswered when that ends."""
+MIN_SOCKET_AGE_S: Final = 0.5
+"""Never close a socket before its first message or this age: the Go gateway can crash (wire.md §2, Closing)."""
+SUSPENDED_S: Final = 15.0
+"""Without any activity for this long, although pings were due, this machine slept or the program was frozen."""
+BUFFERED_S: Final = 2.0
+"""Frames received within this time after a suspension may have been buffered, and do not prove that the peer lives."""
+
+_RECEIVE_TIMEOUT_NS: Final = int(RECEIVE_TIMEOUT_S * NS)
+_MIN_SOCKET_AGE_NS: Final = int(MIN_SOCKET_AGE_S * NS)
+_SUSPENDED_NS: Final = int(SUSPENDED_S * NS)
+_BUFFERED_NS: Final = int(BUFFERED_S * NS)
+
+
+POLL_INTERVALS_S: Final = {
+    RestCall.STATUS: 5.0,
+    RestCall.LATENCY: 5.0,
+    RestCall.UPTIME: 15.0,
+    RestCall.SNAPSHOT: 15.0,
+    RestCall.METRICS: 30.0,
+    RestCall.UPTIME_HISTORY: 60.0,
+}
+"""Between two requests for the same resource: 0.6 requests per second in total. `MIN_INTERVAL_S` allows 0.9."""
+MIN_INTERVAL_S: Final = 1.1
+"""Between any two requests. It is more than a second, because the gateway counts whole seconds."""
+FIRST_LIMIT_PAUSE_S: Final = 2.5
+"""After a response with status 429. Each further one doubles the pause, up to `MAX_LIMIT_PAUSE_S`."""
+MAX_LIMIT_PAUSE_S: Final = 60.0
+REFUSED_PAUSE_S: Final = 600.0
+"""Before a resource is requested again that the gateway does not have, or does not allow."""
+
+_UNAUTHORIZED: Final = 401
+_FORBIDDEN: Final = 403
+_UNAVAILABLE: Final = frozenset({_FORBIDDEN, 404, 405})
+
+
+@dataclass(slots=True)
+class SocketLiveness:
+    """The timers of one WebSocket. The connection sets the public fields.
+
+    opened_ns:     None while the socket is being opened
+    is_unwanted:   the socket is to be closed as soon as that is safe
+    is_closing:    the socket has been asked to close
+    ping_ns:       when to send the next ping
+    resumed_ns:    when the last suspension of this machine ended, None once the connection has proved to be alive
+    """
+
+    epoch: int
+    opened_ns: int | None = None
+    has_message: bool = False
+    is_unwanted: bool = False
+    is_closing: bool = False
+    ping_ns: int = 0
+    resumed_ns: int | None = None
+    _last_frame_ns: int = 0
+    _last_activity_ns: int = 0
+
+    def on_open(self, now_ns: int) -> None:
+        """Start the timers."""
+        self.opened_ns = self._last_frame_ns = self._last_activity_ns = now_ns
+
+    def on_activity(self, now_ns: int) -> None:
+        """Detect a suspension: this is called for everything that happens to the connection."""
+        if self.opened_ns is not None and now_ns - self._last_activity_ns >= _SUSPENDED_NS:
+            self.resumed_ns = now_ns
+        self._last_activity_ns = now_ns
+
+    def on_frame(self, now_ns: int) -> None:
+        """Restart the receive timeout."""
+        self.on_activity(now_ns)
+        self._last_frame_ns = now_ns
+        if self.resumed_ns is not None and now_ns - self.resumed_ns >= _BUFFERED_NS:
+            self.resumed_ns = None
+
+    def timeout_cause(self, now_ns: int) -> Cause | None:
+        """Return why the socket counts as dead although it is open; None if it does not."""
+        if now_ns - self._last_frame_ns < _RECEIVE_TIMEOUT_NS:
+            return None
+        if self.resumed_ns is not None:
+            return Cause.SLEPT
+        return Cause.SILENT if self.has_message else Cause.HUB_NOT_RUNNING
+
+    @property
+    def is_usable(self) -> bool:
+        """Return whether frames can be sent."""
+        return self.opened_ns is not None and not self.is_unwanted
+
+    @property
+    def close_ns(self) -> int | None:
+        """Return when an unwanted socket may be closed; None if it is not open yet, or already closing."""
+        if not self.is_unwanted or self.is_closing or self.opened_ns is None:
+            return None
+        return self.opened_ns + (0 if self.has_message else _MIN_SOCKET_AGE_NS)
+
+    @property
+    def deadline_ns(self) -> int | None:
+        """Return when to check the socket again; None if it only waits to be opened or closed."""
+        if self.is_unwanted or self.opened_ns is None:
+            return self.close_ns
+        return min(self.ping_ns, self._last_frame_ns + _RECEIVE_TIMEOUT_NS)
+
+
+@dataclass(frozen=True, slots=True)
+class ScheduledCall:
+    """`call` may start at `at_ns` or later."""
+
+    call: RestCall
+    at_ns: int
+
+
+class PollScheduler:
+    """Schedules REST requests, one at a time, within the rate limit of the Go gateway (wire.md §1).
+
+    That limit is one token bucket per user. It refills only if requests are at least a second apart, and a rejected
+    request empties it as well.
+
+    Set `calls` to what is to be polled. Ask for `next_call`, `start` it when it is due, and pass its response to `end`,
+    or `cancel` it, before the next one. Missed polls are not made up for: after a stall each resource is requested
+    once, the longest overdue first, and never two within `MIN_INTERVAL_S`.
+    """
+
+    def __init__(self) -> None:
+        self.calls: frozenset[RestCall] = frozenset()
+        self._current: StartRead | None = None
+        self._reads = 0
+        self._next_ns: dict[RestCall, int] = {}
+        self._paused_until_ns: dict[RestCall, int] = {}
+        self._unauthorized: set[RestCall] = set()
+        self._denied: dict[RestCall, int] = {}  # with the HTTP status of the refusal
+        self._free_ns = 0
+        self._limit_pause_s = 0.0
+
+    @property
+    def denied(self) -> tuple[RestCall, ...]:
+        """Return the polled resources that the gateway refuses, so that their data is missing."""
+        return tuple(call for call in RestCall if call in self._denied and call in self.calls)
+
+    def next_call(self, required: frozenset[RestCall]) -> ScheduledCall | None:
+        """Return the next request; None while one is in progress, or if there is nothing to poll.
+
+        `required` resources are polled too, even if the gateway has responded that it does not have them.
+        """
+        calls = [call for call in RestCall if call in self.calls or call in required]
+        if self._current is not None or not calls:
+            return None
+
+        def due_ns(call: RestCall) -> int:
+            paused_until_ns = 0 if call in required else self._paused_until_ns.get(call, 0)
+            return max(self._next_ns.get(call, 0), paused_until_ns)
+
+        call = min(calls, key=due_ns)
+        return ScheduledCall(call, max(due_ns(call), self._free_ns))
+
+    def soonest(self, call: RestCall) -> ScheduledCall | None:
+        """Return when the rate limit allows this request, whatever else is due; None while one is in progress."""
+        return None if self._current is not None else ScheduledCall(call, self._free_ns)
+
+    def start(self, call: RestCall, token: str, now_ns: int) -> StartRead:
+        """Start a request now."""
+        self._reads += 1
+        self._current = StartRead(self._reads, call, token)
+        self._next_ns[call] = now_ns + int(POLL_INTERVALS_S[call] * NS)
+        self._free_ns = now_ns + int(MIN_INTERVAL_S * NS)
+        return self._current
+
+    def end(self, number: int, status: int | None, now_ns: int, retry_after_s: float = 0.0) -> StartRead | None:
+        """End the request with this number, and return it; None if it is not the current one.
+
+        status:        the HTTP status of the response, None if there was no response
+        retry_after_s: no request starts within this many seconds
+        """
+        read = self._current
+        if read is None or read.number != number:
+            return None
+        self._current = None
+        self._free_ns = max(self._free_ns, now_ns + int(retry_after_s * NS))
+        if status == TOO_MANY_REQUESTS:
+            self._limit_pause_s = min(MAX_LIMIT_PAUSE_S, 2 * self._limit_pause_s or FIRST_LIMIT_PAUSE_S)
+            self._free_ns = max(self._free_ns, now_ns + int(self._limit_pause_s * NS))
+        elif status is not None:
+            self._limit_pause_s = 0.0
+            self._update_pauses(read.call, status, now_ns)
+        return read
+
+    def cancel(self) -> CancelRead | None:
+        """Cancel the current request, if there is one."""
+        read, self._current = self._current, None
+        return None if read is None else CancelRead(read.number)
+
+    def clear_auth_pauses(self) -> None:
+        """Allow requests again that were refused because of the token, since there is a new one."""
+        for call in self._unauthorized:
+            del self._paused_until_ns[call]
+        self._unauthorized.clear()
+        self._denied = {call: status for call, status in self._denied.items() if status != _UNAUTHORIZED}
+
+    def _update_pauses(self, call: RestCall, status: int, now_ns: int) -> None:
+        self._paused_until_ns.pop(call, None)
+        self._unauthorized.discard(call)
+        if status == _UNAUTHORIZED:
+            self._unauthorized.add(call)
+            # The token is invalid, so the other requests will be refused too.
+            self._denied |= dict.fromkeys((call, *self.calls), status)
+        elif status == _FORBIDDEN:
+            self._denied[call] = status
+        else:
+            self._denied.pop(call, None)
+        if status == _UNAUTHORIZED or status in _UNAVAILABLE:
+            self._paused_until_ns[call] = now_ns + int(REFUSED_PAUSE_S * NS)

@@ -1,0 +1,184 @@
+"""Writes a file completely or not at all, and runs such long work in a thread."""
+
+import asyncio
+import contextlib
+import errno
+import os
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import IO, Final, Self, TypeVar
+
+from helios_desktop.core.journal import database
+from helios_desktop.core.journal.database import LOCK, PARTS, beside, is_locked
+from helios_desktop.core.system.root import keep_permissions, resolve_output
+
+T = TypeVar("T")
+Progress = Callable[[float], None]
+IsCancelled = Callable[[], bool]
+
+PROGRESS_INTERVAL_S: Final = 0.05
+BREATH_S: Final = 0.002
+"""How long a thread pauses after each step while a window is open, so that the window can use the interpreter."""
+
+_DISK_FULL: Final = frozenset({errno.ENOSPC, errno.EDQUOT, errno.EFBIG})
+_NO_PERMISSION: Final = frozenset({errno.EACCES, errno.EPERM, errno.EROFS})
+_NOT_FOUND: Final = frozenset({errno.ENOENT, errno.ENOTDIR})
+
+
+class ExportError(Exception):
+    """Nothing was written. The message is a sentence with the path, the cause and the next step."""
+
+
+class ExportCancelled(ExportError):  # noqa: N818 - a cancelled export is not an error
+    """The export was cancelled, and nothing was written."""
+
+    def __init__(self) -> None:
+        super().__init__("Export cancelled; no file was written.")
+
+
+class AtomicFile:
+    """Writes to a temporary file in the same folder, which replaces `path` in `commit`.
+
+    Without `commit` the temporary file is deleted, and an existing file stays unchanged. All methods raise OSError;
+    `write_error` turns it into a sentence.
+    """
+
+    def __init__(self, path: Path) -> None:
+        self._path = _resolve_target(path)
+        self._temporary: Path | None = None
+        self.file: IO[bytes]
+
+    def __enter__(self) -> Self:
+        self.file = _create_temporary(self._path)
+        self._temporary = Path(self.file.name)
+        return self
+
+    def write(self, text: str) -> None:
+        """Append the text as UTF-8."""
+        self.file.write(text.encode("utf-8", "backslashreplace"))
+
+    def sync(self) -> None:
+        """Flush the file to disk, give it the target's permissions and close it. `commit` only has to rename it."""
+        self.file.flush()
+        os.fsync(self.file.fileno())
+        keep_permissions(self._path, self.file.fileno())
+        self.file.close()
+
+    def commit(self) -> None:
+        """Replace the target. Call `sync` first."""
+        if self._temporary is None:
+            return
+        self._temporary.replace(self._path)
+        self._temporary = None
+
+    def __exit__(self, *_exception: object) -> None:
+        # On a full disk, closing flushes the buffer and fails again. The first error is already being raised.
+        with contextlib.suppress(OSError):
+            self.file.close()
+        if self._temporary is not None:
+            self._temporary.unlink(missing_ok=True)
+
+
+def check_writable(path: Path) -> None:
+    """Raise `ExportError` if `path` cannot be written, before any data is collected for it."""
+    try:
+        with _create_temporary(_resolve_target(path)) as file:
+            Path(file.name).unlink()
+    except OSError as error:
+        raise write_error(path, error) from None
+
+
+def check_not_source(path: Path, source: Path) -> None:
+    """Raise `ExportError` if `path` is the journal or recording that is being exported, or one of SQLite's files."""
+    if any(_is_same_file(path, Path(f"{source}{ending}")) for ending in (*PARTS, LOCK)):
+        raise ExportError(f"{path} is the source recording. Choose another file name.")
+
+
+def write_error(path: Path, error: OSError) -> ExportError:
+    """Return the error to show after writing to `path` failed."""
+    reason = error.strerror or str(error)
+    if error.errno in _DISK_FULL:
+        sentence = "Cannot write {path}: the disk is full. Free some space, or choose another folder."
+    elif error.errno in _NO_PERMISSION:
+        sentence = "Cannot write {path}: {reason}. Choose another folder, or check permissions."
+    elif error.errno in _NOT_FOUND:
+        sentence = "Cannot write {path}: the folder does not exist. Create it, or choose another folder."
+    elif error.errno == errno.EBUSY:
+        sentence = "{path} is being written by another process. Choose another file name or folder."
+    elif error.errno == errno.EISDIR:
+        sentence = "Cannot write {path}: it is a folder. Add a file name."
+    else:
+        sentence = "Cannot write {path}: {reason}. Choose another file name or folder."
+    return ExportError(sentence.format(path=path, reason=reason))
+
+
+def _resolve_target(path: Path) -> Path:
+    """Return the file to replace: for a link its target, so that the link remains. Raises OSError."""
+    # Check before links are resolved: the pipe behind /dev/stdout has no path that could be checked.
+    if path.is_dir():
+        raise IsADirectoryError(errno.EISDIR, os.strerror(errno.EISDIR))
+    if path.exists() and not path.is_file():
+        # If root renames a file to the path of a device, the device is gone.
+        raise OSError(errno.EINVAL, "it is a device or a pipe")
+    target = resolve_output(path)
+    if is_locked(target):
+        raise OSError(errno.EBUSY, os.strerror(errno.EBUSY))
+    return target
+
+
+def _is_same_file(path: Path, other: Path) -> bool:
+    try:
+        return path.samefile(other)
+    except OSError:
+        # One of them does not exist yet. SQLite would use a new file of that name as its own.
+        return os.path.realpath(path) == os.path.realpath(other)
+
+
+def _create_temporary(path: Path) -> IO[bytes]:
+    return beside(path, ".part").open("xb")
+
+
+async def in_background(
+    work: Callable[[Progress, IsCancelled], T],
+    *,
+    progress: Progress,
+    is_cancelled: IsCancelled = lambda: False,
+    breath_s: float = 0.0,
+) -> T:
+    """Run `work` in a thread, and return its result.
+
+    `work` receives two functions and should call both many times per second: the first with its progress from 0 to 1,
+    the second to find out whether to stop. `progress` is called in the event loop, about 20 times per second. If this
+    task is cancelled, it waits until `work` has stopped. A cancelled query of a recording raises
+    `sqlite3.OperationalError` in `work`.
+    """
+    loop = asyncio.get_running_loop()
+    is_task_cancelled = False
+    last_report_s = 0.0
+
+    def report_progress(done: float) -> None:
+        nonlocal last_report_s
+        now_s = time.monotonic()
+        if done >= 1.0 or now_s - last_report_s >= PROGRESS_INTERVAL_S:
+            last_report_s = now_s
+            loop.call_soon_threadsafe(progress, done)
+        if breath_s:
+            time.sleep(breath_s)
+
+    def should_stop() -> bool:
+        return is_task_cancelled or is_cancelled()
+
+    def run() -> T:
+        database.is_cancelled.set(should_stop)  # a context variable, so it is set for this thread only
+        return work(report_progress, should_stop)
+
+    thread = asyncio.create_task(asyncio.to_thread(run))
+    try:
+        return await asyncio.shield(thread)
+    except asyncio.CancelledError:
+        is_task_cancelled = True
+        await asyncio.wait({thread})
+        if not thread.cancelled():
+            thread.exception()  # mark it as retrieved, or asyncio logs it
+        raise

@@ -1,0 +1,141 @@
+"""The program's log: one file that all processes of the user share, and that others may read.
+
+Numbers and enumerated values are written as they are, and all other values in quotation marks. So a bug report can
+remove all private data: hosts, names, paths, and messages from servers or the system.
+"""
+
+import logging
+import os
+import re
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from datetime import UTC, datetime
+from enum import Enum
+from io import TextIOWrapper
+from itertools import count
+from logging.handlers import WatchedFileHandler
+from pathlib import Path
+from typing import Final
+
+from helios_desktop.core.journal.database import inode_of
+from helios_desktop.core.system.crash_log import error_text
+
+LEVELS: Final = ("debug", "info", "warning", "error")
+MAX_BYTES: Final = 1_000_000
+"""Of one file; one older file is kept."""
+MAX_REPORTED_LINES: Final = 5_000
+LOCK_TIMEOUT_S: Final = 1.0
+_OURS: Final = {"helios_desktop": logging.DEBUG, "helios_gateway": logging.WARNING}
+"""Loggers and their lowest levels. The demo's gateway would log each request."""
+_SECRETS: Final = (
+    re.compile(r"(?i)\b(?:bearer|basic)\s+\S+"),
+    re.compile(r"(?i)(?:token|passw(?:or)?d|secret|authorization|cookie)[\"']?\s*[=:]\s*[^\s&;,]+"),
+    re.compile(r"(?<=//)[^/@\s]+(?=@)"),
+    re.compile(r"\beyJ[\w-]+(?:\.[\w-]*)*|\b[0-9a-fA-F]{32,}\b"),
+)
+_VALUE: Final = re.compile(r'"([^"\n]*)"')
+
+
+@contextmanager
+def logging_to(path: Path, level: str) -> Iterator[None]:
+    """Write the program's log records from this level on to `path`. If that is not possible, there is no log."""
+    handler: logging.Handler
+    try:
+        path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+        handler = _SharedFile(path, encoding="utf-8")
+    except OSError:
+        handler = logging.NullHandler()  # without any, Python writes warnings to stderr
+    handler.setFormatter(_Lines())
+    before = {name: logging.getLogger(name).level for name in _OURS}
+    for name, lowest in _OURS.items():
+        logging.getLogger(name).addHandler(handler)
+        logging.getLogger(name).setLevel(max(lowest, logging.getLevelNamesMapping()[level.upper()]))
+    try:
+        yield
+    finally:
+        for name, old_level in before.items():
+            logging.getLogger(name).removeHandler(handler)
+            logging.getLogger(name).setLevel(old_level)
+        handler.close()
+
+
+def anonymous_log(path: Path) -> str:
+    """Return the latest lines of the log, with each private value replaced by a number; "" without a log."""
+    lines: list[str] = []
+    for part in (_older(path), path):
+        with suppress(OSError):
+            lines += part.read_text(encoding="utf-8", errors="replace").splitlines(keepends=True)
+    numbers: dict[str, int] = {}
+    following = count(1)
+
+    def number(found: re.Match[str]) -> str:
+        if found[1] not in numbers:
+            numbers[found[1]] = next(following)
+        return f'"{numbers[found[1]]}"'
+
+    return "".join(_VALUE.sub(number, line) for line in lines[-MAX_REPORTED_LINES:])
+
+
+def _older(path: Path) -> Path:
+    return path.with_name(f"{path.name}.1")
+
+
+class _SharedFile(WatchedFileHandler):
+    """Appends to a file that only the user can read.
+
+    Any process may rename the file once it is full; the others notice that at their next record.
+    """
+
+    def _open(self) -> TextIOWrapper:
+        descriptor = os.open(self.baseFilename, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600)
+        return os.fdopen(descriptor, "a", encoding="utf-8", errors="backslashreplace")
+
+    def emit(self, record: logging.LogRecord) -> None:
+        """Write one line. If the disk is full or the folder gone, the record is lost."""
+        with suppress(OSError):
+            self._rotate()
+            super().emit(record)
+
+    def handleError(self, record: logging.LogRecord) -> None:  # noqa: N802 - logging's own name
+        """Do not write to stderr."""
+
+    def _rotate(self) -> None:
+        path = Path(self.baseFilename)
+        if self.stream is None or os.fstat(self.stream.fileno()).st_size < MAX_BYTES:
+            return
+        from filelock import FileLock, Timeout  # noqa: PLC0415 - it takes a while to load, and is seldom needed
+
+        with suppress(Timeout), FileLock(f"{path}.lock", timeout=LOCK_TIMEOUT_S):
+            if inode_of(path) == (self.dev, self.ino):
+                # Windows renames no file that is open.
+                self.stream.close()
+                self.stream = None
+                path.replace(_older(path))
+
+
+class _Lines(logging.Formatter):
+    """One line per record; an exception adds its type and the lines of code that led to it, but not its text."""
+
+    def format(self, record: logging.LogRecord) -> str:
+        """Return the line without its end."""
+        at = datetime.fromtimestamp(record.created, UTC).isoformat(timespec="milliseconds")
+        values = record.args if isinstance(record.args, tuple) else ()
+        message = str(record.msg) % tuple(map(_written, values)) if values else str(record.msg)
+        line = f"{at} {record.levelname} {record.process} {record.name}: {message.rstrip()}"
+        error = record.exc_info[1] if record.exc_info else None
+        return line if error is None else f"{line}\n{error_text(error).rstrip()}".replace("\n", "\n  ")
+
+
+def _written(value: object) -> object:
+    """Return a number or an enumerated value as it is; everything else as text in quotation marks without secrets."""
+    match value:
+        case int() | float():
+            return value
+        case Enum():
+            return value.name.lower()
+        case type():
+            return value.__name__
+    text = "".join(character if character.isprintable() else " " for character in str(value)).replace('"', "'")
+    for secret in _SECRETS:
+        text = secret.sub("…", text)
+    return f'"{text}"' if text else ""

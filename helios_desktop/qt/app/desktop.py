@@ -1,0 +1,281 @@
+"""The desktop app, from start to exit."""
+
+import asyncio
+import gc
+import os
+import random
+import sys
+import tempfile
+import time
+from collections.abc import Callable, Coroutine
+from functools import partial
+from pathlib import Path
+from typing import Any, Final, NoReturn
+
+from PySide6.QtCore import QBuffer, QSettings
+from PySide6.QtGui import QImageWriter
+from PySide6.QtWidgets import QApplication
+
+from helios_desktop.cli import source
+from helios_desktop.cli.arguments import PROGRAM
+from helios_desktop.cli.options import Options, TailOptions
+from helios_desktop.cli.output import CommandError, ExitCode, exit_signals
+from helios_desktop.cli.targets import demo_cluster, named_target, why_no_demo
+from helios_desktop.core.config.cluster_config import limits_of
+from helios_desktop.core.config.saved_clusters import Profiles
+from helios_desktop.core.config.secrets import Secrets
+from helios_desktop.core.config.settings_file import SettingsFile
+from helios_desktop.core.journal.database import journal_folder
+from helios_desktop.core.journal.recording import RecordingError
+from helios_desktop.core.journal.retention import RetentionLimits
+from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.core.monitor.fleet import OpenCluster
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.system.atomic_file import AtomicFile
+from helios_desktop.core.system.crash_log import CrashLog
+from helios_desktop.core.system.root import resolve_output
+from helios_desktop.core.system.tasks import Tasks, in_background
+from helios_desktop.qt import loop
+from helios_desktop.qt.app.notifications import Notifications
+from helios_desktop.qt.app.program import Program
+from helios_desktop.qt.app.session_restore import LastOpenFile, Reopening
+from helios_desktop.qt.app.single_instance import OpenRequest, SingleInstance
+from helios_desktop.qt.app.windows import WindowHost, Windows
+from helios_desktop.qt.live_settings import LiveSettings, take_over
+from helios_desktop.qt.loop import first_paint
+from helios_desktop.qt.style.theme import DARK, LIGHT, load_fonts
+from helios_desktop.qt.window.main_window import MainWindow, window_settings
+
+LAST_OPEN: Final = "last_open.json"
+"""The session file, next to the folder of the journals."""
+DEMO_PICTURE: Final = Path("build/demo.png")
+WITHOUT_TERMINAL_S: Final = 30.0
+PICTURE_INTERVAL_S: Final = 10.0
+
+
+def run(
+    options: Options,
+    faults: CrashLog,
+    *,
+    is_offscreen: bool,
+    opened: Callable[[MainWindow], None] = lambda window: None,
+) -> int:
+    """Open a window, wait until all windows are closed, and return the exit code.
+
+    If the app is already running, it opens the window instead. `opened` is called with the new window.
+    """
+    app = QApplication([PROGRAM])
+    app.setApplicationName(PROGRAM)
+    app.setDesktopFileName(PROGRAM)
+    instance = None if is_offscreen else SingleInstance(journal_folder().parent)
+    if instance is not None and instance.pass_on(OpenRequest.of(options)):
+        print("Helios Desktop is already running, and opens this in its window.", file=sys.stderr)
+        return ExitCode.WELL
+    load_fonts()
+    gc.freeze()  # the modules stay until the end, so no collection has to look at them
+    return loop.run(lambda: _main(options, app, faults, opened, instance), app, exit_signals())
+
+
+async def _main(
+    options: Options,
+    app: QApplication,
+    faults: CrashLog,
+    opened: Callable[[MainWindow], None],
+    instance: SingleInstance | None,
+) -> int:
+    """Run the app. Without an `instance`, it draws into a picture, and neither reads nor changes the user's files."""
+    is_offscreen = instance is None
+    theme = {"dark": DARK, "light": LIGHT}.get(options.window.theme)
+    with tempfile.TemporaryDirectory(prefix="helios-") as folder:
+        layout = QSettings(f"{folder}/window.ini", QSettings.Format.IniFormat) if is_offscreen else window_settings()
+        settings = LiveSettings(SettingsFile(Path(folder) if is_offscreen else None))
+        take_over(layout, settings)
+        journals = Path(folder) / "journals" if is_offscreen else journal_folder()
+        program = Program(
+            options.demo,
+            time.time_ns,
+            Profiles(),
+            Secrets(),
+            journals=journals,
+            scratch=Path(folder),
+            limits=lambda: _limits(settings),
+            faults=None if is_offscreen else faults,
+        )
+        reopening = Reopening(program, LastOpenFile(journals.parent / LAST_OPEN))
+        windows = Windows(app, program, reopening, layout, settings, theme)
+        notifications = Notifications(app, program, windows, settings)
+        asyncio.get_running_loop().set_exception_handler(faults.handler(windows.say))
+        requests = Tasks(_report)
+        window, host = windows.open()
+        if is_offscreen:
+            window.resize(options.window.width, options.window.height)
+        opened(window)
+        await first_paint(window)
+        settings.watch(program.profiles.path)
+        if instance is not None:
+            notifications.begin()
+            instance.serve(lambda request: requests.start(_open_request(request, program, windows)))
+        try:
+            if is_offscreen and options.window.screenshot is None:
+                return await _in_terminal(options, program, window)
+            restore = partial(reopening.run, windows.say, reopens=settings.now.window.reopen)
+            await _show(options, windows, window, host, restore)
+        except CommandError as error:
+            print(f"helios-desktop: {error}", file=sys.stderr)
+            return error.code
+        finally:
+            if instance is not None:
+                instance.close()
+            await requests.close()
+            await notifications.close()
+            await windows.close()
+            await program.fleet.end()
+    return ExitCode.WELL
+
+
+async def _show(
+    options: Options,
+    windows: Windows,
+    window: MainWindow,
+    host: WindowHost,
+    restore: Callable[[], Coroutine[Any, Any, None]],
+) -> None:
+    """Open what the command line specifies, or restore the last session. Return when all windows are closed."""
+    if options.replay is not None:
+        await _replay(options.replay, host, window)
+    elif options.source.is_given:
+        await _open(options, host, window)
+    elif options.window.link:
+        window.follow_link(options.window.link)
+    if options.window.screenshot is not None:
+        await asyncio.sleep(options.window.after_s)
+        _save_picture(window, options.window.screenshot)
+    elif options.replay is not None or options.source.is_given or options.window.link:
+        # This start opens only what the command line specifies. The next plain start restores the last session.
+        await windows.wait_closed()
+    else:
+        tasks = Tasks()
+        tasks.start(restore(), "session restore")
+        try:
+            await windows.wait_closed()
+        finally:
+            await tasks.close()
+
+
+def _limits(settings: LiveSettings) -> RetentionLimits:
+    """Return the retention limits. The threads that write journals call this."""
+    now, mistakes = settings.read
+    return limits_of(now.recording, is_sure=not mistakes)
+
+
+def _report(error: BaseException) -> None:
+    context = {"message": "the request of another start failed", "exception": error}
+    asyncio.get_running_loop().call_exception_handler(context)
+
+
+async def _open_request(request: OpenRequest, program: Program, windows: Windows) -> None:
+    """Open what another start asked for, and bring its window to the front."""
+    try:
+        if request.recording is not None:
+            window, host = windows.free()
+            window.say(await host.show_recording(request.recording))
+        elif request.source.is_demo:
+            program.demo_options = request.demo
+            window = windows.show(await program.fleet.open_demo())
+        elif request.source.name:
+            # The user is not at the terminal of this process, so missing credentials are entered in the window.
+            target = await source.resolve_target(
+                request.source,
+                profiles=program.profiles,
+                secrets=program.secrets,
+                environment={},
+                prompt=lambda _question: "",
+                allows_anonymous=True,
+            )
+            if target.lacks_login:
+                window, _host = windows.free()
+                window.sign_in(target)
+            else:
+                window = windows.show(await program.fleet.open(target))
+        else:
+            window = windows.bring_up()
+            if request.link:
+                window.follow_link(request.link)
+    except OSError as error:
+        window = windows.bring_up()
+        window.say(why_no_demo(error))
+    except (CommandError, RecordingError) as error:
+        window = windows.bring_up()
+        window.say(str(error))
+    window.bring_up()
+
+
+async def _replay(path: Path, host: WindowHost, window: MainWindow) -> None:
+    """Show the recording on the command line. Raises `CommandError` if it cannot be opened."""
+    try:
+        sentence = await host.show_recording(path)
+    except RecordingError as error:
+        raise CommandError(ExitCode.FAILURE, str(error)) from None
+    if sentence:
+        window.say(sentence)
+
+
+async def _open(options: Options, host: WindowHost, window: MainWindow) -> None:
+    """Show the cluster on the command line."""
+    if options.source.is_demo:
+        problem = await host.start_demo()
+    else:
+        problem = await host.connect(await named_target(options, host.profiles, host.secrets))
+    if problem is not None:
+        window.say(problem)
+
+
+async def _in_terminal(options: Options, program: Program, window: MainWindow) -> int:
+    """Run the demo without a display: print its events, and keep a picture of the window up to date."""
+    from helios_desktop.cli.tail import tail  # noqa: PLC0415 - a window does not need it, and should open soon
+
+    is_terminal = sys.stdout.isatty()
+    for_s = None if is_terminal else WITHOUT_TERMINAL_S
+    print(
+        f"No display found: printing the events of the demo cluster. {DEMO_PICTURE} is a picture of the window.",
+        file=sys.stderr,
+    )
+    async with demo_cluster(options.demo) as demo, in_background(_keep_drawing(window), "pictures"):
+        # `tail` runs the monitor, and nothing is recorded.
+        opened = OpenCluster(demo.target(), demo.access)
+        opened.monitor = monitor = Monitor(
+            opened.target, now_ns=make_clock(), rng=random.SystemRandom(), wall_ns=program.now_ns
+        )
+        program.fleet.add(opened)
+        return await tail(
+            monitor,
+            TailOptions(for_s=for_s),
+            out=sys.stdout,
+            err=sys.stderr,
+            colour=is_terminal and not os.environ.get("NO_COLOR"),
+        )
+
+
+async def _keep_drawing(window: MainWindow) -> NoReturn:
+    while True:
+        await asyncio.sleep(PICTURE_INTERVAL_S)
+        _save_picture(window, DEMO_PICTURE)
+
+
+def _save_picture(window: MainWindow, path: Path) -> None:
+    window.pacer.refresh()
+    picture = QBuffer()
+    if not QImageWriter(picture, os.fsencode(path.suffix[1:].lower())).write(window.grab().toImage()):
+        raise _not_written(path, "the file name does not end in .png")
+    try:
+        resolve_output(path).parent.mkdir(parents=True, exist_ok=True)
+        with AtomicFile(path) as target:
+            target.file.write(picture.data().data())
+            target.sync()
+            target.commit()
+    except OSError as error:
+        raise _not_written(path, error.strerror) from None
+
+
+def _not_written(path: Path, reason: str | None) -> CommandError:
+    return CommandError(ExitCode.FAILURE, f"Cannot write {path}: {reason}.")

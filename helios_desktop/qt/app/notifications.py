@@ -1,0 +1,132 @@
+"""Shows the alerts of all clusters: as desktop notifications, with a tray icon, and in a list in each window."""
+
+import asyncio
+import sys
+from collections.abc import Callable, Sequence
+from importlib.resources import files
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from PySide6.QtWidgets import QApplication
+
+from helios_desktop.cli.arguments import PROGRAM
+from helios_desktop.core.model.event import Condition
+from helios_desktop.core.monitor.alerting import send_alert
+from helios_desktop.core.monitor.cluster_source import ClusterSource
+from helios_desktop.core.monitor.fleet import OpenCluster
+from helios_desktop.core.monitor.notifications import Notifier
+from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.qt.alerts.alerting import Alerting, ClusterAlert
+from helios_desktop.qt.alerts.notifications import DesktopNotifications
+from helios_desktop.qt.alerts.tray import Tray
+from helios_desktop.qt.app.program import Program
+from helios_desktop.qt.app.windows import Windows
+from helios_desktop.qt.graphs.definitions import crossed
+from helios_desktop.qt.live_settings import LiveSettings
+from helios_desktop.qt.window.main_window import MainWindow
+
+if TYPE_CHECKING:
+    from helios_desktop.qt.alerts.notification_service import NotificationService
+
+
+class Notifications:
+    """Connects alerts to the desktop and to each window that is opened.
+
+    Call `begin` after the first window is painted, and `close` before the windows are closed.
+    """
+
+    def __init__(self, app: QApplication, program: Program, windows: Windows, settings: LiveSettings) -> None:
+        self._app = app
+        self._now_ns = program.now_ns
+        self._windows = windows
+        self._settings = settings
+        self._tasks = Tasks(_report)
+        self._shown_count = 0
+        self._service = _find_service(self._go_to)
+        self.alerting = Alerting(program.fleet, self._crossed, settings)
+        self._notifier = Notifier(lambda: settings.now.alerts)
+        self.tray = Tray(lambda: program.fleet.opened, self._count)
+        self.notifying = DesktopNotifications(
+            self.alerting, self._service, self.tray.show_message, settings, self._tasks
+        )
+        self.alerting.changed.connect(self._show_alerts)
+        self.notifying.changed.connect(self._show_alerts)
+        self.tray.window_requested.connect(windows.bring_up)
+        self.tray.cluster_requested.connect(self._show_cluster)
+        self.tray.message_clicked.connect(self._go_to)
+        self.tray.quit_requested.connect(windows.quit)
+        windows.joined = self._connect_window
+
+    def begin(self) -> None:
+        """Allow notifications, and show the tray icon."""
+        self._settings.changed.connect(self._apply_settings)
+        self._apply_settings()
+        self.notifying.begin()
+        self.alerting.notified.connect(self._send)
+        self._tasks.start(self._notifier.run())
+
+    async def close(self) -> None:
+        """Stop notifying, and remove the tray icon and the notifications that are still shown."""
+        self.alerting.stop()
+        self.tray.set_wanted(False)
+        await self._tasks.close()
+        await self.notifying.close()
+
+    def _send(self, alert: ClusterAlert) -> None:
+        if alert.opened.monitor is not None:
+            send_alert(self._notifier, alert.opened.monitor, alert.alert)
+
+    def _crossed(self, cluster: ClusterSource) -> Sequence[Condition]:
+        return crossed(cluster, self._settings.now.graphs.thresholds)
+
+    def _apply_settings(self) -> None:
+        self.tray.set_wanted(self._settings.now.alerts.tray)
+        self._show_alerts()
+
+    def _connect_window(self, window: MainWindow) -> None:
+        bell = window.panels.header.bell
+        bell.now_ns, bell.problem = self._now_ns, self.notifying.problem
+        bell.seen.connect(lambda: self.alerting.mark_seen(self.alerting.all))
+        bell.chosen.connect(window.go_to_alert)
+        bell.chosen.connect(lambda alert: self.alerting.mark_seen((alert,)))
+        window.show_alerts(self.alerting.all)
+
+    def _count(self) -> int:
+        return sum(alert.is_open for alert in self.alerting.all)
+
+    def _show_alerts(self) -> None:
+        alerts = self.alerting.all
+        for window in self._windows.windows:
+            window.panels.header.bell.problem = self.notifying.problem
+            window.show_alerts(alerts)
+        count = self._count()
+        if count == self._shown_count:
+            return
+        self._shown_count = count
+        if self._service is None:
+            self._app.setBadgeNumber(count)
+        else:
+            self._tasks.start(self._service.show_count(count))
+
+    def _go_to(self, key: object) -> None:
+        """Show the alert of a notification that was clicked."""
+        alert: ClusterAlert | None = self.notifying.find(key)
+        if alert is not None:
+            self._windows.bring_up(alert.opened).go_to_alert(alert)
+            self.alerting.mark_seen((alert,))
+
+    def _show_cluster(self, opened: OpenCluster) -> None:
+        self._windows.bring_up(opened).show_cluster(opened)
+
+
+def _find_service(opened: Callable[[object], None]) -> "NotificationService | None":
+    """Return the notification service of the Linux desktop, or None on other systems, where Qt shows notifications."""
+    if sys.platform != "linux":
+        return None
+    from helios_desktop.qt.alerts.notification_service import NotificationService  # noqa: PLC0415 - only on Linux
+
+    return NotificationService(PROGRAM, Path(str(files("helios_resources") / "icons" / "helios.svg")), opened)
+
+
+def _report(error: BaseException) -> None:
+    asyncio.get_running_loop().call_exception_handler({"message": "a notification failed", "exception": error})

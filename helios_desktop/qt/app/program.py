@@ -1,0 +1,96 @@
+"""What all windows share: the saved clusters with their secrets, the open clusters, and the way to open recordings."""
+
+import contextlib
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager
+from pathlib import Path
+
+from msgspec import structs
+
+from helios_desktop.cli.options import DemoOptions
+from helios_desktop.cli.targets import demo_cluster
+from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
+from helios_desktop.core.config.saved_clusters import ProfileError, Profiles
+from helios_desktop.core.config.secrets import Secrets
+from helios_desktop.core.journal.retention import RetentionLimits
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.observation import Kind, Observation
+from helios_desktop.core.monitor.fleet import Fleet, Say, Show
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.monitor.recorded import watch
+from helios_desktop.core.recordings.opening import Opener
+from helios_desktop.core.recordings.replay import Replay
+from helios_desktop.core.system.crash_log import CrashLog
+
+
+class Program:
+    """Watches any number of clusters at the same time, and records each into `journals`.
+
+    demo_options: for the demo cluster, the next time it is started
+    scratch: a temporary folder, which the caller removes
+    limits:  the retention settings; called by the threads that write journals
+    faults:  the crash reports; if not given, there are none
+    """
+
+    def __init__(
+        self,
+        demo_options: DemoOptions,
+        now_ns: Callable[[], int],
+        profiles: Profiles,
+        secrets: Secrets,
+        *,
+        journals: Path,
+        scratch: Path,
+        limits: Callable[[], RetentionLimits] = RetentionLimits,
+        faults: CrashLog | None = None,
+    ) -> None:
+        self.profiles = profiles
+        self.secrets = secrets
+        self.now_ns = now_ns
+        self.fleet = Fleet(self._watch, self._serve_demo)
+        self.demo_options = demo_options
+        self.journals = journals
+        self.scratch = scratch
+        self.faults = faults or CrashLog(scratch / "faults")
+        self._limits = limits
+        self._opener = Opener(scratch)
+
+    async def open_recording(self, path: Path) -> tuple[Replay, str]:
+        """Open a recording like `Opener.open`. The caller closes the replay."""
+        return await self._opener.open(path, self.now_ns())
+
+    async def _watch(self, target: ClusterConfig, show: Show, say: Say) -> None:
+        def show_monitor(monitor: Monitor) -> None:
+            remember_login_path(monitor, self.profiles)
+            show(monitor)
+
+        await watch(target, self.journals, self.now_ns, show_monitor, say, self._limits, self.fleet.refused)
+
+    @asynccontextmanager
+    async def _serve_demo(self) -> AsyncIterator[tuple[ClusterConfig, DemoAccess]]:
+        async with demo_cluster(self.demo_options) as demo:
+            yield demo.target(), demo.access
+
+
+def remember_login_path(monitor: Monitor, profiles: Profiles) -> None:
+    """Save the path of each successful login in the saved cluster that `monitor` watches, so that it is tried first.
+
+    If the gateways have different paths, the first one stays. If the file cannot be written, the next login only
+    takes longer.
+    """
+    profile_id, known = monitor.target.profile_id, monitor.target.login_path
+
+    def save_new_path(observation: Observation, _events: tuple[Event, ...]) -> None:
+        nonlocal known
+        if observation.kind is not Kind.CONNECTION:
+            return
+        paths = {observer.login_path for observer in monitor.state.observers.values()} - {""}
+        if len(paths) == 1 and known not in paths:
+            (known,) = paths
+            with contextlib.suppress(ProfileError):
+                profile = profiles.by_id(profile_id)
+                if profile is not None and profile.login_path != known:
+                    profiles.save(structs.replace(profile, login_path=known))
+
+    if profile_id:
+        monitor.listen(save_new_path)

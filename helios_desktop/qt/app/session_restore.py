@@ -1,0 +1,189 @@
+"""Restores the last session: opens the clusters that were open, and saves the list for the next start."""
+
+import asyncio
+import contextlib
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
+from typing import Final, NoReturn
+
+import msgspec
+from msgspec import Struct
+from msgspec.structs import replace
+
+from helios_desktop.cli.targets import why_no_demo
+from helios_desktop.core.config.cluster_config import ClusterConfig, kept_credentials
+from helios_desktop.core.config.saved_clusters import Profile, ProfileError
+from helios_desktop.core.config.text_file import write_whole
+from helios_desktop.core.journal.database import in_thread
+from helios_desktop.core.monitor.fleet import OpenCluster
+from helios_desktop.qt.app.program import Program
+from helios_desktop.qt.connect.targets import TargetError, make_target, unsaved_profile
+
+SUCCESS_AFTER_S: Final = 10.0
+"""A start that runs for this long was successful."""
+MOST_ATTEMPTS: Final = 2
+FIRST_CLUSTER_S: Final = 1.0
+"""The cluster that was shown last gets this head start before the others are opened."""
+
+
+class LastCluster(Struct, frozen=True, omit_defaults=True):
+    """A cluster of the last session.
+
+    profile:  how to reach it; if it is saved, only the id is used. None for the demo cluster
+    is_shown: whether a window showed it last
+    """
+
+    profile: Profile | None = None
+    is_shown: bool = False
+
+
+class LastOpen(Struct, frozen=True, omit_defaults=True):
+    """The clusters of the last session, in their order. It has no secrets.
+
+    attempts: the number of starts since then that opened them and may have crashed
+    """
+
+    clusters: tuple[LastCluster, ...] = ()
+    attempts: int = 0
+
+
+class LastOpenFile:
+    """The file of the last session. If several processes run at the same time, the last one to write wins."""
+
+    def __init__(self, path: Path) -> None:
+        self.path = path
+
+    def read(self) -> LastOpen:
+        """Return the last session. It is empty if there is no file, or if it cannot be read."""
+        try:
+            return msgspec.json.decode(self.path.read_bytes(), type=LastOpen)
+        except (OSError, msgspec.DecodeError, UnicodeDecodeError):
+            return LastOpen()
+
+    def write(self, last: LastOpen) -> None:
+        """Save the session. If the disk is full, the next start only has less to open."""
+        with contextlib.suppress(OSError):
+            write_whole(self.path, msgspec.json.encode(last).decode())
+
+
+class Reopening:
+    """Restores and saves the session while `run` runs.
+
+    waiting: clusters that need the user to sign in, because their secret is not saved or their profile has a mistake
+    shown:   the cluster that a window showed last; set by the windows
+    """
+
+    def __init__(self, program: Program, file: LastOpenFile) -> None:
+        self.waiting: tuple[Profile, ...] = ()
+        self.shown: OpenCluster | None = None
+        self._program = program
+        self._file = file
+        self._remaining: tuple[LastCluster, ...] = ()
+        self._attempts = 0
+        self._changed = asyncio.Event()
+
+    async def run(self, show_error: Callable[[str], None], *, reopens: bool) -> None:
+        """Restore the last session if `reopens`, and save this one until cancelled. `say` shows an error."""
+        stop = self._program.fleet.listen(self._on_fleet_changed)
+        try:
+            async with asyncio.TaskGroup() as group:
+                if reopens:
+                    group.create_task(self._restore(show_error), name="session restore")
+                await self._save_changes()
+        finally:
+            stop()
+            self._attempts = 0
+            self._file.write(self._session())
+
+    def discard(self, profile: Profile) -> None:
+        """Remove a cluster from `waiting`."""
+        self.waiting = tuple(other for other in self.waiting if other != profile)
+        self._changed.set()
+
+    async def _restore(self, show_error: Callable[[str], None]) -> None:
+        last = self._file.read()
+        if not last.clusters:
+            return
+        if last.attempts >= MOST_ATTEMPTS:
+            # One of these clusters may have caused the crashes.
+            show_error("Session not restored: the last two starts failed. Choose what to open.")
+            return
+        self._remaining, self._attempts = last.clusters, last.attempts + 1
+        self._file.write(self._session())
+        async with asyncio.TaskGroup() as group:
+            for cluster in sorted(last.clusters, key=lambda cluster: not cluster.is_shown):
+                opening = group.create_task(self._open(cluster, show_error))
+                if cluster.is_shown:
+                    await asyncio.wait({opening}, timeout=FIRST_CLUSTER_S)
+            group.create_task(self._reset_attempts())
+
+    async def _open(self, cluster: LastCluster, say: Callable[[str], None]) -> None:
+        try:
+            if cluster.profile is None:
+                await self._program.fleet.open_demo()
+            else:
+                await self._open_profile(cluster.profile)
+        except OSError as error:
+            say(why_no_demo(error))
+        except Exception as error:  # noqa: BLE001 - an error in one cluster must not prevent the others from opening
+            context = {"message": "a cluster of the last session could not be opened", "exception": error}
+            asyncio.get_running_loop().call_exception_handler(context)
+        # If this was cancelled, the cluster remains in the list, and the next start opens it.
+        self._remaining = tuple(other for other in self._remaining if other is not cluster)
+        self._changed.set()
+
+    async def _open_profile(self, profile: Profile) -> None:
+        try:
+            saved = self._program.profiles.by_id(profile.id) if profile.id else profile
+            if saved is None:
+                return  # the user has deleted it
+            credentials = await kept_credentials(saved, self._program.secrets) if saved.id else None
+            target = None if credentials is None else make_target(saved, credentials)
+        except (ProfileError, TargetError):
+            target = None
+        if target is None:
+            self.waiting = (*self.waiting, profile)
+        else:
+            await self._program.fleet.open(target)
+
+    async def _reset_attempts(self) -> None:
+        await asyncio.sleep(SUCCESS_AFTER_S)
+        self._attempts = 0
+        self._changed.set()
+
+    def _on_fleet_changed(self) -> None:
+        targets = [opened.target for opened in self._program.fleet.opened]
+        self.waiting = tuple(
+            profile for profile in self.waiting if not any(_is_same_cluster(profile, target) for target in targets)
+        )
+        self._changed.set()
+
+    async def _save_changes(self) -> NoReturn:
+        saved = LastOpen()
+        while True:
+            await self._changed.wait()
+            self._changed.clear()
+            session = self._session()
+            if session != saved:
+                await in_thread(partial(self._file.write, session))
+                saved = session
+
+    def _session(self) -> LastOpen:
+        opened = [LastCluster(_profile_of(cluster), cluster is self.shown) for cluster in self._program.fleet.opened]
+        waiting = (LastCluster(profile) for profile in self.waiting)
+        return LastOpen((*opened, *self._remaining, *waiting), self._attempts)
+
+
+def _profile_of(opened: OpenCluster) -> Profile | None:
+    """Return how to reach an open cluster, without credentials; None for the demo cluster."""
+    if opened.demo is not None:
+        return None
+    target = opened.target
+    return replace(unsaved_profile(target), id=target.profile_id, name=target.name if target.profile_id else "")
+
+
+def _is_same_cluster(profile: Profile, target: ClusterConfig) -> bool:
+    if profile.id and profile.id == target.profile_id:
+        return True
+    return set(profile.addresses) == {str(address) for address in target.addresses}

@@ -1,0 +1,198 @@
+"""The interface between the gateway and the cluster that it serves."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Final, Protocol
+
+from helios_desktop.core.model.messages import (
+    Latency,
+    Metric,
+    MetricsTable,
+    PeerChange,
+    PeerLatency,
+    ServerError,
+    Snapshot,
+    SnapshotStatistics,
+    StateChange,
+    Status,
+    Uptime,
+    UptimeStatistics,
+)
+
+JsonObject = dict[str, Any]
+NO_STATUS: Final = ServerError("Failed to retrieve cluster status")
+"""The documented error (guide, "Error")."""
+
+
+@dataclass(frozen=True, slots=True)
+class NodeEvent:
+    """A message that `node` pushes to its clients. A dict is `custom_metrics`: the changed metrics by name."""
+
+    node: str
+    body: StateChange | PeerChange | Snapshot | dict[str, Metric]
+
+
+@dataclass(frozen=True, slots=True)
+class NodeStopped:
+    """The node's process has stopped. The node is still a member."""
+
+    node: str
+
+
+@dataclass(frozen=True, slots=True)
+class NodeStarted:
+    """The node's process has started."""
+
+    node: str
+
+
+@dataclass(frozen=True, slots=True)
+class NodeRemoved:
+    """The node is no longer a member, and does not exist any more."""
+
+    node: str
+
+
+@dataclass(frozen=True, slots=True)
+class StateInvalidated:
+    """A fault was injected, so the state of `nodes` may have changed suddenly.
+
+    Nodes that the fault stopped or started are left out, because they have a notice of their own.
+    """
+
+    nodes: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class Observed:
+    """What was observed of a real cluster, as a JSON value, for clients that draw their own conclusions.
+
+    is_checkpoint: it replaces everything that was sent before, like `checkpoint()`
+    """
+
+    body: Any
+    is_checkpoint: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class SharedMessage:
+    """Several gateways apply the same messages in the same order, so all must send the same to their clients.
+
+    It is sent twice: before the notices that follow from the message, and after them.
+
+    stream:     identifies the stream of these messages
+    number:     the number of the message in the stream
+    is_applied: False the first time
+    since_ns, until_ns: the time that passed with it
+    """
+
+    stream: str
+    number: int
+    since_ns: int
+    until_ns: int
+    is_applied: bool = False
+
+
+Notice = NodeEvent | NodeStopped | NodeStarted | NodeRemoved | StateInvalidated | Observed | SharedMessage
+
+
+class ClusterBackend(Protocol):
+    """What the gateway needs from a cluster.
+
+    `node` must be one of `members()`, and must be running for `latency`, `uptime` and `admin`. These methods return the
+    bodies of the documented API; `admin` returns those of the Go gateway.
+
+    description: what it is, for the first lines of the output
+    """
+
+    description: str
+
+    @property
+    def last_tick_s(self) -> float:
+        """When the cluster was last alive, by the clock of the event loop."""
+
+    @property
+    def is_simulated(self) -> bool:
+        """Whether this is a simulation. The gateway then marks its messages, so that clients can show that."""
+
+    @property
+    def observations_protocol(self) -> str:
+        """The WebSocket subprotocol with which clients ask for `Observed` notices; "" for a simulation."""
+
+    async def run(self) -> None:
+        """Run the cluster, or watch it, until cancelled."""
+
+    def main_node(self) -> str:
+        """Return the node whose data clients get that do not ask for one; "" if there is none yet."""
+
+    def members(self) -> tuple[str, ...]:
+        """Return the names of all nodes, running or not, in order."""
+
+    def is_running(self, node: str) -> bool:
+        """Return whether the node's process runs."""
+
+    def listen(self, listener: Callable[[Notice], None]) -> None:
+        """Call `listener` with each notice, in order, in the event loop."""
+
+    def status(self, node: str) -> Status | ServerError:
+        """Return the body of `status`, or why there is none."""
+
+    def latency(self, node: str) -> Latency | None:
+        """Return the body of `latency`; None if it is unknown."""
+
+    def uptime(self, node: str) -> Uptime | None:
+        """Return the body of `uptime`; None if it is unknown."""
+
+    def checkpoint(self) -> Any:
+        """Return what a client must know before the next `Observed`, as a JSON value."""
+
+    def overview(self) -> Any:
+        """Return what the web page shows, as a JSON value."""
+
+    async def write_recording(self, target: Path, since_ns: int, until_ns: int) -> bool:
+        """Write what was recorded in [since_ns, until_ns) to a new file. Return False if that is nothing.
+
+        Raises OSError with a sentence if the recording cannot be read, or the file not written.
+        """
+
+    @property
+    def admin(self) -> "AdminReads | None":
+        """The responses below `/admin/cluster`; None if there are none."""
+
+
+class AdminReads(Protocol):
+    """The response bodies of the Go gateway's REST API (wire.md §3.1, §3.5 and §5)."""
+
+    def status(self, node: str) -> JsonObject:
+        """Return the nested status of wire.md §3.1."""
+
+    def peers(self, node: str) -> list[JsonObject]:
+        """Return id, address and state of the other members."""
+
+    def latency(self, node: str) -> JsonObject:
+        """Return an object with the keys `aggregated`, `health_summary` and `peers`."""
+
+    def peer_latency(self, node: str, peer: str) -> PeerLatency | None:
+        """Return the latency to one peer; None if the node has never sent it a request."""
+
+    def uptime(self, node: str) -> UptimeStatistics:
+        """Return the uptime statistics."""
+
+    def uptime_history(self, node: str, max_events: int, max_sessions: int) -> JsonObject:
+        """Return the last events and sessions, oldest first. Both limits are at least 1."""
+
+    def snapshot(self, node: str) -> SnapshotStatistics:
+        """Return the snapshot statistics."""
+
+    def snapshot_history(self, node: str, max_events: int, max_snapshots: int) -> JsonObject:
+        """Return the last events, newest first, and the last snapshots, lowest index first.
+
+        Both limits are at least 1.
+        """
+
+    def metrics(self, node: str) -> MetricsTable:
+        """Return all custom metrics."""
+
+    def metric(self, node: str, name: str) -> Metric | None:
+        """Return one custom metric, a histogram with its last observations; None if it does not exist."""

@@ -1,0 +1,102 @@
+"""Health checks for probes (`/healthz` and `/readyz`, without a token) and metrics for Prometheus (`/metrics`)."""
+
+import asyncio
+from collections.abc import Callable, Collection
+from typing import TYPE_CHECKING, Final
+
+from aiohttp import hdrs, web
+
+from helios_gateway.accounts.auth import AuthService
+from helios_gateway.admission import http_protocol
+from helios_gateway.admission.access import AccessPolicy, authorize
+from helios_gateway.backend import ClusterBackend
+from helios_gateway.metrics import Gauges, Metrics
+
+if TYPE_CHECKING:
+    from helios_gateway.http.prometheus import Exposition
+
+HEALTH_PATH: Final = "/healthz"
+READY_PATH: Final = "/readyz"
+METRICS_PATH: Final = "/metrics"
+PROBE_PATHS: Final = frozenset({HEALTH_PATH, READY_PATH})
+"""Allowed under any host name, because a probe may use any. The responses contain nothing confidential."""
+STALL_TIMEOUT_S: Final = 2.0
+"""If the cluster's time has not advanced for this long, the gateway is not healthy."""
+
+
+class GatewayHealth:
+    """The health of the gateway. `is_draining` and `has_failed` are set from outside."""
+
+    def __init__(self, clusters: Collection[ClusterBackend]) -> None:
+        self._clusters = clusters
+        self.is_draining = False
+        self.has_failed = False
+
+    def is_alive(self) -> bool:
+        """Return whether the time of all clusters advances, or is paused on request. Call it from the event loop."""
+        last_tick_s = min(cluster.last_tick_s for cluster in self._clusters)
+        return not self.has_failed and asyncio.get_running_loop().time() - last_tick_s <= STALL_TIMEOUT_S
+
+    def not_ready_reason(self) -> str:
+        """Return why the gateway does not accept new clients, or "" if it does."""
+        if self.is_draining:
+            return "The gateway is stopping"
+        if not self.is_alive():
+            return "The cluster is stalled"
+        for cluster in self._clusters:
+            # A gateway that watches a real cluster is needed most when all nodes are down.
+            if not cluster.observations_protocol and not any(map(cluster.is_running, cluster.members())):
+                return "No node of the cluster is running"
+        return ""
+
+
+class HealthRoutes:
+    """The routes for health checks and metrics. `gauges` returns the current values for `/metrics`.
+
+    A request to `/metrics` from another machine needs the token of any user.
+    """
+
+    def __init__(
+        self,
+        health: GatewayHealth,
+        auth: AuthService,
+        access: AccessPolicy,
+        metrics: Metrics,
+        gauges: Callable[[], Gauges],
+    ) -> None:
+        self._health = health
+        self._auth = auth
+        self._access = access
+        self._metrics = metrics
+        self._gauges = gauges
+        self._exposition: Exposition | None = None
+
+    @property
+    def is_draining(self) -> bool:
+        """Whether new clients are rejected because the gateway is stopping."""
+        return self._health.is_draining
+
+    def add_to(self, router: web.UrlDispatcher) -> None:
+        """Register the routes."""
+        router.add_get(HEALTH_PATH, self._live)
+        router.add_get(READY_PATH, self._ready)
+        router.add_get(METRICS_PATH, self._get_metrics)
+
+    async def _live(self, _request: web.Request) -> web.StreamResponse:
+        return http_protocol.text(200, "ok")
+
+    async def _ready(self, _request: web.Request) -> web.StreamResponse:
+        reason = self._health.not_ready_reason()
+        return http_protocol.text(503, reason) if reason else http_protocol.text(200, "ready")
+
+    async def _get_metrics(self, request: web.Request) -> web.StreamResponse:
+        if not self._access.is_local(request):
+            claims = authorize(request, self._auth, lambda _anyone: True)
+            if isinstance(claims, web.Response):
+                return claims
+        if self._exposition is None:
+            from helios_gateway.http.prometheus import Exposition  # noqa: PLC0415 - slow, and rarely needed
+
+            self._exposition = Exposition(self._metrics, self._gauges)
+        body, content_type = self._exposition.text(request.headers.get(hdrs.ACCEPT, ""))
+        return web.Response(body=body, headers={hdrs.CONTENT_TYPE: content_type})

@@ -1,0 +1,450 @@
+"""The OpenAPI 3.1 document of the HTTP API, created from the types of the request and response bodies.
+
+The protocol has no types for responses that our own client does not read (wire.md §5), so they are declared here.
+"""
+
+import re
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+from http import HTTPStatus
+from typing import Any, Final
+
+import msgspec
+from msgspec import Struct
+
+from helios_desktop.core.model.messages import (
+    HealthSummary,
+    Metric,
+    MetricsTable,
+    PeerLatency,
+    SnapshotStatistics,
+    Stats,
+    StatusClusterHealth,
+    StatusIndices,
+    StatusLeader,
+    StatusNode,
+    StatusPeer,
+    UptimeHistory,
+    UptimeStatistics,
+)
+from helios_desktop.core.sources.helios.rest import (
+    LOGIN_PATHS,
+    RECORDING_PATH,
+    REFRESH_PATH,
+    SOCKET_PATH,
+    LoginAnswer,
+    LoginRequest,
+    RefreshRequest,
+)
+from helios_gateway.demo.simulation.faults import Fault
+from helios_gateway.http.health import HEALTH_PATH, METRICS_PATH, READY_PATH
+from helios_gateway.http.rest import CLUSTERS_PATH, FAULTS_PATH, LOGOUT_PATHS, REVOKE_PATH, RevokeRequest
+
+Schema = dict[str, Any]
+REFERENCE: Final = "#/components/schemas/{name}"
+_INTERNAL_REFERENCE: Final = re.compile(r" ?\(wire\.md[^)]*\)|; wire\.md[^)]*")
+_NULL: Final[Schema] = {"type": "null"}
+OPENAPI_PATH: Final = "/openapi.json"
+ASYNCAPI_PATH: Final = "/asyncapi.json"
+_NODE_PARAMETER: Final = {"node": "The node to query; by default the node of this port."}
+_TOKEN_ERRORS: Final = {401: "The token is missing or invalid", 403: "The role does not allow this"}
+_BODY_ERRORS: Final = {
+    400: "The body is invalid",
+    408: "The body did not arrive in time",
+    413: "The body is too large",
+    415: "The body is compressed",
+}
+_GET_ERRORS: Final = {**_TOKEN_ERRORS, 404: "Node not found", 503: "The node is stopped"}
+_RATE_LIMITED: Final = {429: "Rate limit exceeded: wait as long as Retry-After says"}
+_LIMIT: Final = "Maximum number of"
+_DESCRIPTION: Final = """\
+Log in, then open the WebSocket at /ws/cluster, whose messages /asyncapi.json describes. Errors are plain text. Those
+with 429 have a Retry-After header, in seconds. Every request can also get 403 if its Host or Origin is not allowed, and
+405 for another method."""
+
+
+def components_of(kinds: Iterable[Any]) -> dict[str, Schema]:
+    """Return the schemas of the given types, and of all types that they contain, by name."""
+    _, components = msgspec.json.schema_components(tuple(kinds), ref_template=REFERENCE)
+    return {name: _schema_as_sent(schema) for name, schema in components.items()}
+
+
+def schema_of(kind: Any) -> Schema:
+    """Return the schema of a type for the place where it is used. `components_of` must include the type as well."""
+    (schema,), _ = msgspec.json.schema_components((kind,), ref_template=REFERENCE)
+    return schema
+
+
+def reference(name: str) -> Schema:
+    """Return a reference to the schema with this name."""
+    return {"$ref": REFERENCE.format(name=name)}
+
+
+def _schema_as_sent(schema: Schema) -> Schema:
+    properties = {
+        name: _without_null(property_schema) for name, property_schema in schema.get("properties", {}).items()
+    }
+    described = {"description": _public_description(schema["description"])} if "description" in schema else {}
+    return {**schema, **described, "properties": properties} if properties else {**schema, **described}
+
+
+def _without_null(schema: Schema) -> Schema:
+    """Remove null from a property. The types of the protocol use None for "unknown", and such a field is never sent."""
+    if schema.get("default", "") is not None:
+        # msgspec leaves the default as a tuple, which validators do not accept as an array.
+        return {**schema, "default": []} if schema.get("default") == () else schema
+    kinds = [kind for kind in schema["anyOf"] if kind != _NULL]
+    return kinds[0] if len(kinds) == 1 else {"anyOf": kinds}
+
+
+def _public_description(docstring: str) -> str:
+    """Remove references to notes that are not published."""
+    return " ".join(_INTERNAL_REFERENCE.sub("", docstring).split())
+
+
+class OkResponse(Struct, frozen=True):
+    """The request succeeded."""
+
+    ok: bool
+
+
+class RevokeResponse(Struct, frozen=True):
+    """The request succeeded, and revoked `logins` logins."""
+
+    ok: bool
+    logins: int
+
+
+class FaultErrorResponse(Struct, frozen=True):
+    """The fault could not be injected. `field` is the invalid field, "" for the whole body; `error` is the reason."""
+
+    ok: bool
+    field: str
+    error: str
+
+
+class NamedCluster(Struct, frozen=True):
+    """A cluster. `path` comes before its paths in this document."""
+
+    name: str
+    path: str
+
+
+class ClusterNames(Struct, frozen=True):
+    """All clusters of the gateway."""
+
+    clusters: tuple[NamedCluster, ...]
+
+
+class ConstantResponse(Struct, frozen=True):
+    """The constant response of the Go gateway."""
+
+    message: str
+
+
+class NodeStatus(Struct, frozen=True, omit_defaults=True):
+    """One node's view of the cluster, in the nested form of the Go gateway. `uptime` is a Go duration."""
+
+    node: StatusNode
+    leader: StatusLeader
+    indices: StatusIndices
+    peers: tuple[StatusPeer, ...]
+    sessions: dict[str, Any]
+    tls: dict[str, Any]
+    uptime: str
+    uptime_stats: UptimeStatistics
+    snapshot: SnapshotStatistics
+    custom_metrics: MetricsTable
+    cluster_health: StatusClusterHealth | None = None
+
+
+class Peer(Struct, frozen=True):
+    """Another member. `state` is always "Active"."""
+
+    id: str
+    address: str
+    state: str
+
+
+class Peers(Struct, frozen=True):
+    """The other members."""
+
+    peers: tuple[Peer, ...]
+
+
+class LatencyReport(Struct, frozen=True):
+    """Latency of the node's RPCs: in total, and per peer."""
+
+    aggregated: Stats
+    health_summary: HealthSummary
+    peers: dict[str, PeerLatency]
+
+
+class SnapshotEventSchema(Struct, frozen=True, omit_defaults=True):
+    """A snapshot that was taken, received or restored, or a failed attempt."""
+
+    timestamp: str
+    type: str
+    snapshot_id: str
+    index: int
+    term: int
+    size: int
+    duration_ms: int
+    success: bool
+    error_message: str | None = None
+    from_peer: str | None = None
+    entries_compacted: int | None = None
+
+
+class SnapshotMetaSchema(Struct, frozen=True):
+    """A snapshot. Sizes are in bytes, durations in nanoseconds."""
+
+    id: str
+    index: int
+    term: int
+    size: int
+    created_at: str
+    creation_duration: int
+    last_restored_at: str | None
+    restore_duration: int
+    node_id: str
+    is_from_peer: bool
+    peer_count: int
+    peers: tuple[str, ...]
+    entries_compacted: int
+
+
+class SnapshotHistory(Struct, frozen=True):
+    """Events, newest first; snapshots, lowest index first; and the total number of each."""
+
+    node_id: str
+    events: tuple[SnapshotEventSchema, ...]
+    snapshots: tuple[SnapshotMetaSchema, ...]
+    total_events: int
+    total_snapshots: int
+
+
+@dataclass(frozen=True, slots=True)
+class Operation:
+    """One operation, available at each of its paths.
+
+    responses:   the types of a successful response, any of them; str is plain text
+    security:    the accepted kinds of authorization; none if the operation is public
+    query:       the query parameters and their descriptions
+    errors:      the error statuses and their descriptions; the body is plain text, unless `error_types` has a type
+    """
+
+    paths: tuple[str, ...]
+    method: str
+    summary: str
+    responses: tuple[Any, ...] = (str,)
+    body: Any = None
+    security: tuple[str, ...] = ("bearer",)
+    query: Mapping[str, str] = field(default_factory=dict)
+    errors: Mapping[int, str] = field(default_factory=dict)
+    error_types: Mapping[int, Any] = field(default_factory=dict)
+    status: int = 200
+
+
+def _get(path: str, summary: str, *responses: Any, **query: str) -> Operation:
+    not_found = f"{_GET_ERRORS[404]}, peer or metric" if query.keys() & {"peer_id", "name"} else _GET_ERRORS[404]
+    return Operation(
+        (path,), "get", summary, responses, query={**_NODE_PARAMETER, **query}, errors={**_GET_ERRORS, 404: not_found}
+    )
+
+
+OPERATIONS: Final = (
+    Operation(
+        LOGIN_PATHS,
+        "post",
+        "Log in with a username and password",
+        (LoginAnswer,),
+        LoginRequest,
+        (),
+        errors={**_BODY_ERRORS, **_RATE_LIMITED, 401: "Wrong username or password", 503: "Too many concurrent logins"},
+    ),
+    Operation(
+        (REFRESH_PATH,),
+        "post",
+        "Exchange a refresh token, which can be used once, for new tokens",
+        (LoginAnswer,),
+        RefreshRequest,
+        (),
+        errors={**_BODY_ERRORS, 401: "The refresh token is unknown, used or expired"},
+    ),
+    Operation(
+        LOGOUT_PATHS,
+        "post",
+        "Log out: revoke the tokens of this login, and close its sockets within a second",
+        (OkResponse,),
+        errors={401: _TOKEN_ERRORS[401]},
+    ),
+    Operation(
+        (REVOKE_PATH,),
+        "post",
+        "Revoke all logins of one user or of all users; requires the admin role",
+        (RevokeResponse,),
+        RevokeRequest,
+        errors={**_TOKEN_ERRORS, **_BODY_ERRORS},
+    ),
+    Operation(
+        (SOCKET_PATH,),
+        "get",
+        "Open the WebSocket that /asyncapi.json describes",
+        (),
+        security=("bearer", "query"),
+        query={**_NODE_PARAMETER, "since": "BOOT:SEQ of the last message received, to get the missed messages first."},
+        errors={
+            **_TOKEN_ERRORS,
+            **_RATE_LIMITED,
+            400: "The request is not a WebSocket handshake, or `since` is not BOOT:SEQ",
+            404: _GET_ERRORS[404],
+            503: "All sockets are in use, or the gateway is stopping",
+        },
+        status=101,
+    ),
+    Operation(
+        (CLUSTERS_PATH,), "get", "The clusters, with the prefix of their paths", (ClusterNames,), errors=_TOKEN_ERRORS
+    ),
+    Operation(
+        (RECORDING_PATH,),
+        "get",
+        "What was recorded of a real cluster in a time range, as a .helios file",
+        (),
+        query={"since": "Start, in nanoseconds since the epoch.", "until": "End, at most an hour later."},
+        errors={
+            **_TOKEN_ERRORS,
+            204: "Nothing was recorded in this time",
+            400: "The time range is missing or invalid",
+            500: "The recording cannot be read",
+            503: "Another part is being created",
+        },
+    ),
+    _get("/admin/cluster/status", "The node's view of the cluster", NodeStatus),
+    _get("/admin/cluster/peers", "The other members", Peers),
+    _get(
+        "/admin/cluster/latency",
+        "Latency of the RPCs that the node sends",
+        LatencyReport,
+        PeerLatency,
+        peer_id="Return only this peer.",
+    ),
+    _get("/admin/cluster/uptime", "The node's uptime statistics", UptimeStatistics),
+    _get(
+        "/admin/cluster/uptime/history",
+        "Starts, stops and other events, and sessions between them",
+        UptimeHistory,
+        max_events=f"{_LIMIT} events: 100 by default, 1000 at most.",
+        max_sessions=f"{_LIMIT} sessions: 50 by default, 1000 at most.",
+    ),
+    _get("/admin/cluster/snapshot", "Statistics of the node's snapshots", SnapshotStatistics),
+    _get(
+        "/admin/cluster/snapshot/history",
+        "The node's snapshots, and their events",
+        SnapshotHistory,
+        events=f"{_LIMIT} events: 100 by default, 1000 at most.",
+        snapshots=f"{_LIMIT} snapshots: 10 by default, 100 at most.",
+    ),
+    _get("/admin/cluster/metrics", "The custom metrics", MetricsTable, Metric, name="Return only this metric."),
+    _get("/admin/metrics", "The constant response of the Go gateway; for metrics use /metrics", ConstantResponse),
+    Operation(
+        (FAULTS_PATH,),
+        "post",
+        "Inject a fault into the simulated cluster; only from this machine",
+        (OkResponse,),
+        Fault,
+        errors={**_TOKEN_ERRORS, **_BODY_ERRORS},
+        error_types={400: FaultErrorResponse},
+    ),
+    Operation((HEALTH_PATH,), "get", "Liveness probe", security=()),
+    Operation(
+        (READY_PATH,),
+        "get",
+        "Readiness probe",
+        security=(),
+        errors={503: "The gateway is stopping, or the cluster is stalled"},
+    ),
+    Operation(
+        (METRICS_PATH,),
+        "get",
+        "Metrics for Prometheus; needs no token on this machine",
+        errors={401: _TOKEN_ERRORS[401]},
+    ),
+    Operation((OPENAPI_PATH,), "get", "This document", (dict[str, Any],), security=()),
+    Operation((ASYNCAPI_PATH,), "get", "The AsyncAPI document of the WebSocket", (dict[str, Any],), security=()),
+)
+"""In the order in which a client needs them."""
+
+
+def openapi_document(version: str) -> dict[str, Any]:
+    """Return the document with all paths. Its server is the one that it was loaded from."""
+    return {
+        "openapi": "3.1.0",
+        "info": {"title": "Helios gateway", "version": version, "description": _DESCRIPTION},
+        "servers": [{"url": "/"}],
+        "paths": {
+            path: {operation.method: _operation_object(path, operation)}
+            for operation in OPERATIONS
+            for path in operation.paths
+        },
+        "components": {
+            "schemas": components_of(_types()),
+            "securitySchemes": {
+                "bearer": {"type": "http", "scheme": "bearer", "bearerFormat": "JWT"},
+                "query": {
+                    "type": "apiKey",
+                    "in": "query",
+                    "name": "token",
+                    "description": "Only for the WebSocket, because browsers cannot set the header there.",
+                },
+            },
+        },
+    }
+
+
+def _types() -> Iterable[Any]:
+    for operation in OPERATIONS:
+        yield from operation.responses
+        yield from operation.error_types.values()
+        if operation.body is not None:
+            yield operation.body
+
+
+def _operation_object(path: str, operation: Operation) -> dict[str, Any]:
+    result: dict[str, Any] = {
+        "operationId": f"{operation.method}{path.replace('/', '_').replace('.', '_')}",
+        "summary": operation.summary,
+        "security": [{scheme: []} for scheme in operation.security],
+        "parameters": [
+            {"name": name, "in": "query", "description": meaning, "schema": {"type": "string"}}
+            for name, meaning in operation.query.items()
+        ],
+        "responses": {str(operation.status): _success_response(operation)}
+        | {str(code): _error_response(operation, code) for code in sorted(operation.errors)},
+    }
+    if operation.body is not None:
+        result["requestBody"] = {"required": True, "content": _json(schema_of(operation.body))}
+    return result
+
+
+def _success_response(operation: Operation) -> dict[str, Any]:
+    response: dict[str, Any] = {"description": HTTPStatus(operation.status).phrase}
+    if not operation.responses:
+        return response
+    if operation.responses == (str,):
+        return {**response, "content": {"text/plain": {"schema": {"type": "string"}}}}
+    schemas = [schema_of(kind) for kind in operation.responses]
+    return {**response, "content": _json(schemas[0] if len(schemas) == 1 else {"anyOf": schemas})}
+
+
+def _error_response(operation: Operation, code: int) -> dict[str, Any]:
+    shape = operation.error_types.get(code)
+    content = {"text/plain": {"schema": {"type": "string"}}} if shape is None else _json(schema_of(shape))
+    response: dict[str, Any] = {"description": operation.errors[code], "content": content}
+    if code == HTTPStatus.TOO_MANY_REQUESTS:
+        response["headers"] = {"Retry-After": {"description": "In seconds.", "schema": {"type": "integer"}}}
+    return response
+
+
+def _json(schema: Schema) -> dict[str, Any]:
+    return {"application/json": {"schema": schema}}

@@ -1,0 +1,64 @@
+"""The web page at `/`, for those who do not have the desktop app: plain files without a build step."""
+
+from collections.abc import Mapping
+from importlib.resources import files
+from typing import Final
+
+from aiohttp import hdrs, web
+from aiohttp.typedefs import Handler
+
+from helios_gateway.accounts.auth import AuthService
+from helios_gateway.admission import http_protocol
+from helios_gateway.admission.access import AccessPolicy, authorize
+from helios_gateway.http.rest import CLUSTERS_PATH
+
+PAGE_FILES: Final = {
+    "/": ("page/index.html", "text/html"),
+    "/page/page.css": ("page/page.css", "text/css"),
+    "/page/page.js": ("page/page.js", "text/javascript"),
+    "/page/icon.svg": ("icons/helios.svg", "image/svg+xml"),
+}
+_HEADERS: Final = {
+    # Nothing from other servers, and no code or style within the page.
+    "Content-Security-Policy": (
+        "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; "
+        "base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+    ),
+    "Referrer-Policy": "no-referrer",
+    "X-Content-Type-Options": "nosniff",
+    hdrs.CACHE_CONTROL: "no-cache",
+}
+
+
+class PageRoutes:
+    """The page, which everyone can load, and the list of clusters, for those who can watch them.
+
+    paths: the prefix of each cluster's paths, by its name
+    """
+
+    def __init__(self, auth: AuthService, access: AccessPolicy, paths: Mapping[str, str]) -> None:
+        self._auth = auth
+        self._access = access
+        self._clusters = [{"name": name or "Demo", "path": path} for name, path in paths.items()]
+
+    def add_to(self, router: web.UrlDispatcher) -> None:
+        """Register the routes."""
+        resources = files("helios_resources")
+        for path, (name, content_type) in PAGE_FILES.items():
+            router.add_get(path, _file_handler(resources.joinpath(name).read_bytes(), content_type))
+        router.add_route("*", CLUSTERS_PATH, self._list_clusters)
+
+    async def _list_clusters(self, request: web.Request) -> web.StreamResponse:
+        claims = authorize(request, self._auth, self._access.can_watch)
+        if isinstance(claims, web.Response):
+            return claims
+        if request.method != "GET":
+            return http_protocol.text(405, "Method not allowed")
+        return http_protocol.json({"clusters": self._clusters})
+
+
+def _file_handler(body: bytes, content_type: str) -> Handler:
+    async def handle(_request: web.Request) -> web.StreamResponse:
+        return web.Response(body=body, content_type=content_type, charset="utf-8", headers=_HEADERS)
+
+    return handle

@@ -1,0 +1,353 @@
+"""The REST API: logins (wire.md §1), the Go gateway's reads under `/admin` (wire.md §5), and fault injection."""
+
+import asyncio
+import logging
+import os
+import re
+import tempfile
+from collections.abc import Callable
+from contextlib import suppress
+from pathlib import Path
+from typing import Any, Final, TypeVar
+
+import msgspec
+from aiohttp import hdrs, web
+
+from helios_desktop.core.model.messages import Malformed
+from helios_desktop.core.sources.helios.codec import UNREADABLE, decode_as
+from helios_desktop.core.sources.helios.rest import (
+    LOGIN_PATHS,
+    MAX_RECORDING_NS,
+    RECORDING_PATH,
+    REFRESH_PATH,
+    LoginAnswer,
+    LoginRequest,
+    RefreshRequest,
+)
+from helios_gateway.accounts.accounts import LoginFailure
+from helios_gateway.accounts.auth import AuthService
+from helios_gateway.admission import http_protocol
+from helios_gateway.admission.access import AccessPolicy, authorize, require_admin
+from helios_gateway.admission.connections import ClientLimits
+from helios_gateway.backend import AdminReads, ClusterBackend
+from helios_gateway.demo.simulated import SimulatedCluster
+from helios_gateway.demo.simulation.faults import Fault, FaultError
+
+LOGOUT_PATHS: Final = ("/api/v1/auth/logout", "/api/auth/logout")
+REVOKE_PATH: Final = "/api/admin/revoke"
+CLUSTERS_PATH: Final = "/api/clusters"
+_MAX_CHUNKS: Final = 256
+"""Parsing a chunk of one byte takes as long as parsing a large one."""
+T = TypeVar("T")
+_log = logging.getLogger(__name__)
+FAULTS_PATH: Final = "/api/demo/faults"
+_decode = msgspec.json.Decoder(Fault).decode
+_MAX_ERROR_LENGTH: Final = 200
+_ERROR_PATH: Final = re.compile(r" - at `\$\.?([^`]*)`\Z")
+_MISSING_FIELD: Final = re.compile(r"missing required field `([^`]+)`")
+_UNKNOWN_FIELD: Final = re.compile(r"contains unknown field `([^`]+)`")
+_Read = Callable[[web.Request, str], Any]
+_TIME: Final = re.compile(r"[0-9]{1,19}", re.ASCII)
+_CHUNK_BYTES: Final = 64 * 1024
+_MAX_EVENTS: Final = 1000
+_MAX_SNAPSHOTS: Final = 100
+
+
+class RevokeRequest(msgspec.Struct, frozen=True, gc=False, forbid_unknown_fields=True):
+    """Revoke the logins of one user, or of all users. Exactly one field must be set."""
+
+    username: str | None = None
+    all: bool = False
+
+
+class LoginRoutes:
+    """The routes for login, refresh, logout and revocation.
+
+    A logout ends only its own login; revocation is for admins.
+    """
+
+    def __init__(self, auth: AuthService, access: AccessPolicy, client_limits: ClientLimits) -> None:
+        self._auth = auth
+        self._access = access
+        self._login_throttle = client_limits.login_throttle
+        self._body_s = client_limits.limits.body_s
+
+    def add_to(self, router: web.UrlDispatcher) -> None:
+        """Register the routes. Login and logout have the documented path and that of the Go gateway."""
+        for path in LOGIN_PATHS:
+            router.add_route("*", path, self._log_in)
+        router.add_route("*", REFRESH_PATH, self._refresh)
+        for path in LOGOUT_PATHS:
+            router.add_route("*", path, self._log_out)
+        router.add_route("*", REVOKE_PATH, self._revoke)
+
+    async def _log_in(self, request: web.Request) -> web.StreamResponse:
+        credentials = await self._read(request, LoginRequest)
+        if isinstance(credentials, web.Response):
+            return credentials
+        response = await self._login_throttle.attempt(
+            credentials.username,
+            self._access.address(request),
+            lambda: self._auth.log_in(credentials.username, credentials.password),
+        )
+        match response:
+            case web.Response():
+                return response
+            case LoginFailure.BUSY:
+                return http_protocol.retry_later(503, "The accounts are temporarily unavailable", 1.0)
+            case LoginFailure():
+                return http_protocol.text(401, "Invalid credentials")
+            case LoginAnswer():
+                return http_protocol.json(response)
+
+    async def _refresh(self, request: web.Request) -> web.StreamResponse:
+        body = await self._read(request, RefreshRequest)
+        if isinstance(body, web.Response):
+            return body
+        response = self._auth.refresh(body.refresh_token)
+        return http_protocol.text(401, "Invalid token") if response is None else http_protocol.json(response)
+
+    async def _log_out(self, request: web.Request) -> web.StreamResponse:
+        # Only for login and logout, the Go gateway checks the method before the token (wire.md §1).
+        if request.method != "POST":
+            return http_protocol.text(405, "Method not allowed")
+        claims = authorize(request, self._auth, lambda _anyone: True)
+        if isinstance(claims, web.Response):
+            return claims
+        self._auth.log_out(claims.sid)
+        return http_protocol.json({"ok": True})
+
+    async def _revoke(self, request: web.Request) -> web.StreamResponse:
+        claims = require_admin(request, self._auth)
+        if isinstance(claims, web.Response):
+            return claims
+        if request.method != "POST":
+            return http_protocol.text(405, "Method not allowed")
+        match decode_as(RevokeRequest, await read_body(request, self._body_s)):
+            case RevokeRequest(username=None, all=True):
+                ended = self._auth.revoke_all()
+            case RevokeRequest(username=str() as username, all=False):
+                ended = self._auth.revoke_user(username)
+            case _:
+                return http_protocol.text(400, 'Invalid request: send {"username": …} or {"all": true}')
+        _log.info("%s revoked %d logins", claims.username, ended)
+        return http_protocol.json({"ok": True, "logins": ended})
+
+    async def _read(self, request: web.Request, body_type: type[T]) -> T | web.Response:
+        if request.method != "POST":
+            return http_protocol.text(405, "Method not allowed")
+        body = decode_as(body_type, await read_body(request, self._body_s))
+        return http_protocol.text(400, "Invalid request") if isinstance(body, Malformed) else body
+
+
+async def read_body(request: web.Request, within_s: float) -> bytes:
+    """Return the body of a request.
+
+    The client gets 408 if the body does not arrive in time, 413 if it is too large or has too many chunks, and 400 if
+    it is not valid. These responses close the connection.
+    """
+    body, chunks = bytearray(), 0
+    try:
+        async with asyncio.timeout(within_s):
+            async for chunk, _is_end in request.content.iter_chunks():
+                body += chunk
+                chunks += 1
+                if len(body) > request.client_max_size or chunks > _MAX_CHUNKS:
+                    raise web.HTTPRequestEntityTooLarge(request.client_max_size, len(body))
+            return bytes(body)
+    except TimeoutError:
+        raise web.HTTPRequestTimeout from None
+    except (web.RequestPayloadError, ConnectionError):
+        # The body does not match its Content-Encoding, or the client has disconnected.
+        raise web.HTTPBadRequest from None
+
+
+class FaultRoutes:
+    """The route for fault injection, for admins on this machine. Errors are `{"ok":false,"field":…,"error":…}`."""
+
+    def __init__(self, cluster: SimulatedCluster, auth: AuthService, access: AccessPolicy, body_s: float) -> None:
+        self._cluster = cluster
+        self._auth = auth
+        self._access = access
+        self._body_s = body_s
+
+    def add_to(self, router: web.UrlDispatcher) -> None:
+        """Register the route."""
+        router.add_route("*", FAULTS_PATH, self._apply)
+
+    async def _apply(self, request: web.Request) -> web.StreamResponse:
+        claims = require_admin(request, self._auth)
+        if isinstance(claims, web.Response):
+            return claims
+        if not self._access.is_local(request):
+            return http_protocol.text(403, "Forbidden")
+        if request.method != "POST":
+            return http_protocol.text(405, "Method not allowed")
+        raw = await read_body(request, self._body_s)
+        try:
+            fault: Any = _decode(raw)
+        except UNREADABLE as error:
+            return _fault_error(*_field_and_reason(str(error)))
+        try:
+            await self._cluster.apply(fault)
+        except FaultError as error:
+            return _fault_error(error.field, error.reason)
+        return http_protocol.json({"ok": True})
+
+
+def _fault_error(field: str, reason: str) -> web.Response:
+    sentence = f"{field}: {reason}" if field else reason
+    # The message may quote the request.
+    text = sentence if len(sentence) <= _MAX_ERROR_LENGTH else sentence[: _MAX_ERROR_LENGTH - 1] + "…"
+    return http_protocol.json({"ok": False, "field": field, "error": text}, status=400)
+
+
+def _field_and_reason(text: str) -> tuple[str, str]:
+    """Split an error message of msgspec into the invalid field, "" for the whole body, and the reason."""
+    missing = _MISSING_FIELD.search(text)
+    if missing is not None:
+        return missing[1], "is missing"
+    unknown = _UNKNOWN_FIELD.search(text)
+    if unknown is not None:
+        # If unknown fields were ignored, a misspelled "oneway" would cut both directions and still report success.
+        return unknown[1], "unknown field for this fault"
+    path = _ERROR_PATH.search(text)
+    if path is None or not path[1]:
+        return "", f"invalid fault: {text}"
+    # "nodes[...]" means the field `nodes`.
+    return path[1].partition("[")[0], text[: path.start()]
+
+
+class RecordingRoute:
+    """The route for parts of the recording of a real cluster, for everyone who can watch it.
+
+    Creating a part takes the processor for a moment, so there is one at a time.
+    """
+
+    def __init__(self, cluster: ClusterBackend, auth: AuthService, access: AccessPolicy, turn: asyncio.Lock) -> None:
+        self._cluster = cluster
+        self._auth = auth
+        self._access = access
+        self._turn = turn
+
+    def add_to(self, router: web.UrlDispatcher) -> None:
+        """Register the route."""
+        router.add_route("*", RECORDING_PATH, self._send)
+
+    async def _send(self, request: web.Request) -> web.StreamResponse:
+        claims = authorize(request, self._auth, self._access.can_watch)
+        if isinstance(claims, web.Response):
+            return claims
+        if request.method != "GET":
+            return http_protocol.text(405, "Method not allowed")
+        times = [request.query.get(name, "") for name in ("since", "until")]
+        since_ns, until_ns = (int(text) if _TIME.fullmatch(text) else 0 for text in times)
+        if not 0 < until_ns - since_ns <= MAX_RECORDING_NS:
+            return http_protocol.text(400, "since and until must be nanoseconds since the epoch, at most an hour apart")
+        if self._turn.locked():
+            return http_protocol.retry_later(503, "Another part of a recording is being created", 1.0)
+        with tempfile.TemporaryDirectory(prefix="helios-gateway-") as folder:
+            target = Path(folder) / "part.helios"
+            async with self._turn:
+                try:
+                    has_data = await self._cluster.write_recording(target, since_ns, until_ns)
+                except OSError as error:
+                    _log.error("a part of the recording cannot be sent: %s", error)
+                    return http_protocol.text(500, "The recording cannot be read")
+            if not has_data:
+                return web.Response(status=204)
+            return await _send_file(request, target)
+
+
+async def _send_file(request: web.Request, path: Path) -> web.StreamResponse:
+    """Send the whole file, which can be deleted afterwards. The client may disconnect meanwhile."""
+    response = web.StreamResponse(headers={hdrs.CONTENT_TYPE: "application/vnd.sqlite3"})
+    with path.open("rb") as file, suppress(ConnectionError):
+        response.content_length = os.fstat(file.fileno()).st_size
+        await response.prepare(request)
+        while chunk := file.read(_CHUNK_BYTES):
+            await response.write(chunk)
+        await response.write_eof()
+    return response
+
+
+class AdminRoutes:
+    """The routes under `/admin`. Requests without `?node=` get the data of `node`; if it is "", of the main node."""
+
+    def __init__(
+        self, cluster: ClusterBackend, admin: AdminReads, auth: AuthService, access: AccessPolicy, node: str
+    ) -> None:
+        self._cluster = cluster
+        self._admin = admin
+        self._auth = auth
+        self._access = access
+        self._node = node
+
+    def add_to(self, router: web.UrlDispatcher) -> None:
+        """Register the routes."""
+        reads: dict[str, _Read] = {
+            "/admin/cluster/status": lambda _, node: self._admin.status(node),
+            "/admin/cluster/peers": lambda _, node: {"peers": self._admin.peers(node)},
+            "/admin/cluster/latency": self._latency,
+            "/admin/cluster/uptime": lambda _, node: self._admin.uptime(node),
+            "/admin/cluster/uptime/history": self._uptime_history,
+            "/admin/cluster/snapshot": lambda _, node: self._admin.snapshot(node),
+            "/admin/cluster/snapshot/history": self._snapshot_history,
+            "/admin/cluster/metrics": self._metrics,
+            "/admin/metrics": lambda _, _node: {"message": "Metrics endpoint"},
+        }
+        for path, read in reads.items():
+            router.add_route("*", path, self._handler(read))
+
+    def _handler(self, read: _Read) -> Callable[[web.Request], Any]:
+        async def handle(request: web.Request) -> web.StreamResponse:
+            claims = authorize(request, self._auth, self._access.can_watch)
+            if isinstance(claims, web.Response):
+                return claims
+            node = request.query.get("node") or self._node or self._cluster.main_node()
+            if node not in self._cluster.members():
+                return http_protocol.text(404, f"Node not found: {node}")
+            if not self._cluster.is_running(node):
+                return http_protocol.text(503, f"Raft not enabled: {node} is stopped")
+            if request.method != "GET":
+                return http_protocol.text(405, "Method not allowed")
+            response = read(request, node)
+            return response if isinstance(response, web.Response) else http_protocol.json(response)
+
+        return handle
+
+    def _latency(self, request: web.Request, node: str) -> Any:
+        peer = request.query.get("peer_id")
+        if not peer:
+            return self._admin.latency(node)
+        response = self._admin.peer_latency(node, peer)
+        return http_protocol.text(404, f"Peer not found: {peer}") if response is None else response
+
+    def _uptime_history(self, request: web.Request, node: str) -> Any:
+        return self._admin.uptime_history(
+            node,
+            _count_parameter(request, "max_events", 100, _MAX_EVENTS),
+            _count_parameter(request, "max_sessions", 50, _MAX_EVENTS),
+        )
+
+    def _snapshot_history(self, request: web.Request, node: str) -> Any:
+        return self._admin.snapshot_history(
+            node,
+            _count_parameter(request, "events", 100, _MAX_EVENTS),
+            _count_parameter(request, "snapshots", 10, _MAX_SNAPSHOTS),
+        )
+
+    def _metrics(self, request: web.Request, node: str) -> Any:
+        name = request.query.get("name")
+        if not name:
+            return self._admin.metrics(node)
+        response = self._admin.metric(node, name)
+        return http_protocol.text(404, f"metric {name} not found") if response is None else response
+
+
+def _count_parameter(request: web.Request, name: str, default: int, most: int) -> int:
+    """Return the limit in the query. As in the Go gateway, an invalid value means the default."""
+    text = request.query.get(name, "")
+    if not (text.isascii() and text.isdigit() and len(text) < 10):
+        return default
+    return min(int(text), most) or default

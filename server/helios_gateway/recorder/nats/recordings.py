@@ -1,0 +1,105 @@
+"""Keeps the recordings of a cluster in the object store of NATS, for gateways that did not run at that time."""
+
+import asyncio
+import tempfile
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Final
+
+from nats.js.api import ObjectMeta, ObjectStoreConfig
+from nats.js.client import JetStreamContext
+from nats.js.errors import NotFoundError
+from nats.js.object_store import ObjectStore
+
+from helios_desktop.core.journal.recording import NothingRecordedError
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.recordings.saving import Maker, merge, save
+from helios_desktop.core.system.version import program_version
+
+HOUR_NS: Final = 3600 * NS
+KEPT_S: Final = 90 * 86_400.0
+_TRANSFER_S: Final = 60.0
+_HOURS: Final = 24
+"""How far back a gateway adds what is missing: as far as the stream goes."""
+
+
+class SharedRecordings:
+    """The recordings of one cluster, an hour each. All methods raise the errors of NATS, and OSError."""
+
+    def __init__(self, stream: JetStreamContext, name: str, copies: int = 1) -> None:
+        """`copies` is the number of servers that store each recording."""
+        self._stream = stream
+        self._name = name
+        self._copies = copies
+        self._stored: set[int] = set()
+        """The hours that this gateway has compared with its own recording."""
+
+    async def store(self, history: Path, now_ns: int) -> None:
+        """Store the complete hours of the last day that only this gateway has, or has more of."""
+        bucket = await self._bucket()
+        present = now_ns // HOUR_NS
+        for hour in range(present - _HOURS, present):
+            if hour in self._stored:
+                continue
+            with tempfile.TemporaryDirectory() as folder:
+                path = Path(folder, _name_of(hour))
+                try:
+                    saved = await asyncio.to_thread(
+                        save, history, path, _maker(now_ns), since_ns=hour * HOUR_NS, until_ns=(hour + 1) * HOUR_NS
+                    )
+                except NothingRecordedError:
+                    pass
+                else:
+                    # A gateway that was down has less of this hour than another one.
+                    if saved.observations > await _observations_of(bucket, path.name):
+                        meta = ObjectMeta(path.name, description=f"{saved.observations} observations")
+                        await bucket.put(path.name, await asyncio.to_thread(path.read_bytes), meta)
+            self._stored.add(hour)
+
+    async def find(self, since_ns: int, until_ns: int, target: Path) -> bool:
+        """Write what is stored of that time to a new file. Return False if that is nothing. Raises `RecordingError`."""
+        bucket = await self._bucket()
+        with tempfile.TemporaryDirectory() as folder:
+            paths = []
+            for hour in range(since_ns // HOUR_NS, (until_ns - 1) // HOUR_NS + 1):
+                path = Path(folder, _name_of(hour))
+                try:
+                    async with asyncio.timeout(_TRANSFER_S):
+                        data = (await bucket.get(path.name)).data
+                except NotFoundError:
+                    continue
+                await asyncio.to_thread(path.write_bytes, data or b"")
+                paths.append(path)
+            if not paths:
+                return False
+            merged, maker = Path(folder, "merged.helios"), _maker(until_ns)
+            await asyncio.to_thread(merge, paths, merged, maker)
+            try:
+                await asyncio.to_thread(save, merged, target, maker, since_ns=since_ns, until_ns=until_ns)
+            except NothingRecordedError:
+                return False
+        return True
+
+    async def _bucket(self) -> ObjectStore:
+        try:
+            return await self._stream.object_store(self._name)
+        except NotFoundError:
+            config = ObjectStoreConfig(ttl=KEPT_S, replicas=self._copies)
+            return await self._stream.create_object_store(self._name, config)
+
+
+async def _observations_of(bucket: ObjectStore, name: str) -> int:
+    try:
+        description = (await bucket.get_info(name)).description or ""
+    except NotFoundError:
+        return 0
+    count = description.partition(" ")[0]
+    return int(count) if count.isdecimal() else 0
+
+
+def _name_of(hour: int) -> str:
+    return f"{datetime.fromtimestamp(hour * 3600, UTC):%Y-%m-%dT%H}.helios"
+
+
+def _maker(now_ns: int) -> Maker:
+    return Maker(program_version(), now_ns)

@@ -1,0 +1,355 @@
+"""Watches and records real clusters for `helios-gateway`, which serves them to any number of clients."""
+
+import asyncio
+import dataclasses
+import logging
+import math
+import random
+import time
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
+from contextlib import asynccontextmanager, suppress
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final
+
+from msgspec.structs import replace
+
+from helios_desktop.cli.options import SourceOptions
+from helios_desktop.cli.output import CommandError
+from helios_desktop.cli.source import MissingLoginError, resolve_target
+from helios_desktop.core.cluster.health import is_state_old
+from helios_desktop.core.cluster.series import split_samples
+from helios_desktop.core.cluster.state import ObserverState, find_reporters
+from helios_desktop.core.config.cluster_config import ClusterConfig, limits_of
+from helios_desktop.core.config.saved_clusters import Profiles
+from helios_desktop.core.config.secrets import Secrets
+from helios_desktop.core.config.settings_file import SettingsFile
+from helios_desktop.core.journal.database import journal_folder
+from helios_desktop.core.journal.recording import NothingRecordedError, RecordingError
+from helios_desktop.core.journal.retention import RetentionLimits
+from helios_desktop.core.journal.writer import Checkpoint
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.messages import (
+    CustomMetrics,
+    Latency,
+    PeerChange,
+    ServerError,
+    Snapshot,
+    StateChange,
+    Status,
+    Uptime,
+)
+from helios_desktop.core.model.observation import Kind, Observation
+from helios_desktop.core.model.timestamps import NS, format_duration, format_timestamp
+from helios_desktop.core.monitor.alerting import notifying
+from helios_desktop.core.monitor.monitor import Monitor, internal_error
+from helios_desktop.core.monitor.recorded import watch
+from helios_desktop.core.monitor.relay import PROTOCOL
+from helios_desktop.core.recordings.saving import Maker, save
+from helios_desktop.core.system.tasks import keep_running
+from helios_desktop.core.system.version import program_version
+from helios_gateway.backend import (
+    ClusterBackend,
+    NodeEvent,
+    NodeRemoved,
+    NodeStarted,
+    NodeStopped,
+    Notice,
+    Observed,
+    SharedMessage,
+)
+from helios_gateway.config import ClusterSettings
+from helios_gateway.recorder.overview import Overview, WatchedSimulation
+from helios_gateway.service import SourceError, open_simulated
+
+if TYPE_CHECKING:
+    from helios_gateway.recorder.nats.stream import NatsAccess, SharedStream
+
+SAMPLES_NS: Final = 900 * NS
+"""How far the graphs of a new client go back; older values are in the history."""
+
+_log = logging.getLogger(__name__)
+
+
+@asynccontextmanager
+async def open_clusters(
+    settings: ClusterSettings, environment: Mapping[str, str]
+) -> AsyncIterator[Mapping[str, ClusterBackend]]:
+    """Return the clusters by name, or the simulated one if there are no sources. Raises `SourceError`.
+
+    While real clusters are served, they are recorded, and alerts are sent, as the settings of this user say.
+    """
+    if not settings.sources:
+        async with open_simulated(settings, WatchedSimulation) as simulated:
+            yield simulated
+        return
+    profiles, secrets = Profiles(), Secrets()
+    nats = await _find_nats(settings.nats, secrets) if settings.nats else None
+    clusters: dict[str, ClusterBackend] = {}
+    for source in settings.sources:
+        try:
+            target = await resolve_target(
+                SourceOptions(name=source), profiles=profiles, secrets=secrets, environment=environment, prompt=None
+            )
+        except MissingLoginError:
+            raise SourceError(
+                f"the login at {source} is incomplete: save the cluster with its username in profiles.toml, and its "
+                "password as the credential ID.password, or in HELIOS_PASSWORD"
+            ) from None
+        except CommandError as error:
+            raise SourceError(str(error)) from None
+        if target.name in clusters:
+            raise SourceError(f"two clusters are called {target.name}: save one of them under another name")
+        clusters[target.name] = ObservedCluster(target, SettingsFile(), nats)
+    yield clusters
+
+
+async def _find_nats(servers: str, secrets: Secrets) -> "NatsAccess":
+    try:
+        from helios_gateway.recorder.nats.stream import find_access  # noqa: PLC0415 - needs an extra
+    except ModuleNotFoundError:
+        raise SourceError(
+            "nats-py is missing: run pip install '.[nats]' in the project's folder, or leave out --nats"
+        ) from None
+    try:
+        return await find_access(servers, secrets)
+    except ValueError as error:
+        raise SourceError(str(error)) from None
+
+
+class ObservedCluster:
+    """Implements `ClusterBackend` for a real cluster, which is watched and recorded while `run` runs.
+
+    Clients of the documented API get the status of each node as it reports it itself, and the events that the monitor
+    received or inferred.
+    """
+
+    is_simulated = False
+    observations_protocol = PROTOCOL
+    admin = None
+
+    def __init__(self, target: ClusterConfig, settings: SettingsFile, nats: "NatsAccess | None" = None) -> None:
+        """With `nats`, all gateways of the cluster share what one of them observes."""
+        self.description = f"{target.name}: {', '.join(map(str, target.addresses))}"
+        self._target = target
+        self._overview = Overview(target.name, target.environment)
+        self._settings = settings
+        self._monitor: Monitor | None = None
+        self._listeners: list[Callable[[Notice], None]] = []
+        self._unsent: list[Observation] = []
+        self._members: tuple[str, ...] = ()
+        self._running: frozenset[str] = frozenset()
+        self._last_tick_s = math.inf
+        self._has_failed = False
+        self._stream: SharedStream | None = None
+        if nats is not None:
+            from helios_gateway.recorder.nats import stream as shared_stream  # noqa: PLC0415 - needs an extra
+
+            self._stream = shared_stream.SharedStream(nats, target, self._apply_shared)
+
+    async def run(self) -> None:
+        """Watch and record the cluster until cancelled. After an error, start again: other clusters continue."""
+        settings, mistakes = self._settings.read()
+        for mistake in mistakes:
+            _log.warning("%s, line %s: %s", self._settings.path, mistake.line, mistake.reason)
+        async with notifying(settings.alerts, lambda: self._stream is None or self._stream.is_holder) as alerting:
+
+            def follow(monitor: Monitor) -> None:
+                self._has_failed = False
+                alerting.follow(monitor)
+                self._follow(monitor)
+
+            relay = None if self._stream is None else self._stream.run
+            await keep_running(
+                lambda: watch(
+                    self._target, journal_folder(), time.time_ns, follow, _log.warning, self._limits, relay=relay
+                ),
+                f"watching {self._target.name}",
+                self._on_failure,
+            )
+
+    def _on_failure(self, error: Exception, pause_s: float) -> None:
+        """Show the error instead of the last state, which is no longer updated."""
+        self._has_failed, self._last_tick_s = True, math.inf
+        idle = Monitor(self._target, now_ns=time.time_ns, rng=random.SystemRandom())
+        idle.cut_off(self._target.name, internal_error(error, idle.now_ns(), pause_s))
+        self._follow(idle)
+        self._update_members()
+
+    @property
+    def last_tick_s(self) -> float:
+        """Return when the cluster was last alive. There are no ticks while another gateway takes over."""
+        return self._last_tick_s if self._stream is None or self._has_failed else self._stream.last_run_s
+
+    def members(self) -> tuple[str, ...]:
+        """Return the names of all members that are known."""
+        return self._members
+
+    def main_node(self) -> str:
+        """Return the leader; without one, a node that reports a status."""
+        leader = None if self._monitor is None else self._monitor.state.leader
+        running = (node for node in self._members if self.is_running(node))
+        return leader or next(running, next(iter(self._members), ""))
+
+    def is_running(self, node: str) -> bool:
+        """Return whether the node reports a status at present."""
+        # A shared stream reports its own silence, and what its gateways send must not depend on their clocks.
+        monitor = self._monitor if self._stream is None else None
+        is_stuck = monitor is not None and is_state_old(monitor.state, monitor.now_ns())
+        return node in self._running and not is_stuck
+
+    def listen(self, listener: Callable[[Notice], None]) -> None:
+        """Call `listener` with each notice."""
+        self._listeners.append(listener)
+
+    def status(self, node: str) -> Status | ServerError:
+        """Return the last status of the node, or since when there is none."""
+        if self._stream is not None and self._stream.problem:
+            return ServerError(self._stream.problem)
+        reporter = self._reporter(node)
+        report = None if reporter is None else reporter.report
+        if report is None or report.status is None:
+            return ServerError(f"{node} has not reported a status yet")
+        if not self.is_running(node):
+            return ServerError(f"no status from {node} since {format_timestamp(report.status.at_ns)}")
+        status = report.status.value
+        return Status(
+            node_id=node,
+            state=(status.state or "unknown").capitalize(),
+            term=status.term or 0,
+            commit_index=status.commit_index or 0,
+            last_applied=status.last_applied or 0,
+            leader=status.leader_id or "",
+            peers=tuple(member for member in self._members if member != node),
+            snapshot_last=status.snapshot_last,
+        )
+
+    def latency(self, node: str) -> Latency | None:
+        """Return the latency that the node reported last."""
+        reporter = self._reporter(node)
+        latency = None if reporter is None else reporter.report.latency
+        return latency.value if latency is not None and (latency.value.aggregated or latency.value.peers) else None
+
+    def uptime(self, node: str) -> Uptime | None:
+        """Return the uptime that the node reported last, and what has passed since."""
+        reporter = self._reporter(node)
+        uptime = None if reporter is None else reporter.report.uptime
+        if reporter is None or uptime is None or uptime.value.current_ns is None or self._monitor is None:
+            return None
+        current_ns = uptime.value.current_ns + self._monitor.state.now_ns - uptime.at_ns
+        return replace(uptime.value, current_uptime=format_duration(current_ns), statistics=None)
+
+    def checkpoint(self) -> Checkpoint | None:
+        """Return the state, and the latest samples of the graphs."""
+        if self._monitor is None:
+            return None
+        # What waits to be sent is part of the state already.
+        self._flush()
+        checkpoint = self._monitor.checkpoint()
+        since_ns = self._monitor.state.now_ns - SAMPLES_NS
+        return dataclasses.replace(checkpoint, samples=split_samples(checkpoint.samples, since_ns)[1])
+
+    def overview(self) -> dict[str, Any] | None:
+        """Return what the web page shows."""
+        if self._monitor is None:
+            return None
+        overview = self._overview.describe(self._monitor.state, self._monitor.now_ns())
+        problem = "" if self._stream is None else self._stream.problem
+        return {**overview, "detail": problem} if problem else overview
+
+    async def write_recording(self, target: Path, since_ns: int, until_ns: int) -> bool:
+        """Write what was recorded in that time to a new file. Return False if that is nothing. Raises OSError."""
+        monitor = self._monitor
+        maker = Maker(program_version(), time.time_ns())
+        try:
+            if monitor is not None and monitor.history is not None:
+                await monitor.flush_recording()
+                with suppress(NothingRecordedError):
+                    await asyncio.to_thread(save, monitor.history, target, maker, since_ns=since_ns, until_ns=until_ns)
+                    return True
+            return self._stream is not None and await self._stream.find_recording(since_ns, until_ns, target)
+        except RecordingError as error:
+            raise OSError(str(error)) from None
+
+    def _reporter(self, node: str) -> ObserverState | None:
+        if self._monitor is None:
+            return None
+        return find_reporters(self._monitor.state.observers.values()).get(node)
+
+    def _limits(self) -> RetentionLimits:
+        settings, mistakes = self._settings.read()
+        return limits_of(settings.recording, is_sure=not mistakes)
+
+    def _follow(self, monitor: Monitor) -> None:
+        self._monitor = monitor
+        monitor.listen(self._on_observation)
+        monitor.listen_to_jumps(self._on_jump)
+        # Clients can connect before there is a monitor, and stay if another one follows.
+        self._notify(Observed(self.checkpoint(), is_checkpoint=True))
+
+    def _on_jump(self) -> None:
+        self._update_members()
+        self._notify(Observed(self.checkpoint(), is_checkpoint=True))
+
+    def _apply_shared(self, stream: str, number: int, content: Checkpoint | Sequence[Observation]) -> None:
+        """Apply a message that all gateways of this cluster get."""
+        if self._monitor is None or not content:
+            return
+        until_ns = content.at_ns if isinstance(content, Checkpoint) else content[-1].received_ns
+        message = SharedMessage(stream, number, self._monitor.state.now_ns, until_ns)
+        self._notify(message)
+        self._monitor.apply_relayed(content)
+        self._flush()
+        self._notify(dataclasses.replace(message, is_applied=True))
+
+    def _on_observation(self, observation: Observation, events: tuple[Event, ...]) -> None:
+        loop = asyncio.get_running_loop()
+        if not self._unsent:
+            loop.call_soon(self._flush)
+        self._unsent.append(observation)
+        if observation.kind is Kind.TICK:
+            self._last_tick_s = loop.time()
+        self._update_members()
+        self._overview.add(events)
+        for event in events:
+            if event.completes is None:
+                self._publish(event)
+
+    def _flush(self) -> None:
+        unsent, self._unsent = self._unsent, []
+        if unsent:
+            self._notify(Observed(unsent))
+
+    def _update_members(self) -> None:
+        if self._monitor is None:
+            return
+        state = self._monitor.state
+        before, self._members = self._members, tuple(state.nodes)
+        was_running = self._running
+        self._running = frozenset(
+            node
+            for node, reporter in find_reporters(state.observers.values()).items()
+            if node in state.nodes and not reporter.is_stale and not reporter.is_down
+        )
+        for node in before:
+            if node not in state.nodes:
+                self._notify(NodeRemoved(node))
+        for node in sorted(self._running - was_running):
+            self._notify(NodeStarted(node))
+        for node in sorted(was_running - self._running):
+            if node in state.nodes:
+                self._notify(NodeStopped(node))
+
+    def _publish(self, event: Event) -> None:
+        match event.body:
+            case StateChange() | Snapshot():
+                self._notify(NodeEvent(event.node, event.body))
+            case CustomMetrics(metrics):
+                self._notify(NodeEvent(event.node, dict(metrics)))
+            case PeerChange() as change:
+                # Each node reports it to its own clients.
+                for node in sorted(self._running - {change.peer_id}):
+                    self._notify(NodeEvent(node, replace(change, peer_address=change.peer_address or "")))
+
+    def _notify(self, notice: Notice) -> None:
+        for listener in self._listeners:
+            listener(notice)

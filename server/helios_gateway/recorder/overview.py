@@ -1,0 +1,147 @@
+"""What the web page of `helios-gateway` shows about a cluster: the headline, the members and the incidents."""
+
+import time
+from collections import deque
+from collections.abc import Iterable
+from typing import Any, Final
+
+from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.health import LAG_WORTH_A_WORD, LOST, assess, health_since_ns
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.event import Event, Incident, timestamp_or_none
+from helios_desktop.core.model.incident_list import incident_rows
+from helios_desktop.core.model.messages import ServerError, StateChange
+from helios_desktop.core.model.observation import (
+    ConnectionChange,
+    Kind,
+    Observation,
+    Phase,
+    connection_observation,
+    tick,
+)
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.sources.failures import explain
+from helios_gateway.backend import NodeEvent, NodeStarted, NodeStopped, Notice
+from helios_gateway.demo.simulated import SimulatedCluster
+from helios_gateway.sockets.frames import Envelopes
+
+MAX_EVENTS: Final = 200
+"""The last beginnings and ends of incidents that are kept."""
+MAX_INCIDENTS: Final = 50
+PAUSE_NS: Final = 5 * NS
+
+
+class Overview:
+    """Collects the incidents of one cluster, and describes it for the page."""
+
+    def __init__(self, name: str, environment: str) -> None:
+        self._name = name
+        self._environment = environment
+        self._events: deque[Event] = deque(maxlen=MAX_EVENTS)
+
+    def add(self, events: Iterable[Event]) -> None:
+        """Keep what these events say about incidents."""
+        self._events.extend(event for event in events if isinstance(event.body, Incident))
+
+    def describe(self, state: ClusterState, now_ns: int) -> dict[str, Any]:
+        """Return the page's data as a JSON object. Members that are lost, and the latest incidents, come first."""
+        health = assess(state, now_ns)
+        members = sorted(health.members.values(), key=lambda one: (one.reachability not in LOST, one.id))
+        rows = incident_rows(self._events, [now_ns])
+        return {
+            "cluster": self._name,
+            "environment": "DEMO" if state.is_simulated else self._environment,
+            "health": health.level.value,
+            "headline": health.headline,
+            "detail": health.detail if health.members else _connection_problem(state) or health.detail,
+            "since": timestamp_or_none(health_since_ns(health, state)),
+            "members": [
+                {
+                    "id": member.id,
+                    "role": member.role.value.lower(),
+                    "reachability": member.reachability.value,
+                    "term": None if (node := state.nodes.get(member.id)) is None else node.term,
+                    "lag": None if node is None or (node.lag or 0) < LAG_WORTH_A_WORD else node.lag,
+                }
+                for member in members
+            ],
+            "incidents": [
+                {
+                    "since": timestamp_or_none(row.incident.since_ns),
+                    "until": timestamp_or_none(row.incident.until_ns),
+                    "severity": row.severity.name.lower(),
+                    "text": row.incident.sentence,
+                }
+                for row in sorted(rows, key=lambda row: -row.incident.since_ns)[:MAX_INCIDENTS]
+            ],
+        }
+
+
+def _connection_problem(state: ClusterState) -> str:
+    """Return why there is no connection to the first server that failed, and what to do; "" if none has failed."""
+    for one in state.observers.values():
+        if one.phase in {Phase.BACKOFF, Phase.REJECTED}:
+            return f"{one.name}: {explain(one.cause, one.detail.removeprefix(f'{one.name}: '), one.server)}"
+    return ""
+
+
+class WatchedSimulation(SimulatedCluster):
+    """A simulated cluster whose nodes report to a fold in this process while a page is open."""
+
+    _reports: "_Reports | None" = None
+
+    def overview(self) -> dict[str, Any]:
+        """Return what the web page shows."""
+        if self._reports is None:
+            self._reports = _Reports(self)
+            self.listen(self._reports.on_notice)
+        return self._reports.describe()
+
+
+class _Reports:
+    """What the nodes of a simulated cluster would send to a client, folded."""
+
+    def __init__(self, cluster: SimulatedCluster) -> None:
+        self._cluster = cluster
+        self._overview = Overview("Demo", "DEMO")
+        self._envelopes: dict[str, Envelopes] = {}
+        self._state = ClusterState()
+
+    def describe(self) -> dict[str, Any]:
+        """Return the page's data. Every node reports its status first."""
+        now_ns = time.time_ns()
+        if now_ns - self._state.now_ns > PAUSE_NS:
+            # No page was open, so what happened meanwhile is unknown.
+            self._state = ClusterState(now_ns=now_ns)
+            self._envelopes.clear()
+        for node in self._cluster.members():
+            self._send_status(node)
+        self._fold(tick(now_ns))
+        return self._overview.describe(self._state, now_ns)
+
+    def on_notice(self, notice: Notice) -> None:
+        """Pass on what a node would push."""
+        match notice:
+            case NodeEvent(node, StateChange() as change) if node in self._envelopes:
+                self._send(node, "state_change", change)
+            case NodeStopped(node) | NodeStarted(node) if node in self._envelopes:
+                self._send_status(node)
+            case _:
+                pass
+
+    def _send_status(self, node: str) -> None:
+        status = self._cluster.status(node)
+        self._send(node, "error" if isinstance(status, ServerError) else "status", status)
+
+    def _send(self, node: str, message_type: str, body: Any) -> None:
+        now_ns = time.time_ns()
+        if node not in self._envelopes:
+            self._envelopes[node] = Envelopes(node, time.time_ns, is_simulated=True)
+            self._fold(connection_observation(node, 1, now_ns, ConnectionChange(Phase.LIVE)))
+        envelopes = self._envelopes[node]
+        message = envelopes.wrap(message_type, body).text(envelopes.last - 1)
+        self._fold(Observation(node, 1, now_ns, Kind.FRAME, message.decode()))
+
+    def _fold(self, observation: Observation) -> None:
+        self._state, events = fold(self._state, observation)
+        self._overview.add(events)

@@ -1,0 +1,51 @@
+"""The standard streams of a command, and a machine for the checks of `doctor`."""
+
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+from helios_desktop.cli.diagnostics import Machine, Screen, Versions, WindowFacts
+from helios_desktop.core.config.saved_clusters import Profiles
+from helios_desktop.core.config.secrets import Secrets
+from helios_desktop.core.config.settings_file import SettingsFile
+from helios_desktop.core.system.crash_log import CrashLog
+from tests.cli.scripted import OutputStream
+
+WINDOWS = WindowFacts(
+    qt="6.10.2", platform="xcb", has_display=True, screens=(Screen(1920, 1080, 2.0), Screen(1280, 800, 1.0)), draws=True
+)
+VERSIONS = Versions("0.1.0", "CPython 3.12.1", "Linux", {"aiohttp": "3.13", "pyarrow": ""}, frozenset({"aiohttp"}))
+
+
+@pytest.fixture
+def machine(tmp_path: Path) -> Machine:
+    """Return a machine that passes all checks, without any user files."""
+    return Machine(
+        lambda: VERSIONS,
+        lambda: WINDOWS,
+        Secrets(lambda: None),
+        SettingsFile(tmp_path / "config"),
+        Profiles(tmp_path / "config"),
+        tmp_path / "journals",
+        CrashLog(tmp_path / "faults"),
+    )
+
+
+@pytest.fixture
+def with_windows(machine: Machine) -> Callable[[WindowFacts], Machine]:
+    """Return a function that changes what Qt can do on the machine."""
+    return lambda facts: replace(machine, look_at_windows=lambda: facts)
+
+
+@pytest.fixture
+def out() -> OutputStream:
+    """The standard output."""
+    return OutputStream()
+
+
+@pytest.fixture
+def err() -> OutputStream:
+    """The standard error."""
+    return OutputStream()

@@ -1,0 +1,125 @@
+"""Monitors that receive scripted observations instead of connecting to a network, and the output of commands."""
+
+import asyncio
+import io
+import os
+import random
+from collections.abc import Container, Sequence
+
+from helios_desktop.cli.record import RecordedCluster
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.journal.recorder import Recorder
+from helios_desktop.core.model.observation import (
+    Cause,
+    ConnectionChange,
+    Kind,
+    Observation,
+    Phase,
+    connection_observation,
+)
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.sources.address import parse_addresses
+from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.helios.subscription import ALL_TOPICS, Topic
+
+OBSERVER = "gw:8080"
+START_NS = 1_705_314_600_123_456_789
+STATUS = (
+    '{"type":"status","timestamp":"2024-01-15T10:30:00Z","data":{"node_id":"node1","state":"Leader","term":5,'
+    '"commit_index":10,"last_applied":10,"leader":"node1","peers":["node2","node3"]}}'
+)
+
+
+class OutputStream(io.StringIO):
+    """A stream that can raise an error, claim to be a terminal, or have another encoding."""
+
+    def __init__(self, *, is_terminal: bool = False, breaks_with: int | None = None, encoding: str = "utf-8") -> None:
+        super().__init__()
+        self._is_terminal = is_terminal
+        self._breaks_with = breaks_with
+        self._encoding = encoding
+
+    @property
+    def encoding(self) -> str:  # type: ignore[override]  # `io.StringIO` has none
+        """The encoding of the stream that this one replaces."""
+        return self._encoding
+
+    def isatty(self) -> bool:
+        """Return what the test has chosen."""
+        return self._is_terminal
+
+    def write(self, text: str) -> int:
+        """Write the text, or raise the error."""
+        if self._breaks_with is not None:
+            raise OSError(self._breaks_with, os.strerror(self._breaks_with))
+        return super().write(text)
+
+    def fileno(self) -> int:
+        """Raise OSError: there is no file."""
+        raise OSError("no descriptor")
+
+
+class ScriptedMonitor(Monitor):
+    """Receives each observation of `script` in its own turn of the loop, then waits until it is cancelled."""
+
+    def __init__(
+        self,
+        script: Sequence[Observation],
+        topics: frozenset[Topic],
+        gateways: str,
+        recorder: Recorder | None = None,
+    ) -> None:
+        target = ClusterConfig("Test", parse_addresses(gateways), Credentials("ops", "hunter2"), topics=topics)
+        super().__init__(target, now_ns=lambda: START_NS, rng=random.Random(1), recorder=recorder)
+        self._script = script
+        self.has_played = asyncio.Event()
+        self.reconnects = 0
+
+    async def run(self) -> None:
+        """Receive the script."""
+        for observation in self._script:
+            self._apply(observation)
+            await asyncio.sleep(0)
+        self.has_played.set()
+        await asyncio.Event().wait()
+
+    def reconnect_now(self, observers: Container[str] | None = None) -> None:
+        """Count the calls."""
+        self.reconnects += 1
+
+
+def monitor_of(
+    *script: Observation | str, topics: frozenset[Topic] = ALL_TOPICS, gateways: str = OBSERVER
+) -> ScriptedMonitor:
+    """Create a monitor from observations, or from the texts of frames."""
+    observations = [
+        Observation(OBSERVER, 1, START_NS, Kind.FRAME, part) if isinstance(part, str) else part for part in script
+    ]
+    return ScriptedMonitor(observations, topics, gateways)
+
+
+class ScriptedCluster(RecordedCluster):
+    """A cluster whose monitor is scripted. `monitor` is the one that was created last."""
+
+    monitor: ScriptedMonitor
+
+
+def cluster_of(*script: Observation | str, gateways: str = OBSERVER) -> ScriptedCluster:
+    """Create a cluster to record from observations, or from the texts of frames."""
+    observations = [
+        Observation(OBSERVER, 1, START_NS, Kind.FRAME, part) if isinstance(part, str) else part for part in script
+    ]
+
+    def make_monitor(recorder: Recorder) -> Monitor:
+        monitor = ScriptedMonitor(observations, ALL_TOPICS, gateways, recorder)
+        object.__setattr__(cluster, "monitor", monitor)
+        return monitor
+
+    target = ClusterConfig("Test", parse_addresses(gateways), Credentials("ops", "hunter2"))
+    cluster = ScriptedCluster(target, lambda: START_NS, make_monitor)
+    return cluster
+
+
+def phase(entered: Phase, cause: Cause = Cause.NONE, detail: str = "", observer: str = OBSERVER) -> Observation:
+    """Return the observation of a connection that enters a phase."""
+    return connection_observation(observer, 1, START_NS, ConnectionChange(entered, cause, detail))

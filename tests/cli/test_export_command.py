@@ -1,0 +1,182 @@
+"""`export` and `report` of a scripted cluster and of a recording."""
+
+import asyncio
+import io
+import json
+import signal
+import sys
+from datetime import UTC
+from importlib.util import find_spec
+from pathlib import Path
+
+import pytest
+
+from helios_desktop.cli.export import export
+from helios_desktop.cli.options import ExportOptions, TimeRange
+from helios_desktop.cli.output import CommandError, ExitCode
+from helios_desktop.cli.record import RecordedCluster
+from helios_desktop.core.export.events_file import Format, meta_path
+from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.recordings.time_arguments import BeforeEnd, TimeOfDay
+from tests.cli.scripted import STATUS, cluster_of, phase
+from tests.core.export.story import NS, START_NS, story, write_journal
+
+OF_LINES = [kind for kind in Format if kind is not Format.PARQUET]
+
+
+async def run(
+    source: Path | RecordedCluster,
+    path: Path,
+    err: io.StringIO,
+    *,
+    file_format: Format | None = Format.EVENTS,
+    for_s: float | None = 0.3,
+    types: frozenset[str] | None = None,
+    bounds: TimeRange = TimeRange(),  # noqa: B008 - frozen
+) -> int:
+    options = ExportOptions(path, file_format, for_s, types, UTC, bounds)
+    return await export(source, options, now_ns=lambda: START_NS, err=err)
+
+
+def names_in(folder: Path) -> list[str]:
+    return sorted(path.name for path in folder.iterdir())
+
+
+@pytest.fixture
+def recording(tmp_path: Path) -> Path:
+    """A minute with an election in the middle."""
+    path = tmp_path / "in" / "a.helios"
+    write_journal(path, story(60, elections=(30,)))
+    return path
+
+
+@pytest.mark.parametrize("file_format", OF_LINES)
+async def test_live_export_contains_the_received_messages(
+    tmp_path: Path, err: io.StringIO, file_format: Format
+) -> None:
+    path = tmp_path / "out"
+    assert await run(cluster_of(phase(Phase.LIVE), STATUS), path, err, file_format=file_format) == ExitCode.WELL
+    text = path.read_text()
+    assert "connection" in text
+    assert "node1" in text
+    meta = json.loads(text.splitlines()[0] if file_format.has_meta_line else meta_path(path).read_text())
+    assert (meta["cluster"], meta["complete"]) == ("Test", True)
+    if file_format.is_of_events:
+        assert meta["by_type"]["status"] == 1
+        assert f"{meta['events']} events in {path}" in err.getvalue()
+    else:
+        assert meta["by_kind"] == {"connection": 1, "frame": 1}
+        assert f"2 records in {path}" in err.getvalue()
+    assert "hunter2" not in text
+
+
+async def test_export_filters_by_type(tmp_path: Path, err: io.StringIO) -> None:
+    path = tmp_path / "out"
+    await run(cluster_of(phase(Phase.LIVE), STATUS), path, err, types=frozenset({"status"}))
+    meta, *records = [json.loads(line) for line in path.read_text().splitlines()]
+    assert [record["type"] for record in records] == ["status"]
+    assert meta["filter"]["types"] == ["status"]
+
+
+async def test_interrupted_export_is_saved_as_incomplete(tmp_path: Path, err: io.StringIO) -> None:
+    path = tmp_path / "out"
+    cluster = cluster_of(phase(Phase.LIVE), STATUS)
+    running = asyncio.create_task(run(cluster, path, err, for_s=600))
+    async with asyncio.timeout(60):
+        while "connected" not in err.getvalue():  # noqa: ASYNC110 - a stream has no event to wait for
+            await asyncio.sleep(0.005)
+    await cluster.monitor.has_played.wait()
+    signal.raise_signal(signal.SIGINT)
+    assert await running == ExitCode.INTERRUPTED
+    meta, *records = [json.loads(line) for line in path.read_text().splitlines()]
+    assert meta["complete"] is False
+    assert records
+
+
+async def test_export_without_connection_creates_no_file(tmp_path: Path, err: io.StringIO) -> None:
+    path = tmp_path / "out"
+    path.write_text("old")
+    with pytest.raises(CommandError) as caught:
+        await run(cluster_of(phase(Phase.BACKOFF, Cause.REFUSED)), path, err, for_s=600)
+    assert caught.value.code == ExitCode.CANNOT_CONNECT
+    assert path.read_text() == "old"
+    assert names_in(tmp_path) == ["out"]
+
+
+async def test_unwritable_path_is_found_before_recording(tmp_path: Path, err: io.StringIO) -> None:
+    cluster = cluster_of(phase(Phase.LIVE))
+    with pytest.raises(CommandError, match="absent") as caught:
+        await run(cluster, tmp_path / "absent" / "out", err, for_s=600)
+    assert caught.value.code == ExitCode.FAILURE
+    assert not hasattr(cluster, "monitor")
+
+
+async def test_missing_format_package_is_found_before_recording(
+    tmp_path: Path, err: io.StringIO, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setitem(sys.modules, "pyarrow", None)
+    cluster = cluster_of(phase(Phase.LIVE))
+    with pytest.raises(CommandError, match="pyarrow"):
+        await run(cluster, tmp_path / "out", err, file_format=Format.PARQUET, for_s=600)
+    assert not hasattr(cluster, "monitor")
+
+
+@pytest.mark.parametrize(
+    "file_format",
+    [
+        *OF_LINES,
+        pytest.param(
+            Format.PARQUET,
+            marks=pytest.mark.skipif(
+                find_spec("pyarrow") is None, reason="pyarrow, of the extra parquet, is not installed"
+            ),
+        ),
+    ],
+)
+async def test_recording_is_exported_in_each_format(
+    recording: Path, tmp_path: Path, err: io.StringIO, file_format: Format
+) -> None:
+    path = tmp_path / "out"
+    assert await run(recording, path, err, file_format=file_format, for_s=None) == ExitCode.WELL
+    assert path.stat().st_size > 1000
+    assert str(path) in err.getvalue()
+
+
+async def test_export_filters_by_time(recording: Path, tmp_path: Path, err: io.StringIO) -> None:
+    path = tmp_path / "out"
+    types = frozenset({"leader_change"})
+    bounds = TimeRange(TimeOfDay(10, 30, 25), BeforeEnd(20 * NS))
+    await run(recording, path, err, for_s=None, types=types, bounds=bounds)
+    meta, *records = [json.loads(line) for line in path.read_text().splitlines()]
+    assert [record["data"]["new_leader"] for record in records] == ["node2"]
+    assert meta["filter"]["since"] == "2024-01-15T10:30:25.000000000Z"
+
+
+async def test_time_range_without_data_is_an_error(recording: Path, tmp_path: Path, err: io.StringIO) -> None:
+    with pytest.raises(CommandError, match="has no data in this time range"):
+        await run(recording, tmp_path / "out", err, for_s=None, bounds=TimeRange(since=TimeOfDay(12, 0)))
+    assert names_in(tmp_path) == ["in"]
+
+
+async def test_time_range_that_ends_before_it_begins_is_an_error(
+    recording: Path, tmp_path: Path, err: io.StringIO
+) -> None:
+    for until in (TimeOfDay(10, 30, 20), TimeOfDay(10, 30, 10)):
+        with pytest.raises(CommandError, match="--until must be later than --since"):
+            await run(recording, tmp_path / "out", err, for_s=None, bounds=TimeRange(TimeOfDay(10, 30, 20), until))
+
+
+async def test_unknown_event_type_is_a_warning(recording: Path, tmp_path: Path, err: io.StringIO) -> None:
+    await run(recording, tmp_path / "out", err, for_s=None, types=frozenset({"leader_chang"}))
+    assert "did you mean leader_change?" in err.getvalue()
+    assert "0 events in" in err.getvalue()
+
+
+async def test_report_of_recording_and_of_live_cluster(recording: Path, tmp_path: Path, err: io.StringIO) -> None:
+    for source, for_s in ((recording, None), (cluster_of(phase(Phase.LIVE), STATUS), 0.3)):
+        path = tmp_path / "out.html"
+        code = await run(source, path, err, file_format=None, for_s=for_s)
+        assert code == ExitCode.WELL
+        assert "</html>" in path.read_text()
+        assert f"saved the report in {path}" in err.getvalue()
+        path.unlink()

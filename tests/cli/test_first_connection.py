@@ -1,0 +1,220 @@
+"""The first connection decides whether a command fails, and with which exit code."""
+
+import json
+
+import pytest
+
+from helios_desktop.cli.output import ExitCode, printable
+from helios_desktop.cli.watch import FIRST_STATUS_TIMEOUT_S, FirstConnection
+from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.observation import (
+    Cause,
+    ConnectionChange,
+    Kind,
+    Observation,
+    Phase,
+    connection_observation,
+    tick,
+)
+from helios_desktop.core.sources.failures import explain
+
+A, B = "a:8080", "b:8080"
+START_NS = 1_705_314_600_000_000_000
+REFUSED = explain(Cause.REFUSED, "").sentence[:-1]
+BODY = {"node_id": "node1", "state": "Leader", "term": 5, "commit_index": 1, "last_applied": 1, "leader": "node1"}
+STATUS = json.dumps({"type": "status", "timestamp": "2024-01-15T10:30:00Z", "data": {**BODY, "peers": []}})
+PONG = '{"type":"pong","timestamp":"2024-01-15T10:30:00Z"}'
+LATENCY = '{"type":"latency","timestamp":"2024-01-15T10:30:00Z","data":{}}'
+STOPPED = '{"type":"error","timestamp":"2024-01-15T10:30:00Z","data":{"error":"node1 is\\u001bstopped"}}'
+
+
+class Play:
+    """Passes observations to a `FirstConnection`, one after the other."""
+
+    def __init__(self, gateways: int = 1, *, needs_status: bool = True) -> None:
+        self.connection = FirstConnection(needs_status=needs_status, gateways=gateways)
+        self._state = ClusterState()
+        self._now_ns = START_NS
+
+    def phase(self, phase: Phase, cause: Cause = Cause.NONE, detail: str = "detail", *, of: str = A) -> "Play":
+        """Enter a phase."""
+        return self._apply(connection_observation(of, 1, self._now_ns, ConnectionChange(phase, cause, detail)))
+
+    def frame(self, text: str, *, of: str = A) -> "Play":
+        """Receive a message."""
+        return self._apply(Observation(of, 1, self._now_ns, Kind.FRAME, text))
+
+    def rest(self, text: str, status: int = 200, *, of: str = A) -> "Play":
+        """Receive a response to a status request over REST."""
+        return self._apply(Observation(of, 1, self._now_ns, Kind.REST, text, "GET /admin/cluster/status", status))
+
+    def wait(self, seconds: float) -> "Play":
+        """Let time pass."""
+        self._now_ns += round(seconds * 1e9)
+        return self._apply(tick(self._now_ns))
+
+    @property
+    def code(self) -> ExitCode | None:
+        """The exit code, or None without a failure."""
+        return None if self.connection.failure is None else self.connection.failure.code
+
+    def _apply(self, observation: Observation) -> "Play":
+        self._state, events = fold(self._state, observation)
+        self.connection.update(self._state, events)
+        return self
+
+
+def test_first_status_establishes_connection_and_later_errors_do_not_count() -> None:
+    play = Play().phase(Phase.SYNCING).phase(Phase.LIVE).frame(STATUS)
+    play.phase(Phase.BACKOFF, Cause.REFUSED).phase(Phase.REJECTED, Cause.NOT_ADMIN)
+    assert play.connection.is_established
+    assert play.connection.failure is None
+
+
+@pytest.mark.parametrize(
+    ("phase", "cause", "code"),
+    [
+        (Phase.BACKOFF, Cause.UNKNOWN_HOST, ExitCode.CANNOT_CONNECT),
+        (Phase.BACKOFF, Cause.REFUSED, ExitCode.CANNOT_CONNECT),
+        (Phase.BACKOFF, Cause.UNREACHABLE, ExitCode.CANNOT_CONNECT),
+        (Phase.BACKOFF, Cause.TIMEOUT, ExitCode.CANNOT_CONNECT),
+        (Phase.BACKOFF, Cause.SERVER_ERROR, ExitCode.CANNOT_CONNECT),
+        (Phase.REJECTED, Cause.TLS, ExitCode.CANNOT_CONNECT),
+        (Phase.REJECTED, Cause.NOT_FOUND, ExitCode.CANNOT_CONNECT),
+        (Phase.REJECTED, Cause.NOT_HELIOS, ExitCode.CANNOT_CONNECT),
+        (Phase.REJECTED, Cause.PLAIN_TEXT, ExitCode.USAGE),
+        (Phase.REJECTED, Cause.BAD_CREDENTIALS, ExitCode.CREDENTIALS_REFUSED),
+        (Phase.REJECTED, Cause.NOT_ADMIN, ExitCode.NOT_ADMIN),
+        (Phase.BACKOFF, Cause.HUB_NOT_RUNNING, ExitCode.NO_STATUS),
+    ],
+)
+def test_exit_code_of_each_connection_error(phase: Phase, cause: Cause, code: ExitCode) -> None:
+    play = Play().phase(Phase.CONNECTING).phase(phase, cause)
+    assert play.code is code
+    assert str(play.connection.failure).startswith(f"{A}: ")
+
+
+def test_connection_error_contains_the_address_once() -> None:
+    failure = Play().phase(Phase.BACKOFF, Cause.REFUSED, f"{A}: Connection refused").connection.failure
+    assert str(failure).count(A) == str(failure).count("Connection refused") == 1
+
+
+@pytest.mark.parametrize("cause", [Cause.SERVER_CLOSED, Cause.SILENT, Cause.UNREACHABLE])
+def test_connection_closed_without_status_is_a_missing_status(cause: Cause) -> None:
+    assert Play().phase(Phase.SYNCING).phase(Phase.BACKOFF, cause).code is ExitCode.NO_STATUS
+
+
+def test_first_connection_is_not_retried() -> None:
+    play = Play().phase(Phase.BACKOFF, Cause.REFUSED).phase(Phase.SYNCING).frame(STATUS)
+    assert play.code is ExitCode.CANNOT_CONNECT
+    assert not play.connection.is_established
+
+
+# Without a status
+
+
+@pytest.mark.parametrize("text", [PONG, STOPPED, "{", LATENCY])
+def test_other_messages_do_not_replace_the_status(text: str) -> None:
+    play = Play().phase(Phase.SYNCING).phase(Phase.LIVE).frame(text).wait(FIRST_STATUS_TIMEOUT_S - 1)
+    assert not play.connection.is_established
+    assert play.connection.failure is None
+    assert play.wait(1).code is ExitCode.NO_STATUS
+
+
+def test_error_message_of_the_gateway_is_shown() -> None:
+    connection = Play().phase(Phase.SYNCING).phase(Phase.LIVE).frame(STOPPED).connection
+    assert "(the gateway sent: node1 is stopped)" in str(connection.timeout_error())
+    assert connection.timeout_error().code is ExitCode.NO_STATUS
+
+
+def test_timeout_without_socket_is_cannot_connect() -> None:
+    assert FirstConnection(needs_status=True).timeout_error().code is ExitCode.CANNOT_CONNECT
+    assert Play().phase(Phase.AUTHENTICATING, Cause.ASKED).connection.timeout_error().code is ExitCode.CANNOT_CONNECT
+
+
+def test_status_timeout_starts_when_connected() -> None:
+    assert Play().phase(Phase.CONNECTING).wait(FIRST_STATUS_TIMEOUT_S + 1).connection.failure is None
+
+
+def test_without_status_subscription_any_message_is_enough() -> None:
+    play = Play(needs_status=False).phase(Phase.SYNCING)
+    assert not play.connection.is_established
+    assert play.phase(Phase.LIVE).connection.is_established
+
+
+def test_disabled_raft_is_reported() -> None:
+    play = Play().phase(Phase.SYNCING).phase(Phase.LIVE).frame(PONG).wait(7).rest("Raft not enabled\n", 503)
+    assert play.connection.failure is None
+    assert play.wait(FIRST_STATUS_TIMEOUT_S - 7).code is ExitCode.NO_STATUS
+    assert explain(Cause.RAFT_NOT_ENABLED, "").sentence[:-1] in str(play.connection.failure)
+
+
+def test_pongs_without_status_are_reported() -> None:
+    play = Play().phase(Phase.SYNCING).phase(Phase.LIVE).frame(PONG).wait(FIRST_STATUS_TIMEOUT_S)
+    assert play.code is ExitCode.NO_STATUS
+    assert explain(Cause.NO_STATUS, "").sentence[:-1] in str(play.connection.failure)
+
+
+# REST
+
+
+def test_status_over_rest_is_enough_if_websocket_is_blocked() -> None:
+    play = Play().phase(Phase.POLLING, Cause.SOCKET_BLOCKED)
+    assert not play.connection.is_established
+    assert play.rest(json.dumps({**BODY, "peers": []})).connection.is_established
+
+
+def test_polling_without_status_is_a_missing_status() -> None:
+    play = Play().phase(Phase.POLLING, Cause.SOCKET_BLOCKED).rest("Internal error", 500).wait(FIRST_STATUS_TIMEOUT_S)
+    assert play.code is ExitCode.NO_STATUS
+
+
+# Several gateways
+
+
+def test_one_of_several_gateways_is_enough() -> None:
+    play = Play(2).phase(Phase.REJECTED, Cause.BAD_CREDENTIALS)
+    assert play.connection.failure is None
+    assert play.phase(Phase.SYNCING, of=B).frame(STATUS, of=B).connection.is_established
+
+
+def test_failure_of_all_gateways_has_a_line_per_gateway() -> None:
+    play = Play(2).phase(Phase.CONNECTING).phase(Phase.SYNCING, of=B).phase(Phase.BACKOFF, Cause.SERVER_CLOSED, of=B)
+    assert play.connection.failure is None
+    head, first, second = str(play.phase(Phase.BACKOFF, Cause.REFUSED).connection.failure).splitlines()
+    assert head == "No status from any of 2 gateways:"
+    assert first.startswith(f"  {A}: {REFUSED}")
+    assert second.startswith(f"  {B}: Connected, but")
+
+
+@pytest.mark.parametrize(
+    ("causes", "code"),
+    [
+        ((Cause.REFUSED, Cause.NOT_ADMIN), ExitCode.NOT_ADMIN),
+        ((Cause.NOT_ADMIN, Cause.BAD_CREDENTIALS), ExitCode.CREDENTIALS_REFUSED),
+        ((Cause.HUB_NOT_RUNNING, Cause.BAD_CREDENTIALS), ExitCode.CREDENTIALS_REFUSED),
+        ((Cause.REFUSED, Cause.HUB_NOT_RUNNING), ExitCode.NO_STATUS),
+        ((Cause.REFUSED, Cause.TIMEOUT), ExitCode.CANNOT_CONNECT),
+    ],
+)
+def test_exit_code_is_for_the_failure_that_the_user_can_fix(causes: tuple[Cause, Cause], code: ExitCode) -> None:
+    first, second = causes
+    assert Play(2).phase(Phase.REJECTED, first).phase(Phase.REJECTED, second, of=B).code is code
+
+
+def test_gateway_without_status_counts_as_failed() -> None:
+    play = Play(2).phase(Phase.SYNCING).wait(5).phase(Phase.SYNCING, of=B).wait(FIRST_STATUS_TIMEOUT_S - 5)
+    assert play.connection.failure is None
+    assert play.wait(5).code is ExitCode.NO_STATUS
+
+
+def test_timeout_lists_the_state_of_each_gateway() -> None:
+    play = Play(2).phase(Phase.BACKOFF, Cause.REFUSED).phase(Phase.CONNECTING, of=B)
+    error = str(play.connection.timeout_error())
+    assert f"{A}: {REFUSED}" in error
+    assert f"{B}: No connection within this time." in error
+
+
+def test_printable_removes_escape_sequences() -> None:
+    assert printable("a\x1b[31mb\u202ec\n") == "a [31mb c"

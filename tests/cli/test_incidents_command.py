@@ -1,0 +1,145 @@
+"""`incidents` of recordings and of live clusters."""
+
+import asyncio
+import io
+import json
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from helios_desktop.cli.arguments import parse
+from helios_desktop.cli.incidents import incidents_of_recording, print_incidents
+from helios_desktop.cli.options import Command, TailOptions, TimeRange
+from helios_desktop.cli.output import ExitCode
+from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.recordings.saving import Maker, save
+from helios_desktop.core.recordings.time_arguments import BeforeEnd
+from tests.cli.scripted import monitor_of
+from tests.core.cluster.scene import NS, STOPPED, Scene, three_live
+from tests.core.export.story import write_journal
+
+OLD_RECORDING = Path(__file__).parents[1] / "fixtures" / "journals" / "release_0_1.helios"
+
+
+def run(scene: Scene, seconds: int, *stopped: str) -> None:
+    """Let time pass. The leader reports every 5 s when each member last responded."""
+    for node in stopped:
+        scene.frame(node, "error", STOPPED)
+    for second in range(1, seconds + 1):
+        scene.wait(1)
+        if second % 5 == 0:
+            scene.beat_with_contacts(but=stopped)
+
+
+@pytest.fixture
+def observations() -> list[Observation]:
+    """Two incidents, each 100 s after the one before. The second one is not over."""
+    scene = three_live()
+    run(scene, 20)
+    run(scene, 20, "node2")
+    run(scene, 80)
+    run(scene, 20, "node3")
+    return scene.observations
+
+
+async def show(path: Path, **options: Any) -> list[str]:
+    out = io.StringIO()
+    code = await incidents_of_recording(
+        path, TailOptions(**options), now_ns=0, out=out, err=io.StringIO(), colour=False
+    )
+    assert code == ExitCode.WELL
+    return out.getvalue().splitlines()
+
+
+async def test_recording_has_one_line_per_incident(observations: list[Observation], tmp_path: Path) -> None:
+    path = tmp_path / "a.helios"
+    write_journal(path, observations)
+    first, second = await show(path)
+    assert " ! node2 was " in first
+    assert " for 2" in first
+    assert " ! node3 is stopped (for at least 20.0 s)" in second
+
+
+async def test_json_has_cause_times_and_duration(observations: list[Observation], tmp_path: Path) -> None:
+    path = tmp_path / "a.helios"
+    write_journal(path, observations)
+    first, second = map(json.loads, await show(path, as_json=True))
+    assert (first["type"], first["severity"], first["node_id"]) == ("incident", "warning", "node2")
+    assert first["since"] < first["until"] < second["since"]
+    assert second["until"] is None
+    assert 15 <= first["duration_s"] <= 30
+
+
+async def test_recording_without_incidents_says_so(observations: list[Observation], tmp_path: Path) -> None:
+    path, out, err = tmp_path / "a.helios", io.StringIO(), io.StringIO()
+    write_journal(path, observations[:20])
+    await incidents_of_recording(path, TailOptions(), now_ns=0, out=out, err=err, colour=False)
+    assert (out.getvalue(), err.getvalue()) == ("", "helios-desktop: no incidents\n")
+
+
+async def test_time_range_has_the_incidents_that_overlap_it(observations: list[Observation], tmp_path: Path) -> None:
+    path = tmp_path / "a.helios"
+    write_journal(path, observations)
+    (line,) = await show(path, bounds=TimeRange(until=BeforeEnd(60 * NS)))
+    assert "node2" in line
+    (line,) = await show(path, bounds=TimeRange(since=BeforeEnd(5 * NS)))
+    assert "node3" in line
+
+
+async def test_part_of_a_recording_has_the_incidents_that_began_before_it(
+    observations: list[Observation], tmp_path: Path
+) -> None:
+    whole, part = tmp_path / "a.helios", tmp_path / "part.helios"
+    write_journal(whole, observations)
+    save(whole, part, Maker("0.1.0", 0), since_ns=observations[-1].received_ns - 5 * NS)
+    assert await show(part) == await show(whole, bounds=TimeRange(since=BeforeEnd(5 * NS)))
+
+
+async def test_incident_lasts_at_most_until_the_recording_stopped(
+    observations: list[Observation], tmp_path: Path
+) -> None:
+    path = tmp_path / "a.helios"
+    later = three_live()
+    later.now_ns += 3_600 * NS
+    later.observations.clear()
+    run(later, 20)
+    write_journal(path, observations, later.observations)
+    assert all(json.loads(line)["duration_s"] <= 30 for line in await show(path, as_json=True))
+
+
+async def test_recording_of_version_0_1_has_incidents() -> None:
+    (line,) = await show(OLD_RECORDING)
+    assert "node1 was stopped for 2.3 s; node2 took over after " in line
+
+
+async def test_live_cluster_has_a_line_at_the_begin_and_end_of_an_incident(
+    observations: list[Observation],
+) -> None:
+    out, err = io.StringIO(), io.StringIO()
+    monitor = monitor_of(*observations, gateways="node1:80,node2:80,node3:80")
+    printing = asyncio.create_task(print_incidents(monitor, TailOptions(), out=out, err=err, colour=False))
+    await monitor.has_played.wait()
+    printing.cancel()
+    await asyncio.wait({printing})
+    begun, over, second = out.getvalue().splitlines()
+    assert "node2 is stopped" in begun
+    assert "node2 was " in over
+    assert "node3 is stopped" in second
+    assert begun[:23] < over[:23] < second[:23]
+
+
+def test_incidents_options(capsys: pytest.CaptureFixture[str]) -> None:
+    options = parse(["incidents", "a.helios", "--json", "--since", "-30m"])
+    assert (options.command, options.recording) == (Command.INCIDENTS, Path("a.helios"))
+    assert options.tail == TailOptions(as_json=True, bounds=TimeRange(since=BeforeEnd(1_800 * NS)))
+    assert parse(["incidents", "--demo", "--for", "5"]).tail.for_s == 5
+
+
+def test_notify_needs_a_live_cluster(capsys: pytest.CaptureFixture[str]) -> None:
+    assert parse(["tail", "--demo", "--notify"]).notifies
+    assert parse(["record", "--demo", "--out", "a.helios", "--notify"]).notifies
+    assert not parse(["tail", "--demo"]).notifies
+    with pytest.raises(SystemExit):
+        parse(["tail", "a.helios", "--notify"])
+    assert "--notify works only with a live cluster" in capsys.readouterr().err

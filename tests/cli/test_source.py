@@ -1,0 +1,312 @@
+"""Addresses and credentials from the command line, saved clusters, keyring and environment."""
+
+import socket
+from pathlib import Path
+from typing import Any
+
+import pytest
+import trustme
+from msgspec.structs import replace
+
+from helios_desktop.cli.options import SourceOptions
+from helios_desktop.cli.output import CommandError, ExitCode
+from helios_desktop.cli.source import Prompt, resolve_target
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.config.saved_clusters import Profile, Profiles
+from helios_desktop.core.config.secrets import Secrets
+from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.helios.subscription import Topic
+
+PROD = Profile(
+    id="prod",
+    name="Production",
+    addresses=("https://raft.example.com:8443",),
+    username="ops",
+    environment="PROD",
+    topics=frozenset({Topic.STATUS}),
+    opaque_token_life_s=60.0,
+)
+
+
+class User:
+    """A user without saved clusters and secrets. `questions` are the prompts that were shown."""
+
+    def __init__(self, folder: Path) -> None:
+        self.profiles = Profiles(folder)
+        self.secrets = Secrets(lambda: None)
+        self.environment: dict[str, str] = {}
+        self.questions: list[str] = []
+        self.has_terminal = True
+        self.allows_anonymous = False
+
+    def answer(self, question: str) -> str:
+        """Answer a prompt."""
+        self.questions.append(question)
+        return "typed"
+
+    async def find(self, name: str = "", **options: Any) -> ClusterConfig:
+        """Return the target of a source."""
+        prompt: Prompt | None = self.answer if self.has_terminal else None
+        return await resolve_target(
+            SourceOptions(name=name, **options),
+            profiles=self.profiles,
+            secrets=self.secrets,
+            environment=self.environment,
+            prompt=prompt,
+            allows_anonymous=self.allows_anonymous,
+        )
+
+    async def refusal(self, name: str = "", **options: Any) -> CommandError:
+        """Return the error for a source, which must not contain the test password."""
+        with pytest.raises(CommandError) as caught:
+            await self.find(name, **options)
+        assert "hunter2" not in str(caught.value)
+        return caught.value
+
+
+@pytest.fixture
+def user(tmp_path: Path) -> User:
+    return User(tmp_path)
+
+
+async def test_url_with_username_prompts_for_password(user: User) -> None:
+    found = await user.find("localhost:8080", username="ops")
+    assert found.name == "localhost:8080"
+    assert found.address.http_url("") == "http://localhost:8080"
+    assert (found.credentials.username, found.credentials.password) == ("ops", "typed")
+    assert user.questions == ["Password for ops at localhost:8080: "]
+
+
+async def test_saved_cluster_provides_settings_and_password(user: User) -> None:
+    user.profiles.save(PROD)
+    await user.secrets.set("prod", "password", "kept")
+    found = await user.find("Production")
+    assert (found.name, found.environment, found.topics) == ("Production", "PROD", frozenset({Topic.STATUS}))
+    assert found.address.host_and_port == "raft.example.com:8443"
+    assert found.opaque_token_life_s == 60.0
+    assert (found.credentials.username, found.credentials.password) == ("ops", "kept")
+    assert user.questions == []
+
+
+async def test_saved_cluster_takes_precedence_over_address(user: User) -> None:
+    user.profiles.save(Profile(id="x", name="localhost:1", addresses=("localhost:2",), username="ops"))
+    assert (await user.find("localhost:1")).address.port == 2
+
+
+async def test_precedence_of_password_sources(user: User, tmp_path: Path) -> None:
+    user.profiles.save(PROD)
+    await user.secrets.set("prod", "password", "kept")
+    user.environment["HELIOS_PASSWORD"] = "from the environment"
+    assert (await user.find("Production")).credentials.password == "from the environment"
+    file = tmp_path / "password"
+    file.write_bytes(b"from a file\r\nsecond line\n")
+    assert (await user.find("Production", password_file=file)).credentials.password == "from a file"
+
+
+async def test_password_in_the_environment_is_not_for_an_etcd_cluster_without_a_login(user: User) -> None:
+    user.environment["HELIOS_PASSWORD"] = "for another cluster"
+    assert (await user.find("etcd://localhost:2379")).credentials == Credentials()
+
+
+async def test_saved_password_is_not_used_for_another_user(user: User) -> None:
+    user.profiles.save(PROD)
+    await user.secrets.set("prod", "password", "kept")
+    found = await user.find("Production", username="guest")
+    assert (found.credentials.username, found.credentials.password) == ("guest", "typed")
+
+
+@pytest.mark.parametrize("username", ["", "ops"])
+async def test_token_without_password(user: User, tmp_path: Path, username: str) -> None:
+    user.environment["HELIOS_TOKEN"] = "t1"
+    found = await user.find("localhost:8080", username=username)
+    assert (found.credentials.token, found.credentials.has_login) == ("t1", False)
+    file = tmp_path / "token"
+    file.write_text("t2\n")
+    found = await user.find("localhost:8080", username=username, token_file=file)
+    assert found.credentials.token == "t2"
+    assert user.questions == []
+
+
+@pytest.mark.parametrize(
+    "text", ["Bearer t2", "\ufeffAuthorization: Bearer t2\r\n", "\n'Bearer t2'  \nsecond line\n", '"t2"']
+)
+async def test_token_file_may_contain_a_pasted_header(user: User, tmp_path: Path, text: str) -> None:
+    file = tmp_path / "token"
+    file.write_bytes(text.encode())
+    assert (await user.find("localhost:8080", token_file=file)).credentials.token == "t2"
+    user.environment["HELIOS_TOKEN"] = text.partition("\r")[0].strip("\n").partition("\n")[0]
+    assert (await user.find("localhost:8080")).credentials.token == "t2"
+
+
+async def test_token_file_without_token_is_refused(user: User, tmp_path: Path) -> None:
+    file = tmp_path / "token"
+    file.write_text("Bearer \n")
+    assert "is empty" in str(await user.refusal("localhost:8080", token_file=file))
+
+
+async def test_the_tls_server_name_comes_from_the_option_or_the_saved_cluster(user: User) -> None:
+    user.profiles.save(replace(PROD, tls_server_name="saved.example.com"))
+    assert (await user.find("Production")).tls_server_name == "saved.example.com"
+    found = await user.find("Production", tls_server_name="https://GW.example.com:8443/")
+    assert found.tls_server_name == "gw.example.com"
+    assert (await user.find("https://localhost", username="ops", tls_server_name="gw")).tls_server_name == "gw"
+    assert "has no effect" in str(await user.refusal("localhost:8443", username="ops", tls_server_name="gw"))
+    assert "is not a TLS server name" in str(await user.refusal("Production", tls_server_name="a/b?c"))
+
+
+async def test_token_and_password_together(user: User) -> None:
+    user.environment |= {"HELIOS_TOKEN": "t1", "HELIOS_PASSWORD": "p1"}
+    found = (await user.find("localhost:8080", username="ops")).credentials
+    assert (found.username, found.password, found.token) == ("ops", "p1", "t1")
+    assert (await user.find("localhost:8080")).credentials.token == "t1"
+
+
+async def test_anonymous_target_needs_no_password_but_a_username_does(user: User) -> None:
+    user.allows_anonymous = True
+    assert (await user.find("localhost:8080")).credentials == Credentials()
+    assert (await user.find("localhost:8080", username="ops")).credentials.password == "typed"
+
+
+async def test_missing_username_or_password_is_a_usage_error(user: User) -> None:
+    nameless = await user.refusal("localhost:8080")
+    assert nameless.code is ExitCode.USAGE
+    assert "--user" in str(nameless)
+    user.has_terminal = False
+    silent = await user.refusal("localhost:8080", username="ops")
+    assert silent.code is ExitCode.USAGE
+    assert "HELIOS_PASSWORD" in str(silent)
+    user.environment["HELIOS_PASSWORD"] = "hunter2"
+    assert "needs a username" in str(await user.refusal("localhost:8080"))
+
+
+@pytest.mark.parametrize(
+    "url",
+    [
+        "http://ops:hunter2@localhost:8080",
+        "ops:hunter2@localhost:8080",
+        "ws://localhost:8080/ws/cluster?token=hunter2",
+        "localhost:8080?token=hunter2",
+        "ftp://localhost",
+        "localhost:99999",
+    ],
+)
+async def test_invalid_address_or_secret_in_url_is_refused(user: User, url: str) -> None:
+    assert (await user.refusal(url, username="ops")).code is ExitCode.USAGE
+    assert user.questions == []
+
+
+@pytest.mark.parametrize(("ip", "is_local"), [("127.0.1.1", True), ("::1", True), ("10.0.0.1", False)])
+async def test_whether_a_host_is_local_depends_on_its_ip_address(
+    user: User, monkeypatch: pytest.MonkeyPatch, ip: str, is_local: bool
+) -> None:
+    monkeypatch.setattr(socket, "getaddrinfo", lambda *_host, **_kind: [(0, 0, 0, "", (ip, 8080))])
+    for name in ("raft.example.com", "localhost"):
+        if is_local:
+            assert not (await user.find(f"http://{name}:8080", username="ops")).allows_plain_text
+        else:
+            assert "--allow-plain-text" in str(await user.refusal(f"http://{name}:8080", username="ops"))
+
+
+@pytest.mark.parametrize("url", ["http://raft.example.com:8080", "ws://10.0.0.1:8080"])
+async def test_unencrypted_secret_needs_permission(user: User, monkeypatch: pytest.MonkeyPatch, url: str) -> None:
+    monkeypatch.setattr(socket, "getaddrinfo", lambda *_host, **_kind: [(0, 0, 0, "", ("10.0.0.1", 8080))])
+    refusal = await user.refusal(url, username="ops")
+    assert refusal.code is ExitCode.USAGE
+    assert "--allow-plain-text" in str(refusal)
+    assert user.questions == []
+    assert (await user.find(url, username="ops", allows_plain_text=True)).allows_plain_text
+    user.profiles.save(Profile(id="lab", name="Lab", addresses=(url,), username="ops", allows_plain_text=True))
+    assert (await user.find("Lab")).allows_plain_text
+
+
+async def test_unknown_saved_cluster_lists_the_existing_ones(user: User) -> None:
+    assert "There are no saved clusters" in str(await user.refusal("Prodction"))
+    user.profiles.save(PROD)
+    refusal = await user.refusal("Prodction")
+    assert refusal.code is ExitCode.USAGE
+    assert "Saved clusters: Production" in str(refusal)
+
+
+async def test_invalid_profiles_file_does_not_affect_urls(user: User) -> None:
+    user.profiles.path.write_text("[profiles.prod\n")
+    refusal = await user.refusal("Production")
+    assert refusal.code is ExitCode.FAILURE
+    assert f"{user.profiles.path}, line 1" in str(refusal)
+    assert (await user.find("localhost:8080", username="ops")).address.port == 8080
+    assert user.profiles.path.read_text() == "[profiles.prod\n"
+
+
+async def test_missing_empty_and_binary_secret_files_are_errors(user: User, tmp_path: Path) -> None:
+    empty, binary = tmp_path / "empty", tmp_path / "binary"
+    empty.write_text("\nhunter2")
+    binary.write_bytes(b"\xff\xfe\x00")
+    for path, words in ((tmp_path / "absent", "Cannot read"), (empty, "is empty"), (binary, "is not a text file")):
+        refusal = await user.refusal("localhost:8080", username="ops", password_file=path)
+        assert refusal.code is ExitCode.FAILURE
+        assert words in str(refusal)
+        assert str(path) in str(refusal)
+
+
+async def test_ca_file_replaces_system_certificates(user: User, tmp_path: Path) -> None:
+    authority = tmp_path / "ca.pem"
+    trustme.CA().cert_pem.write_to_path(str(authority))
+    found = await user.find("https://localhost:8443", username="ops", ca_file=authority)
+    assert found.tls is not None
+    assert len(found.tls.get_ca_certs()) == 1
+    none = tmp_path / "none.pem"
+    none.write_text("no certificate")
+    assert "no certificates" in str(await user.refusal("https://localhost", username="ops", ca_file=none))
+    absent = await user.refusal("https://localhost", username="ops", ca_file=tmp_path / "absent")
+    assert absent.code is ExitCode.FAILURE
+    plain = await user.refusal("http://localhost", username="ops", ca_file=authority)
+    assert plain.code is ExitCode.USAGE
+
+
+async def test_end_of_input_at_the_prompt_is_a_usage_error(user: User, monkeypatch: pytest.MonkeyPatch) -> None:
+    def end(_question: str) -> str:
+        raise EOFError
+
+    monkeypatch.setattr(user, "answer", end)
+    assert (await user.refusal("localhost:8080", username="ops")).code is ExitCode.USAGE
+
+
+# Several gateways
+
+
+async def test_several_gateways_in_one_source(user: User) -> None:
+    found = await user.find("localhost:8080,localhost:8081,https://b.example.com", username="ops")
+    assert [address.name for address in found.addresses] == ["localhost:8080", "localhost:8081", "b.example.com:443"]
+    assert found.name == "localhost:8080 + 2"
+    assert user.questions == ["Password for ops at localhost:8080 + 2: "]
+    assert found.profile_id == ""
+
+
+async def test_saved_cluster_with_several_gateways_and_login_path(user: User) -> None:
+    hosts = ("https://a.example.com", "https://b.example.com:8443")
+    user.profiles.save(
+        Profile(id="prod", name="Production", addresses=hosts, username="ops", login_path="/api/auth/login")
+    )
+    found = await user.find("Production")
+    assert [address.name for address in found.addresses] == ["a.example.com:443", "b.example.com:8443"]
+    assert (found.name, found.profile_id, found.login_path) == ("Production", "prod", "/api/auth/login")
+
+
+async def test_error_names_the_invalid_gateway(user: User) -> None:
+    twice = await user.refusal("localhost:1,localhost:1", username="ops")
+    assert twice.code is ExitCode.USAGE
+    assert "Address 2" in str(twice)
+    plain = await user.refusal("https://a.example.com,http://b.example.com:80", username="ops")
+    assert plain.code is ExitCode.USAGE
+    assert "b.example.com:80" in str(plain)
+    assert "a.example.com" not in str(plain)
+    user.profiles.save(Profile(id="lab", name="Lab", addresses=("localhost:1", "ftp://b"), username="ops"))
+    assert "Address 2: " in str(await user.refusal("Lab"))
+
+
+async def test_ca_file_needs_an_encrypted_gateway(user: User, tmp_path: Path) -> None:
+    authority = tmp_path / "ca.pem"
+    trustme.CA().cert_pem.write_to_path(str(authority))
+    found = await user.find("localhost:1,https://localhost:2", username="ops", ca_file=authority)
+    assert found.tls is not None
+    plain = await user.refusal("localhost:1,localhost:2", username="ops", ca_file=authority)
+    assert "http://localhost:1, http://localhost:2" in str(plain)

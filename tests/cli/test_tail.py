@@ -1,0 +1,271 @@
+"""`tail` with a scripted monitor: lines, filters and exit codes."""
+
+import asyncio
+import errno
+import json
+import os
+import signal
+from typing import Any
+
+import pytest
+from msgspec.structs import replace
+
+from helios_desktop.cli import watch
+from helios_desktop.cli.options import TailOptions
+from helios_desktop.cli.output import ExitCode
+from helios_desktop.cli.tail import tail
+from helios_desktop.cli.watch import FIRST_STATUS_TIMEOUT_S
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.event_types import PERIODIC_TYPES, Severity
+from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase, tick
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.sources.failures import explain
+from helios_desktop.core.sources.helios.subscription import Topic
+from tests.cli.scripted import OBSERVER, START_NS, STATUS, OutputStream, monitor_of, phase
+
+WRONG_PASSWORD = explain(Cause.BAD_CREDENTIALS, "").sentence[:-1]
+PONG = '{"type":"pong","timestamp":"2024-01-15T10:30:01Z"}\n'
+
+
+async def run(
+    monitor: Monitor, out: OutputStream, err: OutputStream, *, for_s: float | None = 0.3, **options: Any
+) -> int:
+    return await tail(monitor, TailOptions(for_s=for_s, **options), out=out, err=err, colour=False)
+
+
+async def test_tail_prints_one_line_per_event(out: OutputStream, err: OutputStream) -> None:
+    code = await run(monitor_of(phase(Phase.LIVE), STATUS, PONG, "nonsense"), out, err)
+    assert code == ExitCode.WELL
+    lines = out.getvalue().splitlines()
+    assert [kind in line for line, kind in zip(lines, ("  connection  ", "  status  "), strict=False)] == [True, True]
+    assert sum("  pong  " in line for line in lines) == 1
+    assert "nonsense" in out.getvalue()
+    assert "3 messages" in err.getvalue()
+    assert "1 malformed" in err.getvalue()
+    assert "node1 is leader in term 5" in err.getvalue()
+
+
+async def test_summary_names_the_last_leader_if_the_connection_is_lost(out: OutputStream, err: OutputStream) -> None:
+    later = [tick(START_NS + second * NS) for second in range(1, 40)]
+    lost = replace(phase(Phase.BACKOFF, Cause.SERVER_CLOSED), received_ns=START_NS + NS)
+    await run(monitor_of(phase(Phase.LIVE), STATUS, lost, *later), out, err)
+    assert "node1 was leader in term 5" in err.getvalue()
+    assert "is leader" not in err.getvalue()
+
+
+async def test_tail_json_has_one_object_per_line(out: OutputStream, err: OutputStream) -> None:
+    await run(monitor_of(phase(Phase.LIVE), STATUS), out, err, as_json=True)
+    records = [json.loads(line) for line in out.getvalue().splitlines()]
+    assert [record["type"] for record in records][:2] == ["connection", "status"]
+    assert all(
+        {"type", "severity", "node", "received_at", "reported_by", "data"} <= record.keys() for record in records
+    )
+    assert any(record.get("derived") for record in records)
+
+
+async def test_raw_tail_prints_messages_unchanged(out: OutputStream, err: OutputStream) -> None:
+    await run(monitor_of(phase(Phase.LIVE), STATUS, PONG), out, err, is_raw=True)
+    assert out.getvalue() == STATUS + "\n" + PONG
+
+
+async def test_raw_tail_prints_the_responses_of_etcd(out: OutputStream, err: OutputStream) -> None:
+    text = '{"header":{"member_id":"1"},"leader":"1","raftTerm":"2","raftIndex":"5","raftAppliedIndex":"5"}'
+    response = Observation(OBSERVER, 1, START_NS, Kind.REST, text, "POST /v3/maintenance/status", 200)
+    await run(monitor_of(phase(Phase.LIVE), response), out, err, is_raw=True)
+    assert out.getvalue() == text + "\n"
+
+
+@pytest.mark.parametrize("is_raw", [True, False])
+async def test_tail_filters_by_type(out: OutputStream, err: OutputStream, is_raw: bool) -> None:
+    await run(
+        monitor_of(phase(Phase.LIVE), STATUS, PONG),
+        out,
+        err,
+        is_raw=is_raw,
+        events=EventFilter(types=frozenset({"pong"})),
+    )
+    assert out.getvalue().count("\n") == 1
+    assert "pong" in out.getvalue()
+    (_summary, quality) = err.getvalue().splitlines()
+    assert quality.startswith("  gw:8080 (node1): 2 messages")
+
+
+async def test_tail_filters_by_node(out: OutputStream, err: OutputStream) -> None:
+    other = OutputStream()
+    await run(monitor_of(phase(Phase.LIVE), STATUS, PONG), out, err, events=EventFilter(nodes=frozenset({"node1"})))
+    await run(monitor_of(phase(Phase.LIVE), STATUS, PONG), other, err, events=EventFilter(nodes=frozenset({"node2"})))
+    assert "  status  " in out.getvalue()
+    assert "  status  " not in other.getvalue()
+
+
+async def test_tail_filters_by_severity_and_hides_periodic_messages(out: OutputStream, err: OutputStream) -> None:
+    for events in (
+        EventFilter(severities=frozenset({Severity.WARNING, Severity.CRITICAL})),
+        EventFilter(hidden_types=PERIODIC_TYPES),
+    ):
+        shown = OutputStream()
+        await run(monitor_of(phase(Phase.LIVE), STATUS, PONG, "nonsense"), shown, err, events=events)
+        assert "  malformed  " in shown.getvalue()
+        assert "  status  " not in shown.getvalue()
+
+
+async def test_unknown_event_type_gets_a_suggestion(out: OutputStream, err: OutputStream) -> None:
+    await run(monitor_of(phase(Phase.LIVE), STATUS), out, err, events=EventFilter(types=frozenset({"statechange"})))
+    assert "did you mean state_change?" in err.getvalue()
+
+
+@pytest.mark.parametrize(
+    ("entered", "cause", "code"),
+    [
+        (Phase.BACKOFF, Cause.REFUSED, ExitCode.CANNOT_CONNECT),
+        (Phase.REJECTED, Cause.BAD_CREDENTIALS, ExitCode.CREDENTIALS_REFUSED),
+        (Phase.REJECTED, Cause.NOT_ADMIN, ExitCode.NOT_ADMIN),
+    ],
+)
+async def test_tail_exits_if_the_first_connection_fails(
+    out: OutputStream, err: OutputStream, entered: Phase, cause: Cause, code: ExitCode
+) -> None:
+    assert await run(monitor_of(phase(entered, cause, "the reason")), out, err, for_s=None) == code
+    (sentence,) = err.getvalue().splitlines()
+    assert sentence.startswith("helios-desktop: gw:8080: ")
+    assert "the reason" in sentence
+
+
+async def test_tail_continues_if_only_one_gateway_fails(out: OutputStream, err: OutputStream) -> None:
+    refused = phase(Phase.REJECTED, Cause.NOT_ADMIN, observer="other:1")
+    monitor = monitor_of(refused, phase(Phase.LIVE), STATUS, gateways="gw:8080,other:1")
+    assert await run(monitor, out, err) == ExitCode.WELL
+    assert "connection_rejected" in out.getvalue()
+
+
+async def test_tail_reports_each_failed_gateway_on_a_line(out: OutputStream, err: OutputStream) -> None:
+    refused = phase(Phase.REJECTED, Cause.NOT_ADMIN, observer="other:1")
+    monitor = monitor_of(phase(Phase.BACKOFF, Cause.REFUSED), refused, gateways="gw:8080,other:1")
+    assert await run(monitor, out, err, for_s=None) == ExitCode.NOT_ADMIN
+    assert [line.partition(": ")[0].strip() for line in err.getvalue().splitlines()] == [
+        "helios-desktop",
+        "gw:8080",
+        "other:1",
+    ]
+
+
+async def test_tail_without_status_has_its_own_exit_code(out: OutputStream, err: OutputStream) -> None:
+    opened = phase(Phase.SYNCING)
+    later = tick(opened.received_ns + round(FIRST_STATUS_TIMEOUT_S * 1e9))
+    assert await run(monitor_of(opened, PONG, later), out, err, for_s=None) == ExitCode.NO_STATUS
+    assert "no valid status received" in err.getvalue()
+
+
+async def test_tail_fails_if_time_is_over_before_the_first_status(out: OutputStream, err: OutputStream) -> None:
+    assert await run(monitor_of(phase(Phase.CONNECTING)), out, err, for_s=0.01) == ExitCode.CANNOT_CONNECT
+
+
+async def test_tail_without_status_subscription_needs_no_status(out: OutputStream, err: OutputStream) -> None:
+    monitor = monitor_of(phase(Phase.LIVE), PONG, topics=frozenset({Topic.LATENCY}))
+    assert await run(monitor, out, err) == ExitCode.WELL
+
+
+async def test_lost_and_rejected_connections_are_retried(
+    out: OutputStream, err: OutputStream, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(watch, "RETRY_INTERVAL_S", 0.001)
+    lost, refused = phase(Phase.BACKOFF, Cause.SERVER_CLOSED), phase(Phase.REJECTED, Cause.NOT_ADMIN)
+    monitor = monitor_of(phase(Phase.LIVE), STATUS, lost, refused, PONG)
+    assert await run(monitor, out, err) == ExitCode.WELL
+    assert "connection_lost" in out.getvalue()
+    assert "connection_rejected" in out.getvalue()
+    assert monitor.reconnects >= 1
+    assert "1 connection lost" in err.getvalue()
+
+
+async def test_refused_password_stops_tail(
+    out: OutputStream, err: OutputStream, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(watch, "RETRY_INTERVAL_S", 0.0)
+    refused = phase(Phase.REJECTED, Cause.BAD_CREDENTIALS, "401 Invalid credentials")
+    monitor = monitor_of(phase(Phase.LIVE), STATUS, PONG, refused, refused)
+    assert await run(monitor, out, err, for_s=None) == ExitCode.CREDENTIALS_REFUSED
+    assert monitor.reconnects == 0
+    assert err.getvalue().count(f"gw:8080: {WRONG_PASSWORD}") == 1
+    assert "2 messages" in err.getvalue()
+
+
+@pytest.mark.parametrize("is_refused_first", [True, False])
+async def test_refused_password_at_one_gateway_does_not_stop_the_others(
+    out: OutputStream, err: OutputStream, is_refused_first: bool
+) -> None:
+    refused = phase(Phase.REJECTED, Cause.BAD_CREDENTIALS, observer="other:1")
+    live: list[Observation | str] = [phase(Phase.LIVE), STATUS]
+    script = [refused, *live] if is_refused_first else [*live, refused]
+    monitor = monitor_of(*script, PONG, gateways="gw:8080,other:1")
+    assert await run(monitor, out, err) == ExitCode.WELL
+    assert f"other:1: {WRONG_PASSWORD}" in err.getvalue()
+    assert "2 messages" in err.getvalue()
+
+
+async def test_refused_rest_request_is_an_event(out: OutputStream, err: OutputStream) -> None:
+    refused = phase(Phase.LIVE, Cause.REST_REFUSED, "latency, uptime")
+    assert await run(monitor_of(phase(Phase.LIVE), STATUS, refused), out, err) == ExitCode.WELL
+    [line] = [line for line in out.getvalue().splitlines() if "connection_rejected" in line]
+    assert line.endswith("live: rest refused (latency, uptime)")
+
+
+@pytest.mark.parametrize(
+    ("number", "code"), [(signal.SIGINT, ExitCode.INTERRUPTED), (signal.SIGTERM, ExitCode.TERMINATED)]
+)
+async def test_signal_stops_tail_with_a_summary(
+    out: OutputStream, err: OutputStream, number: signal.Signals, code: ExitCode
+) -> None:
+    before = signal.getsignal(number)
+    monitor = monitor_of(phase(Phase.LIVE), STATUS)
+    running = asyncio.create_task(run(monitor, out, err, for_s=None))
+    await monitor.has_played.wait()
+    signal.raise_signal(number)
+    assert await running == code
+    assert "1 message" in err.getvalue()
+    assert signal.getsignal(number) is before
+
+
+async def test_closed_pipe_is_not_an_error(err: OutputStream) -> None:
+    assert (
+        await run(monitor_of(phase(Phase.LIVE), STATUS), OutputStream(breaks_with=errno.EPIPE), err, for_s=None)
+        == ExitCode.WELL
+    )
+    assert err.getvalue() == ""
+
+
+async def test_output_on_full_disk_is_an_error(err: OutputStream) -> None:
+    assert (
+        await run(monitor_of(phase(Phase.LIVE), STATUS), OutputStream(breaks_with=errno.ENOSPC), err, for_s=None)
+        == ExitCode.FAILURE
+    )
+    assert os.strerror(errno.ENOSPC) in err.getvalue()
+
+
+async def test_output_without_unicode_has_all_lines(err: OutputStream) -> None:
+    class Ascii(OutputStream):
+        encoding = "ascii"
+
+    for as_json in (True, False):
+        out = Ascii()
+        await run(
+            monitor_of(phase(Phase.LIVE), STATUS, '{"type":"error","data":{"error":"→"}}'), out, err, as_json=as_json
+        )
+        assert out.getvalue().isascii()
+        if as_json:
+            errors = [json.loads(line)["data"] for line in out.getvalue().splitlines() if '"error"' in line]
+            assert {"error": "→"} in errors
+
+
+async def test_exceptions_of_the_monitor_are_raised(
+    out: OutputStream, err: OutputStream, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monitor = monitor_of(phase(Phase.LIVE))
+
+    async def fail() -> None:
+        raise LookupError("a bug")
+
+    monkeypatch.setattr(monitor, "run", fail)
+    with pytest.raises(LookupError):
+        await run(monitor, out, err, for_s=None)

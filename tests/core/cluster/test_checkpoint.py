@@ -1,0 +1,169 @@
+"""A state and its series are restored from a checkpoint, and continue as they would have done."""
+
+import json
+import zlib
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.checkpoint import MAX_STATE_BYTES, CheckpointError, restore, store
+from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.series import (
+    SamplesError,
+    Series,
+    SeriesBook,
+    SeriesKey,
+    Versions,
+    book_of,
+    broken_off,
+    new_samples,
+    versions,
+)
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.observation import (
+    ConnectionChange,
+    Kind,
+    Observation,
+    Phase,
+    connection_observation,
+    tick,
+)
+from tests.examples import examples
+
+CAPTURES = sorted((Path(__file__).parents[2] / "fixtures/captures").glob("*.jsonl"))
+NS = 1_000_000_000
+BEGIN_NS = 1_800_000_000 * NS
+
+
+def seen(capture: Path) -> Iterator[Observation]:
+    """Return the messages of a capture, one per second, with ticks and two reconnects."""
+    yield connection_observation("n1", 1, BEGIN_NS, ConnectionChange(Phase.LIVE))
+    frames = [row["raw"] for row in map(json.loads, capture.read_text().splitlines()) if row.get("opcode") == "text"]
+    for number, frame in enumerate(frames, 1):
+        yield tick(BEGIN_NS + number * NS - NS // 2)
+        yield Observation("n1", 1, BEGIN_NS + number * NS, Kind.FRAME, frame)
+        if number % 7 == 0:
+            at_ns = BEGIN_NS + number * NS + 1
+            yield connection_observation("n1", 1, at_ns, ConnectionChange(Phase.BACKOFF, attempt=1))
+            yield connection_observation("n1", 2, at_ns + 1, ConnectionChange(Phase.LIVE))
+
+
+def without_completed(state: ClusterState) -> ClusterState:
+    """Return the state without what a checkpoint leaves out: which event a pending event completes."""
+    recent = {
+        key: replace(known, event=replace(known.event, completes=None)) for key, known in state.pending_events.items()
+    }
+    return replace(state, pending_events=recent)
+
+
+def reported(events: tuple[Event, ...]) -> list[Event]:
+    return [replace(event, completes=None) for event in events]
+
+
+@pytest.mark.parametrize("capture", CAPTURES, ids=lambda path: path.stem)
+def test_restored_checkpoint_continues_as_before(capture: Path) -> None:
+    state = again = ClusterState(now_ns=BEGIN_NS)
+    for number, observation in enumerate(seen(capture)):
+        state, events = fold(state, observation)
+        again, events_again = fold(again, observation)
+        assert reported(events_again) == reported(events)
+        if number % 3 == 0:
+            again = restore(store(again))
+            assert without_completed(again) == without_completed(state)
+
+
+@pytest.mark.parametrize("capture", CAPTURES, ids=lambda path: path.stem)
+def test_series_are_restored_from_many_checkpoints(capture: Path) -> None:
+    state, book = ClusterState(now_ns=BEGIN_NS), SeriesBook()
+    parts, kept = [], versions(book)
+    for number, observation in enumerate(seen(capture)):
+        before = state
+        state, _ = fold(before, observation)
+        book.add(before, state, observation)
+        if number % 4 == 0:
+            parts.append(new_samples(book, kept))
+            kept = versions(book)
+    parts.append(new_samples(book, kept))
+    again = book_of(parts)
+    assert list(again.keys()) == list(book.keys())
+    for key, series in book.items():
+        restored = again.get(key)
+        assert restored is not None
+        assert restored.times_s.tolist() == series.times_s.tolist()
+        assert restored.values.tolist() == series.values.tolist()
+        assert restored.breaks_s.tolist() == series.breaks_s.tolist()
+
+
+@examples(40)
+@given(
+    steps=st.lists(st.tuples(st.floats(0.1, 40), st.booleans(), st.sampled_from(["a", "b"])), max_size=60),
+    cuts=st.lists(st.integers(0, 60), max_size=6),
+)
+def test_series_restored_from_tails_continues_unchanged(steps: list[tuple[float, bool, str]], cuts: list[int]) -> None:
+    key = SeriesKey("rpc", "append_entries", "p50")
+    whole, part = Series(), SeriesBook()
+    parts: list[bytes] = []
+    kept: Versions = {}
+    part.put(key, Series())
+    time_s = 1_000.0
+    for number, (passed_s, is_after_gap, teller) in enumerate(steps):
+        time_s += passed_s
+        growing = part.get(key)
+        assert growing is not None
+        for series in (whole, growing):
+            series.append(time_s, passed_s, teller=teller, is_after_gap=is_after_gap)
+        if number in cuts:
+            parts.append(new_samples(part, kept))
+            part = book_of(parts)
+            kept = versions(part)
+    grown = part.get(key)
+    assert grown is not None
+    assert grown.times_s.tolist() == whole.times_s.tolist()
+    assert grown.breaks_s.tolist() == whole.breaks_s.tolist()
+
+
+def test_broken_off_samples_begin_a_new_segment() -> None:
+    book, key = SeriesBook(), SeriesKey("rpc", "append_entries", "p50")
+    series = Series()
+    book.put(key, series)
+    parts, kept = [], versions(book)
+    for time_s in range(1_000, 1_012):
+        series.append(float(time_s), 1.0, teller="a", is_after_gap=time_s == 1_010)
+        if time_s % 4 == 3:
+            parts.append(new_samples(book, kept))
+            kept = versions(book)
+    again = book_of([broken_off(parts[0]), parts[1], broken_off(parts[2])]).get(key)
+    assert again is not None
+    assert again.times_s.tolist() == series.times_s.tolist()
+    assert again.breaks_s.tolist() == [1_008, 1_010]
+    with pytest.raises(SamplesError):
+        broken_off(b"nonsense")
+
+
+@pytest.mark.parametrize(
+    "broken",
+    [
+        b"",
+        b"nonsense",
+        zlib.compress(b"{}")[:-3],
+        zlib.compress(b"[1]"),
+        zlib.compress(b'{"now_ns": "x"}'),
+        zlib.compress(zlib.decompress(store(ClusterState())) + b" " * MAX_STATE_BYTES),
+        zlib.compress(zlib.decompress(store(ClusterState())).replace(b'"now_ns":0', b'"now\\u005fns": 1%030d' % 0)),
+    ],
+    ids=["empty", "nonsense", "cut off", "list", "text", "too long", "absurd instant"],
+)
+def test_invalid_checkpoint_is_rejected(broken: bytes) -> None:
+    with pytest.raises(CheckpointError):
+        restore(broken)
+
+
+@pytest.mark.parametrize("broken", [b"", b"nonsense", b"\x91\x92\xc0\xc0"])
+def test_invalid_samples_are_rejected(broken: bytes) -> None:
+    with pytest.raises(SamplesError):
+        book_of([broken])

@@ -1,0 +1,50 @@
+"""The state after this machine's clock was corrected."""
+
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.series import SeriesBook
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.observation import ClockChange, tick
+from helios_desktop.core.monitor.clock import shifted
+from tests.core.cluster.test_checkpoint import BEGIN_NS, CAPTURES, NS, seen
+
+HOURS_NS = 8 * 3_600 * NS
+
+
+def fold_capture(capture: Path, by_ns: int) -> tuple[ClusterState, SeriesBook]:
+    """Fold the scenario as seen by a machine whose clock differs by this much."""
+    state, book = ClusterState(now_ns=BEGIN_NS + by_ns), SeriesBook()
+    for observation in seen(capture):
+        before = state
+        dated = replace(observation, received_ns=observation.received_ns + by_ns)
+        state, _events = fold(before, dated)
+        book.add(before, state, dated)
+    return state, book
+
+
+@pytest.mark.parametrize("by_ns", [HOURS_NS, -HOURS_NS])
+@pytest.mark.parametrize("capture", CAPTURES, ids=lambda path: path.stem)
+def test_clock_shift_corrects_state_and_series(capture: Path, by_ns: int) -> None:
+    wrong, graphs = fold_capture(capture, 0)
+    right, right_graphs = fold_capture(capture, by_ns)
+    assert shifted(wrong, by_ns) == right
+    graphs.shift(by_ns / NS)
+    for (key, series), (right_key, right_series) in zip(graphs.items(), right_graphs.items(), strict=True):
+        assert key == right_key
+        assert series.times_s == pytest.approx(right_series.times_s, abs=1e-3)
+        assert series.breaks_s == pytest.approx(right_series.breaks_s, abs=1e-3)
+
+
+def test_clock_change_is_an_event_and_not_a_suspension() -> None:
+    state, _events = fold(ClusterState(), tick(BEGIN_NS))
+    state = shifted(state, HOURS_NS)
+    _state, (event,) = fold(state, tick(BEGIN_NS + HOURS_NS + NS, ClockChange(HOURS_NS)))
+    assert (event.type, event.body, event.is_derived) == ("clock_changed", ClockChange(HOURS_NS), True)
+
+
+def test_unreadable_clock_change_is_ignored() -> None:
+    assert fold(ClusterState(), replace(tick(BEGIN_NS), text='{"by_ns": "later"}'))[1] == ()

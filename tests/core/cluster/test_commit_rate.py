@@ -1,0 +1,53 @@
+"""The commit rate is correct although status messages are delayed."""
+
+from helios_desktop.core.cluster.series import SeriesKey
+from helios_desktop.core.model.observation import Cause, Kind, Phase
+from helios_desktop.core.sources.helios.subscription import PING_FRAME
+from tests.core.cluster.scene import Scene
+from tests.core.cluster.test_fold_of_resuming import numbered_status
+
+RATE = SeriesKey("commit_rate", "", "value")
+
+
+def beat(scene: Scene, number: int) -> None:
+    """Return the leader's status of this period. Ten entries per second are committed."""
+    numbered_status(scene, "node1", number + 1, number, state="Leader", commit_index=50 * number)
+
+
+def at_one_go(scene: Scene, numbers: range) -> None:
+    """Receive them a tenth of a millisecond apart."""
+    for number in numbers:
+        scene.now_ns += 100_000
+        beat(scene, number)
+
+
+def highest_rate(scene: Scene) -> float:
+    rates = scene.series.get(RATE)
+    assert rates is not None
+    return float(max(rates.values))
+
+
+def live_for_three_beats() -> Scene:
+    scene = Scene()
+    scene.live("node1")
+    for number in range(3):
+        beat(scene, number)
+        scene.wait(5)
+    return scene
+
+
+def test_replayed_statuses_give_no_commit_rate() -> None:
+    scene = live_for_three_beats()
+    scene.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED, 1)
+    scene.wait(25)
+    scene.live("node1")
+    scene.text("node1", PING_FRAME, Kind.SENT)
+    at_one_go(scene, range(3, 8))
+    assert highest_rate(scene) == 10.0
+
+
+def test_delayed_statuses_give_no_commit_rate() -> None:
+    scene = live_for_three_beats()
+    scene.wait(25)
+    at_one_go(scene, range(3, 8))
+    assert highest_rate(scene) == 10.0

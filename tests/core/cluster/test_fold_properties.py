@@ -1,0 +1,245 @@
+"""The fold never raises an exception, and the role history agrees with the state at each time."""
+
+import json
+import random
+from itertools import pairwise
+from typing import Any
+
+from hypothesis import given
+from hypothesis import strategies as st
+
+from helios_desktop.core.cluster.checkpoint import restore, store
+from helios_desktop.core.cluster.event_log import EventLog
+from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.health import assess
+from helios_desktop.core.cluster.role_history import present_role, present_term, stretches
+from helios_desktop.core.cluster.series import SeriesBook
+from helios_desktop.core.cluster.state import ClusterState, Role
+from helios_desktop.core.model.event import MAX_CHARACTERS, Event, summary
+from helios_desktop.core.model.observation import (
+    Cause,
+    ConnectionChange,
+    Kind,
+    Observation,
+    Phase,
+    connection_observation,
+    tick,
+)
+from helios_desktop.core.sources.helios.subscription import Topic, subscribe_frame
+from tests.core.cluster.scene import NS
+from tests.examples import examples
+
+MEMBERS = ("node1", "node2", "node3", "node4")
+
+names = st.sampled_from([*MEMBERS, "", "gateway:1"])
+numbers = st.one_of(st.integers(), st.integers(0, 9), st.floats(), st.just(10**400))
+words = st.one_of(
+    st.sampled_from(["Leader", "Follower", "Candidate", "added", "removed", "", "9" * 5_000 + "s"]), st.text()
+)
+json_values = st.recursive(
+    st.one_of(st.none(), st.booleans(), numbers, words, names),
+    lambda inner: st.one_of(st.lists(inner, max_size=3), st.dictionaries(words, inner, max_size=3)),
+    max_leaves=8,
+)
+KEYS = [
+    "node_id",
+    "state",
+    "term",
+    "commit_index",
+    "last_applied",
+    "leader",
+    "peers",
+    "snapshot_last",
+    "node",
+    "indices",
+    "uptime",
+    "uptime_stats",
+    "snapshot",
+    "old_state",
+    "new_state",
+    "event_type",
+    "peer_id",
+    "aggregated",
+    "current_uptime",
+    "current_uptime_ms",
+    "index",
+    "size_bytes",
+    "error",
+    "id",
+    "reachable",
+    "count",
+    "append_entries",
+    "has_snapshot",
+    "metrics",
+    "total_metrics",
+]
+bodies = st.dictionaries(st.sampled_from(KEYS), st.one_of(json_values, names, st.integers(0, 9)), max_size=9)
+statuses = st.fixed_dictionaries(
+    {
+        "node_id": st.sampled_from(MEMBERS),
+        "state": st.sampled_from(["Leader", "Follower", "Candidate", "x"]),
+        "term": st.integers(0, 5),
+        "commit_index": st.integers(0, 50),
+        "leader": st.sampled_from([*MEMBERS, "", None]),
+        "peers": st.lists(st.sampled_from(MEMBERS), max_size=4),
+    }
+)
+types = st.sampled_from(
+    [
+        "status",
+        "status_update",
+        "state_change",
+        "peer_change",
+        "latency",
+        "uptime",
+        "snapshot",
+        "custom_metrics",
+        "error",
+        "pong",
+        "new",
+    ]
+)
+messages = st.one_of(
+    st.builds(
+        lambda kind, data, seq, prev: json.dumps({"type": kind, "data": data, "seq": seq, "prev": prev, "boot": "a"}),
+        types,
+        st.one_of(bodies, json_values),
+        st.integers(0, 3),
+        st.integers(0, 3),
+    ),
+    st.builds(lambda data: json.dumps({"type": "status", "data": data}), statuses),
+    st.text(),
+)
+changes = st.builds(ConnectionChange, st.sampled_from(Phase), st.sampled_from(Cause))
+sources = st.sampled_from(
+    [f"GET /admin/cluster/{name}" for name in ("status", "latency", "uptime", "snapshot", "metrics")]
+)
+
+
+@st.composite
+def recordings(draw: st.DrawFn) -> list[Observation]:
+    """Generate valid and invalid observations of a few gateways."""
+    now_ns = draw(st.integers(0, 2**62))
+    seen: list[Observation] = []
+    for _ in range(draw(st.integers(1, 25))):
+        now_ns += draw(st.integers(0, 20 * NS))
+        observer, epoch = draw(names), draw(st.integers(0, 2))
+        match draw(st.sampled_from(Kind)):
+            case Kind.TICK:
+                seen.append(tick(now_ns))
+            case Kind.CONNECTION if draw(st.booleans()):
+                seen.append(connection_observation(observer, epoch, now_ns, draw(changes)))
+            case Kind.SENT if draw(st.booleans()):
+                wanted = frozenset(draw(st.sets(st.sampled_from(Topic))))
+                seen.append(Observation(observer, epoch, now_ns, Kind.SENT, subscribe_frame(wanted)))
+            case Kind.REST:
+                text = json.dumps(draw(st.one_of(bodies, json_values)))
+                seen.append(Observation(observer, epoch, now_ns, Kind.REST, text, draw(sources)))
+            case kind:
+                seen.append(Observation(observer, epoch, now_ns, kind, draw(messages)))
+    return seen
+
+
+def play(recording: list[Observation]) -> tuple[ClusterState, list[Event]]:
+    state, book = ClusterState(), SeriesBook()
+    events: list[Event] = []
+    for observation in recording:
+        before = state
+        state, more = fold(before, observation)
+        book.add(before, state, observation)
+        events += more
+        if observation.kind is Kind.FRAME:
+            assert [event for event in more if not event.is_derived] == [more[0]]
+    return state, events
+
+
+@given(recordings())
+def test_fold_never_raises_an_exception(recording: list[Observation]) -> None:
+    state, events = play(recording)
+    log = EventLog(10)
+    log.extend(events)
+    for event in events:
+        assert len(summary(event)) <= MAX_CHARACTERS
+        assert event.severity is not None
+    assert assess(state).text
+    assert restore(store(state)).observers == state.observers
+    assert set(state.nodes) == state.members
+    assert all(span.until_ns is not None for span in state.leaderships[:-1])
+    for event in events:
+        at = [reported.received_ns for reported in event.evidence]
+        assert at == sorted(at)
+
+
+@examples(15)
+@given(recordings())
+def test_role_history_matches_the_state_at_each_time(recording: list[Observation]) -> None:
+    compare_roles(recording)
+
+
+def compare_roles(recording: list[Observation]) -> None:
+    """Assert that the role history at the end has the roles of each state. The last state at a time counts."""
+    state = ClusterState()
+    expected: dict[int, dict[str, tuple[Role, int | None]]] = {}
+    for observation in recording:
+        state, _ = fold(state, observation)
+        expected[state.now_ns] = {name: (present_role(node), present_term(node)) for name, node in state.nodes.items()}
+    # One more nanosecond, so that the last span is not empty.
+    history = {name: stretches(spans, state.now_ns + 1) for name, spans in state.role_spans.items()}
+    assert {name for roles in expected.values() for name in roles} == set(history)
+    for spans in history.values():
+        assert all(one.until_ns <= other.since_ns for one, other in pairwise(spans))
+    for at_ns, roles in expected.items():
+        assert roles == {
+            name: (span.role, span.term)
+            for name, spans in history.items()
+            for span in spans
+            if span.since_ns <= at_ns < span.until_ns
+        }
+
+
+def recording_of_random_faults(seed: int) -> list[Observation]:
+    """Return ten minutes of three gateways with stopped nodes, lost connections and lost messages."""
+    rng = random.Random(seed)
+    seen: list[Observation] = []
+    term, leader, commit = 1, "node1", 0
+    running = set(MEMBERS[:3])
+    epochs = dict.fromkeys(MEMBERS[:3], 1)
+    seqs = dict.fromkeys(MEMBERS[:3], 0)
+    for second in range(600):
+        now_ns = (1_800_000_000 + second) * NS
+        seen.append(tick(now_ns))
+        if leader not in running and running:
+            leader, term = rng.choice(sorted(running)), term + 1
+        commit += rng.randrange(20) * (len(running) > 1)
+        for node in MEMBERS[:3]:
+            if rng.random() < 0.01:
+                running.symmetric_difference_update({node})
+            if rng.random() < 0.01:
+                lost = ConnectionChange(Phase.BACKOFF, Cause.SERVER_CLOSED)
+                seen.append(connection_observation(node, epochs[node], now_ns, lost))
+                epochs[node] += 1
+                live = ConnectionChange(Phase.LIVE)
+                seen.append(connection_observation(node, epochs[node], now_ns, live))
+            if second % 5 or rng.random() < 0.05:
+                continue
+            body: dict[str, Any] = {"error": "Failed to retrieve cluster status"}
+            if node in running:
+                body = {
+                    "node_id": node,
+                    "state": "Leader" if node == leader else "Follower",
+                    "term": term,
+                    "commit_index": commit,
+                    "leader": leader,
+                    "peers": [member for member in MEMBERS[:3] if member != node],
+                }
+            kind = "status" if node in running else "error"
+            message = {"type": kind, "data": body, "boot": "b", "prev": seqs[node], "seq": seqs[node] + 1}
+            seqs[node] += 1 + (rng.random() < 0.02)
+            seen.append(Observation(node, epochs[node], now_ns, Kind.FRAME, json.dumps(message)))
+    return seen
+
+
+@examples(4)
+@given(st.integers(0, 2**32))
+def test_role_history_matches_the_state_during_random_faults(seed: int) -> None:
+    compare_roles(recording_of_random_faults(seed))

@@ -1,0 +1,83 @@
+"""Two gateways of one node: each change is one event, and a timeout needs both to be missing."""
+
+from typing import Any
+
+import pytest
+
+from tests.core.cluster.scene import Scene, types
+
+BEFORE: dict[str, Any] = {
+    "uptime_stats": {"current_uptime_ms": 90_000, "total_sessions": 1, "total_crashes": 0},
+    "snapshot": {"has_snapshot": False, "latest_snapshot_index": 0},
+    "custom_metrics": {"total_metrics": 0, "metrics": {}},
+}
+AFTER: dict[str, Any] = {
+    "uptime_stats": {"current_uptime_ms": 2_000, "total_sessions": 2, "total_crashes": 1},
+    "snapshot": {"has_snapshot": True, "latest_snapshot_index": 9, "latest_snapshot_term": 1},
+    "custom_metrics": {"total_metrics": 1, "metrics": {"a": {"type": "counter", "help": "", "value": 1}}},
+}
+
+
+def two_live() -> Scene:
+    scene = Scene()
+    scene.live("gw1", "gw2")
+    for gateway in ("gw1", "gw2"):
+        scene.real_status(gateway, node="node1", **BEFORE)
+    return scene
+
+
+def test_change_shown_by_two_gateways_is_one_event() -> None:
+    scene = two_live()
+    scene.wait(5)
+    events = scene.real_status("gw1", "Candidate", 2, node="node1", **AFTER)
+    changes = ["state_change", "snapshot", "custom_metrics", "node_restarted", "node_crashed", "term_change"]
+    assert types(events) == changes
+    scene.wait(1)
+    assert types(scene.real_status("gw2", "Candidate", 2, node="node1", **AFTER)) == []
+    said_ns = scene.now_ns
+    scene.wait(1)
+    (_status, changed) = scene.real_status("gw1", "Follower", 2, node="node1", **AFTER)
+    assert (changed.type, changed.after_ns) == ("state_change", said_ns)
+
+
+@pytest.mark.parametrize("part", AFTER)
+def test_late_report_from_another_gateway_is_no_new_event(part: str) -> None:
+    scene = two_live()
+    scene.wait(5)
+    assert types(scene.real_status("gw1", node="node1", **{part: AFTER[part]})) != []
+    scene.wait(5)
+    scene.real_status("gw2", node="node1")
+    scene.wait(5)
+    assert types(scene.real_status("gw2", node="node1", **{part: AFTER[part]})) == []
+
+
+def test_push_from_one_gateway_is_not_inferred_from_the_other() -> None:
+    scene = two_live()
+    scene.wait(5)
+    scene.frame("gw1", "custom_metrics", AFTER["custom_metrics"])
+    scene.wait(1)
+    reported = BEFORE | {"custom_metrics": AFTER["custom_metrics"]}
+    assert types(scene.real_status("gw2", node="node1", **reported)) == []
+
+
+def test_no_status_timeout_if_another_gateway_reports_the_node() -> None:
+    scene = two_live()
+    for _beat in range(4):
+        scene.wait(5)
+        scene.real_status("gw2", node="node1", **BEFORE)
+    assert scene.observer("gw1").is_stale
+    assert "status_timeout" not in types(scene.events)
+    scene.wait(12)
+    assert types(scene.events).count("status_timeout") == 1
+    assert types(scene.real_status("gw1", node="node1", **BEFORE)) == ["status_resumed"]
+    assert types(scene.real_status("gw2", node="node1", **BEFORE)) == []
+
+
+@pytest.mark.parametrize("beats", [7, 8])
+def test_commit_index_follows_either_gateway_of_the_leader(beats: int) -> None:
+    scene = Scene()
+    scene.live("gw1", "gw2")
+    for beat in range(beats):
+        scene.wait(2.5)
+        scene.real_status(("gw1", "gw2")[beat % 2], "Leader", 3, 100 + beat, node="node1")
+    assert scene.state.commit_index == 100 + beats - 1

@@ -1,0 +1,128 @@
+"""Secrets: which keyrings are used, and what happens without one."""
+
+import asyncio
+import sys
+import threading
+import types
+from pathlib import Path
+
+import keyring
+import pytest
+from keyring.backends import SecretService, chainer, fail, null
+
+from helios_desktop.core.config.secrets import Secrets, find_keyring
+
+
+class _FakeKeyring:
+    def __init__(self) -> None:
+        self.saved: dict[tuple[str, str], str] = {}
+        self.threads: set[str] = set()
+        self.error: Exception | None = None
+
+    def get_password(self, service: str, username: str) -> str | None:
+        self._called()
+        return self.saved.get((service, username))
+
+    def set_password(self, service: str, username: str, password: str) -> None:
+        self._called()
+        self.saved[service, username] = password
+
+    def delete_password(self, service: str, username: str) -> None:
+        self._called()
+        del self.saved[service, username]
+
+    def _called(self) -> None:
+        self.threads.add(threading.current_thread().name)
+        if self.error is not None:
+            raise self.error
+
+
+async def test_secrets_are_saved_in_the_keyring_by_another_thread() -> None:
+    backend = _FakeKeyring()
+    secrets = Secrets(lambda: backend)
+    await secrets.set("prod", "password", "p")
+    await secrets.set("prod", "token", "t")
+    assert backend.saved == {("helios-desktop", "prod/password"): "p", ("helios-desktop", "prod/token"): "t"}
+    assert await secrets.get("prod", "token") == "t"
+    assert await secrets.get("dev", "token") is None
+    await secrets.delete("prod", "token")
+    assert await secrets.get("prod", "token") is None
+    assert backend.threads == {"keyring"}
+    assert secrets.is_persistent
+    assert "keyring" in secrets.where
+
+
+async def test_secrets_without_a_keyring_are_kept_for_the_session() -> None:
+    secrets = Secrets(lambda: None)
+    await secrets.prepare()
+    assert not secrets.is_persistent
+    assert "this session only" in secrets.where
+    await secrets.set("prod", "password", "p")
+    assert await secrets.get("prod", "password") == "p"
+    await secrets.delete("prod", "password")
+    assert await secrets.get("prod", "password") is None
+
+
+async def test_secrets_stay_in_memory_if_the_keyring_fails() -> None:
+    backend = _FakeKeyring()
+    backend.error = RuntimeError("the user closed the prompt")
+    secrets = Secrets(lambda: backend)
+    assert await secrets.get("prod", "password") is None
+    await secrets.set("prod", "password", "p")
+    await secrets.delete("prod", "token")
+    assert backend.saved == {}
+    assert not secrets.is_persistent
+    assert await secrets.get("prod", "password") == "p"
+    backend.error = None
+    await secrets.set("prod", "password", "q")
+    assert "in the system's keyring" in secrets.where
+    assert await secrets.get("prod", "password") == "q"
+
+
+async def test_an_unanswered_keyring_prompt_can_be_cancelled() -> None:
+    released = threading.Event()
+
+    def find() -> None:
+        released.wait(60)
+
+    task = asyncio.create_task(Secrets(find).prepare())
+    await asyncio.sleep(0)
+    task.cancel()
+    with pytest.raises(asyncio.CancelledError):
+        await task
+    released.set()
+
+
+@pytest.mark.parametrize("backend", [null.Keyring, fail.Keyring])
+def test_a_keyring_without_storage_is_not_used(monkeypatch: pytest.MonkeyPatch, backend: type) -> None:
+    monkeypatch.setattr(keyring, "get_keyring", backend)
+    assert find_keyring() is None
+
+
+def test_a_plain_text_keyring_is_not_used(monkeypatch: pytest.MonkeyPatch) -> None:
+    module = types.ModuleType("keyrings.alt.file")
+    plain = type("PlaintextKeyring", (_FakeKeyring,), {"__module__": "keyrings.alt.file"})
+    monkeypatch.setitem(sys.modules, module.__name__, module)
+    monkeypatch.setattr(keyring, "get_keyring", plain)
+    assert find_keyring() is None
+
+
+def test_an_encrypting_keyring_is_found_in_a_chain(monkeypatch: pytest.MonkeyPatch) -> None:
+    real = object.__new__(SecretService.Keyring)
+    monkeypatch.setattr(keyring, "get_keyring", lambda: real)
+    assert find_keyring() is real
+    monkeypatch.setattr(chainer.ChainerBackend, "backends", [_FakeKeyring(), real])
+    monkeypatch.setattr(keyring, "get_keyring", lambda: object.__new__(chainer.ChainerBackend))
+    assert find_keyring() is real
+
+
+async def test_service_gets_its_secrets_from_systemd(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    (tmp_path / "orders.password").write_text("p\n")
+    monkeypatch.setenv("CREDENTIALS_DIRECTORY", str(tmp_path))
+    secrets = Secrets()
+    assert await secrets.get("orders", "password") == "p"
+    assert await secrets.get("orders", "token") is None
+    await secrets.set("orders", "token", "t")
+    assert await secrets.get("orders", "token") == "t"
+    assert not secrets.is_persistent
+    assert not (tmp_path / "orders.token").exists()

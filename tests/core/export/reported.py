@@ -1,0 +1,201 @@
+"""Writes recordings and their reports, and parses the reports as a browser does."""
+
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import closing
+from dataclasses import dataclass, field
+from datetime import UTC
+from html.parser import HTMLParser
+from pathlib import Path
+from typing import Any
+
+from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, store
+from helios_desktop.core.cluster.projection import ClusterProjection, blank_projection
+from helios_desktop.core.cluster.series import Versions, new_samples, versions
+from helios_desktop.core.export.report import write_report
+from helios_desktop.core.journal.database import open_recording
+from helios_desktop.core.journal.notes import Note, put
+from helios_desktop.core.journal.writer import Checkpoint, Item, RecordingGap, Writer
+from helios_desktop.core.model.observation import Observation
+
+ABOUT = {"cluster": "prod-eu", "environment": "PROD", "sources": "https://node1:8443"}
+CHECKPOINT_EVERY = 5_000
+_BATCH = 500
+_EMPTY = frozenset({"meta", "br", "link", "img", "input", "hr"})
+
+
+def record(path: Path, *runs: Sequence[Observation], about: dict[str, str] | None = None) -> Path:
+    """Write one session per sequence of observations, as the recorder does."""
+    connection = open_recording(path)
+    writer = Writer(connection)
+    writer.describe(ABOUT if about is None else about)
+    for run in runs:
+        first = max(run[0].received_ns // 1_000, writer.last_event + 1)
+        writer.begin_run(run[0].received_ns, first, "0.1.0", FOLD_VERSION)
+        fold_into(writer, blank_projection(run[0].received_ns, first), run)
+        writer.end_run(run[-1].received_ns)
+    while writer.pack(is_ending=True):
+        pass
+    connection.close()
+    return path
+
+
+def record_with_a_hole(
+    path: Path, before: Sequence[Observation], lost: Sequence[Observation], after: Sequence[Observation]
+) -> Path:
+    """Write one session without the `lost` observations, and with a checkpoint after the first one that follows."""
+    connection = open_recording(path)
+    writer = Writer(connection)
+    writer.describe(ABOUT)
+    first = before[0].received_ns // 1_000
+    writer.begin_run(before[0].received_ns, first, "0.1.0", FOLD_VERSION)
+    picture = blank_projection(before[0].received_ns, first)
+    fold_into(writer, picture, before)
+    for observation in lost:
+        picture.apply(observation)
+    writer.write([RecordingGap(lost[0].received_ns, after[0].received_ns, "disk full", len(lost))])
+    fold_into(writer, picture, after[:1])
+    writer.write([_checkpoint(picture, {})])
+    fold_into(writer, picture, after[1:])
+    connection.close()
+    return path
+
+
+def fold_into(writer: Writer, picture: ClusterProjection, seen: Sequence[Observation]) -> None:
+    """Process and write the observations, with regular checkpoints."""
+    kept: Versions = {}
+    waiting: list[Item] = []
+    for number, observation in enumerate(seen, start=1):
+        waiting.append(picture.apply(observation))
+        if number % CHECKPOINT_EVERY == 0:
+            waiting.append(_checkpoint(picture, kept))
+            kept = versions(picture.series)
+        if len(waiting) >= _BATCH:
+            writer.write(waiting)
+            waiting = []
+    writer.write(waiting)
+
+
+def _checkpoint(picture: ClusterProjection, kept: Versions) -> Checkpoint:
+    samples = new_samples(picture.series, kept)
+    return Checkpoint(picture.state.now_ns, picture.log.end, FOLD_VERSION, store(picture.state), samples)
+
+
+def write_note(path: Path, note: Note) -> None:
+    """Add a note to a recording that is not open."""
+    import sqlite3  # noqa: PLC0415
+
+    with closing(sqlite3.connect(path)) as connection, connection:
+        put(connection, note)
+    connection.close()
+
+
+@dataclass
+class Element:
+    """An element of a page. `parts` has its texts and child elements."""
+
+    tag: str
+    attributes: dict[str, str]
+    parts: list["Element | str"] = field(default_factory=list)
+
+    @property
+    def text(self) -> str:
+        """The visible text, with single spaces."""
+        return " ".join("".join(self._texts()).split())
+
+    def all(self, tag: str = "", **attributes: str) -> list["Element"]:
+        """Return all descendants with this tag and these attributes. `class_` is one of the element's classes."""
+        return [element for element in self._descendants() if element._matches(tag, attributes)]
+
+    def one(self, tag: str = "", **attributes: str) -> "Element":
+        """Return the only descendant that matches."""
+        (found,) = self.all(tag, **attributes)
+        return found
+
+    def classes(self) -> set[str]:
+        """Return the CSS classes."""
+        return set(self.attributes.get("class", "").split())
+
+    def _matches(self, tag: str, attributes: dict[str, str]) -> bool:
+        if tag and self.tag != tag:
+            return False
+        words = attributes.get("class_")
+        rest = {name: value for name, value in attributes.items() if name != "class_"}
+        return (words is None or words in self.classes()) and all(
+            self.attributes.get(name) == value for name, value in rest.items()
+        )
+
+    def _descendants(self) -> Iterator["Element"]:
+        for part in self.parts:
+            if isinstance(part, Element):
+                yield part
+                yield from part._descendants()
+
+    def _texts(self) -> Iterator[str]:
+        for part in self.parts:
+            if isinstance(part, str):
+                yield part
+            else:
+                yield from part._texts()
+                yield " " if part.tag in ("td", "th", "li", "p", "dt", "dd", "title", "desc", "text") else ""
+
+
+class _Reader(HTMLParser):
+    """Fails if an element is not closed."""
+
+    def __init__(self) -> None:
+        super().__init__(convert_charrefs=True)
+        self.root = Element("", {})
+        self._open = [self.root]
+
+    def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
+        element = Element(tag, {name: value or "" for name, value in attrs})
+        self._open[-1].parts.append(element)
+        if tag not in _EMPTY:
+            self._open.append(element)
+
+    def handle_startendtag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
+        self._open[-1].parts.append(Element(tag, {name: value or "" for name, value in attrs}))
+
+    def handle_endtag(self, tag: str) -> None:
+        assert self._open[-1].tag == tag, f"</{tag}> ends a <{self._open[-1].tag}>"
+        self._open.pop()
+
+    def handle_data(self, data: str) -> None:
+        self._open[-1].parts.append(data)
+
+    def end(self) -> Element:
+        assert self._open == [self.root], f"<{self._open[-1].tag}> has no end"
+        return self.root
+
+
+def read_page(text: str) -> Element:
+    """Parse a page. Fails if an element is not closed."""
+    reader = _Reader()
+    reader.feed(text)
+    reader.close()
+    return reader.end()
+
+
+def report(
+    recording: Path,
+    *,
+    progress: Callable[[float], None] = lambda _share: None,
+    is_cancelled: Callable[[], bool] = lambda: False,
+    **options: Any,
+) -> Element:
+    """Write the report of a recording, by default in UTC, and parse it."""
+    path = recording.with_suffix(".html")
+    arguments: dict[str, Any] = {"zone": UTC} | options
+    write_report(path, recording, **arguments, progress=progress, is_cancelled=is_cancelled)
+    return read_page(path.read_text(encoding="utf-8"))
+
+
+def section(page: Element, heading: str) -> Element:
+    """Return the section with this heading."""
+    return next(part for part in page.all("section") if any(h2.text == heading for h2 in part.all("h2")))
+
+
+def sentences(page: Element) -> list[str]:
+    """Return the lines of *What happened*, each with its time."""
+    lines = section(page, "What happened").all("li")
+    return [f"{li.one('time').text} {li.one('span', class_='sentence').text}" for li in lines]

@@ -1,0 +1,81 @@
+"""Writes journals from the observations of a made-up cluster."""
+
+import json
+from collections.abc import Iterable, Sequence
+from pathlib import Path
+
+from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, store
+from helios_desktop.core.cluster.projection import blank_projection
+from helios_desktop.core.journal.database import open_journal
+from helios_desktop.core.journal.writer import Checkpoint, Writer
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.observation import (
+    ConnectionChange,
+    Kind,
+    Observation,
+    Phase,
+    connection_observation,
+    tick,
+)
+
+START_NS = 1_705_314_600_123_456_789  # 2024-01-15T10:30:00.123456789Z
+NS = 1_000_000_000
+OBSERVER = "gw:8080"
+ABOUT = {"cluster": "Test", "environment": "", "sources": "http://gw:8080\nhttp://gw:8081"}
+
+
+def frame(second: float, message: object, observer: str = OBSERVER) -> Observation:
+    """Return a message that is received at this second. Values other than text become JSON."""
+    text = message if isinstance(message, str) else json.dumps(message)
+    return Observation(observer, 1, START_NS + int(second * NS), Kind.FRAME, text)
+
+
+def status(second: float, *, term: int = 5, leader: str = "node1", commit: int = 10) -> Observation:
+    """Return a status of node1 as the documented API sends it."""
+    data = {
+        "node_id": "node1",
+        "state": "Leader" if leader == "node1" else "Follower",
+        "term": term,
+        "commit_index": commit,
+        "last_applied": commit,
+        "leader": leader,
+        "peers": ["node2", "node3"],
+    }
+    return frame(second, {"type": "status", "timestamp": "2024-01-15T10:30:00Z", "data": data})
+
+
+def story(seconds: int, *, elections: Sequence[int] = ()) -> list[Observation]:
+    """Return the observations of a connection with one status per second, and a new leader at each of `elections`."""
+    observations = [connection_observation(OBSERVER, 1, START_NS, ConnectionChange(Phase.LIVE))]
+    term, leader = 5, "node1"
+    for second in range(seconds):
+        if second in elections:
+            term, leader = term + 1, "node2" if leader == "node1" else "node1"
+        observations.append(status(second + 0.5, term=term, leader=leader, commit=10 + second))
+        observations.append(tick(START_NS + (second + 1) * NS))
+    return observations
+
+
+def write_journal(path: Path, *runs: Iterable[Observation], index: bool = True) -> list[Event]:
+    """Write one session per sequence of observations, as the recorder does, and return their final events."""
+    events: dict[int, Event] = {}
+    connection = open_journal(path)
+    writer = Writer(connection)
+    for run in runs:
+        observations = list(run)
+        started_ns = observations[0].received_ns
+        picture = blank_projection(started_ns, max(started_ns // 1000, writer.last_event + 1))
+        writer.begin_run(started_ns, picture.log.end, "1.2.3", FOLD_VERSION)
+        writer.describe(ABOUT)
+        for observation in observations:
+            recorded = picture.apply(observation)
+            writer.write([recorded])
+            events |= dict(zip(recorded.numbers, recorded.events, strict=True))
+        writer.write(
+            [Checkpoint(picture.state.now_ns, picture.log.end, FOLD_VERSION, store(picture.state), b"")],
+        )
+        while index and writer.pack(is_ending=True):
+            pass
+        writer.end_run(observations[-1].received_ns)
+    connection.close()
+    return [events[number] for number in sorted(events)]

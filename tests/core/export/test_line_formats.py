@@ -1,0 +1,134 @@
+"""The line formats: JSON Lines, CSV that is safe to open in a spreadsheet, and the log of the documented Go client."""
+
+import csv
+import io
+import json
+from collections.abc import Callable
+from datetime import UTC
+from zoneinfo import ZoneInfo
+
+import msgspec
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from helios_desktop.core.export.events_file import (
+    CSV_COLUMNS,
+    Format,
+    csv_head,
+    csv_line,
+    event_line,
+    json_line,
+    log_line,
+)
+from helios_desktop.core.model.event import Event, TermChange
+from helios_desktop.core.model.messages import ServerError
+from helios_desktop.core.model.observation import Kind, Observation, tick
+
+EventsOf = Callable[..., list[Event]]
+
+
+def row_of(line: str) -> dict[str, str]:
+    (row,) = csv.reader(io.StringIO(line, newline=""), strict=True)
+    return dict(zip(CSV_COLUMNS, row, strict=True))
+
+
+def test_log_line_equals_the_documented_go_logger(events_of: EventsOf) -> None:
+    frame = {"type": "error", "timestamp": "2024-01-15T10:30:00Z", "data": {"error": "a<b & c>d\u2028"}}
+    (event,) = events_of(frame)
+    assert log_line(event, UTC) == (
+        '2024/01/15 10:30:00 {"data":{"error":"a\\u003cb \\u0026 c\\u003ed\\u2028"},'
+        '"timestamp":"2024-01-15T10:30:00Z","type":"error"}\n'
+    )
+
+
+def test_log_writes_integers_as_go_does(events_of: EventsOf) -> None:
+    (event,) = events_of({"type": "pong"})
+    text = '{"type":"x","data":{"a":1.0,"b":-2.50,"c":1e3,"d":18446744073709551615,"e":1e300}}'
+    event = msgspec.structs.replace(event, observation=Observation("o", 1, 5, Kind.FRAME, text))
+    line = log_line(event, UTC)
+    assert '"a":1,"b":-2.5,"c":1000,"d":18446744073709551615,"e":1e' in line
+
+
+def test_log_uses_the_selected_time_zone() -> None:
+    zone = ZoneInfo("Europe/Berlin")
+    summer = Event("term_change", 1_720_000_000 * 10**9, "", "o", "", TermChange(1, 2), tick(0))
+    winter = Event("term_change", 1_705_314_600 * 10**9, "", "o", "", TermChange(1, 2), tick(0))
+    assert log_line(summer, zone).startswith("2024/07/03 11:46:40 ")
+    assert log_line(winter, zone).startswith("2024/01/15 11:30:00 ")
+    assert row_of(csv_line(summer, zone))["received_at"] == "2024-07-03T11:46:40.000000000+02:00"
+    assert row_of(csv_line(summer, UTC))["received_at"] == "2024-07-03T09:46:40.000000000Z"
+
+
+def test_log_marks_inferred_events() -> None:
+    observation = tick(5)
+    event = Event("term_change", 5, "", "o", "", TermChange(1, 2), observation, (observation,))
+    message = json.loads(log_line(event, UTC)[len("1970/01/01 00:00:00 ") :])
+    assert message["derived"] is True
+    assert message["data"] == {"old_term": 1, "new_term": 2}
+
+
+STARTS = ("=", "+", "-", "@", "\t", "\r", "\n", "\uff1d", "\uff0b", "\uff0d", "\uff20")
+
+
+@pytest.mark.parametrize("start", STARTS)
+def test_csv_cell_is_never_a_formula(start: str) -> None:
+    hostile = f"{start}1+cmd|'/C calc'!A0"
+    body = ServerError(hostile)
+    event = Event(hostile, 5, hostile, hostile, hostile, body, Observation("o", 1, 5, Kind.FRAME, "x"))
+    row = row_of(csv_line(event, UTC))
+    assert {row[key] for key in ("timestamp", "reported_by", "node", "type")} == {f"'{hostile}"}
+    assert not any(cell.startswith(STARTS) for cell in row.values())
+
+
+@given(st.text())
+def test_csv_preserves_any_text(text: str) -> None:
+    text = text.replace("\x00", "")
+    event = Event("error", 5, "", text, "", ServerError(text), Observation("o", 1, 5, Kind.FRAME, "x"))
+    row = row_of(csv_line(event, UTC))
+    assert row["reported_by"].removeprefix("'") == text.removeprefix("'")
+    assert json.loads(row["data"]) == {"error": text}
+
+
+def test_csv_has_a_header_and_crlf_line_endings(events_of: EventsOf) -> None:
+    assert csv_head() == ",".join(CSV_COLUMNS) + "\r\n"
+    (event,) = events_of({"type": "pong"})
+    assert event_line(event, Format.CSV, UTC).endswith("\r\n")
+
+
+def test_json_line_has_no_line_break(events_of: EventsOf) -> None:
+    (event,) = events_of({"type": "error", "data": {"error": "two\nlines → here"}})
+    line = event_line(event, Format.EVENTS, UTC)
+    assert line.endswith("\n")
+    assert line.count("\n") == 1
+    assert json.loads(line)["data"] == {"error": "two\nlines → here"}
+
+
+def test_json_line_in_ascii() -> None:
+    line = json_line({"a": "→😀"}, is_ascii=True)
+    assert line.isascii()
+    assert json.loads(line) == {"a": "→😀"}
+
+
+def test_csv_times_are_never_empty_and_the_first_is_for_spreadsheets() -> None:
+    event = Event("term_change", 1_720_000_000 * 10**9 + 5, "", "o", "", TermChange(1, 2), tick(0))
+    assert csv_line(event, ZoneInfo("Europe/Berlin")).startswith(
+        "2024-07-03 11:46:40,2024-07-03T11:46:40.000000005+02:00,2024-07-03T11:46:40.000000005+02:00,"
+    )
+
+
+@pytest.mark.parametrize(
+    ("name", "is_converted"),
+    [
+        *((name, True) for name in ("0012", "1-2", "3/4", "12e3", "123E45", "1.5", "10:30", "8888888888888888")),
+        *((name, False) for name in ("", "0", "7", "12345", "node-1", "127.0.0.1:8080", "8e9e05c5", "a1", "n.1")),
+    ],
+)
+def test_csv_name_is_not_converted_to_a_number_or_date(name: str, *, is_converted: bool) -> None:
+    event = Event("term_change", 5, "", "o", name, TermChange(1, 2), tick(0))
+    assert row_of(csv_line(event, UTC))["node"] == ("'" if is_converted else "") + name
+
+
+def test_csv_cell_is_cut_at_the_limit_of_excel() -> None:
+    event = Event("error", 5, "", "o", "", ServerError("x" * 40_000), Observation("o", 1, 5, Kind.FRAME, "x"))
+    assert max(map(len, row_of(csv_line(event, UTC)).values())) <= 32_767

@@ -1,0 +1,301 @@
+"""The incident report of captured and simulated recordings, parsed as a browser does."""
+
+import re
+import sqlite3
+import zlib
+from contextlib import closing
+from datetime import UTC
+from pathlib import Path
+from zoneinfo import ZoneInfo
+
+import pytest
+
+from helios_desktop.core.cluster import role_history
+from helios_desktop.core.export import report as report_module
+from helios_desktop.core.export.report import MAX_EVENTS, MAX_LINES, MAX_RAW_LENGTH, write_report
+from helios_desktop.core.journal.notes import Note
+from helios_desktop.core.journal.recording import RecordingError
+from helios_desktop.core.model.event_filter import EventFilter, PatternError
+from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.system.atomic_file import ExportCancelled, ExportError
+from tests.core.cluster.scene import NS, START_S, THREE, Scene, captured, latency, peer, three_live
+from tests.core.export.reported import Element, record, record_with_a_hole, report, section, sentences, write_note
+
+FIRST_PAGE = ["What happened", "Timeline", "What changed?", "What to check"]
+SECTIONS = [*FIRST_PAGE, "Latency", "Events and evidence", "Data quality"]
+
+
+def play_seconds(scene: Scene, seconds: int, leader: str = "node1", term: int = 1) -> None:
+    """Add a status of each node and the latency of the leader every second."""
+    for _second in range(seconds):
+        scene.beat(leader, term, 100 + (scene.now_ns - START_S * NS) // NS)
+        scene.frame(leader, "latency", latency(*(peer(other) for other in THREE if other != leader)))
+        scene.wait(1)
+
+
+def lanes(page: Element) -> list[str]:
+    """Return the description of each part of the lanes."""
+    return [bar.attributes["title"] for lane in page.all("div", class_="lane") for bar in lane.all("div", class_="bar")]
+
+
+def figures(page: Element) -> list[str]:
+    return [figure.text for figure in page.one("dl", class_="figures").all("div")]
+
+
+@pytest.fixture(scope="module")
+def stopped(captures: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """Record the capture in which the leader of a real cluster is stopped."""
+    seen = captured(captures / "leader_stopped_election_upstream_wiring.jsonl")
+    return record(tmp_path_factory.mktemp("stopped") / "stopped.helios", seen)
+
+
+def test_first_page_of_a_stopped_leader(stopped: Path) -> None:
+    page = report(stopped)
+    assert [h2.text for h2 in page.all("h2")] == SECTIONS
+    assert page.one("p", class_="top").text == "prod-eu PROD Incident report 15 January 2027, 08:00:00 to 08:00:36 UTC"
+    assert page.one("h1").text == "Writes were stopped for up to 5.2 s"
+    assert (
+        page.one("p", class_="reason").text == "node-1, the leader, was stopped, and node-2 took over. It is resolved."
+    )
+    assert figures(page) == [
+        "Without a leader Up to 5.2 s once",
+        "Committed entries lost None no commit index went down",
+        "Affected node-1 stopped",
+        "Since 08:00:27 Healthy node-2 is leader, term 3",
+    ]
+    assert sentences(page) == [
+        "08:00:06.2 node-1, the leader, was stopped. From here on, the cluster tolerated no failure.",
+        "08:00:06.7 node-2 became leader of term 3, after up to 5.2 s without a leader.",
+        "08:00:27.0 node-1 was started again after 20.8 s.",
+    ]
+    changed = [row.text for row in section(page, "What changed?").all("tr")]
+    assert changed[:3] == ["08:00:00 08:00:07 08:00:36", "Leader node-1 node-2 node-2", "Term 2 3 3"]
+    assert section(page, "What to check").one("li").text.startswith("Why did node-1 stop? If it was not planned, check")
+    assert page.one("footer").text.startswith("Source: 3 gateways, 20 messages, 1 gap")
+
+
+def test_timeline_has_lanes_and_graphs(stopped: Path) -> None:
+    page = report(stopped)
+    assert "leader, 08:00:00.200 to 08:00:06.202, 6.0 s" in lanes(page)
+    assert "stopped, 08:00:06.202 to 08:00:27.000, 20.8 s" in lanes(page)
+    timeline = section(page, "Timeline")
+    assert [bdi.text for bdi in timeline.all("bdi")] == ["node-1", "node-2", "node-3"]
+    graphs = timeline.all("div", class_="graph")
+    assert [len(graph.all("div", class_="stop")) for graph in graphs] == [1, 1]
+    assert all(graph.one("path").attributes["d"].startswith("M") for graph in graphs)
+
+
+def test_lane_is_complete_after_a_long_partition(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("tests.core.export.reported.CHECKPOINT_EVERY", 100)
+    for module in (role_history, report_module):
+        monkeypatch.setattr(module, "MAX_ROLE_SPANS", 50)
+    scene = three_live()
+    play_seconds(scene, 60, "node3")
+    for term in range(2, 70):
+        scene.beat("node1", 2, term, but=("node3",))
+        scene.status("node3", "Candidate", term, leader="")
+        scene.wait(5)
+    assert len(scene.state.role_spans["node3"]) == 50
+    page = report(record(tmp_path / "long.helios", scene.observations))
+    assert any(bar.startswith("leader, 08:00:00.000 to 08:01:00.000") for bar in lanes(page))
+
+
+def test_nothing_in_the_file_needs_another_or_runs(stopped: Path) -> None:
+    page = report(stopped)
+    tags = {one.tag for one in page.all()}
+    assert not tags & {"script", "link", "img", "iframe", "object", "embed", "base", "form", "image", "use"}
+    ids = [one.attributes["id"] for one in page.all() if "id" in one.attributes]
+    assert len(ids) == len(set(ids))
+    for one in page.all():
+        assert not [name for name in one.attributes if name.startswith("on")]
+        for name in ("href", "src", "xlink:href", "action"):
+            assert one.attributes.get(name, f"#{ids[0]}").removeprefix("#") in ids
+    assert not re.search(r"@import|url\(", page.one("style").text)
+    policy = page.one("meta", **{"http-equiv": "Content-Security-Policy"}).attributes["content"]
+    assert policy == "default-src 'none'; style-src 'unsafe-inline'"
+
+
+def test_event_has_its_interval_and_evidence(stopped: Path) -> None:
+    events = section(report(stopped), "Events and evidence").one("ol", class_="events").all("li")
+    lost = next(event for event in events if "leader_lost" in event.text)
+    assert "node-1 lost leadership, term 2: its gateway refuses connections inferred, up to 4.6 s earlier" in lost.text
+    evidence = [pre.text for pre in lost.one("details").all("pre")]
+    assert '"type":"status_update"' in evidence[0]
+    assert evidence[1] == '{"phase":"backoff","cause":"refused"}'
+
+
+def test_time_zone(stopped: Path) -> None:
+    page = report(stopped, zone=ZoneInfo("Asia/Kolkata"))
+    assert sentences(page)[0].startswith("13:30:06.2 node-1")
+    assert page.one("p", class_="top").text.endswith("13:30:00 to 13:30:36 UTC+05:30")
+    assert page.all("time")[0].attributes["datetime"] == "2027-01-15T13:30:06.202+05:30"
+
+
+def test_range_that_begins_within_an_incident(stopped: Path) -> None:
+    page = report(stopped, since_ns=(START_S + 10) * NS, until_ns=(START_S + 20) * NS)
+    assert page.one("header").classes() == {"degraded"}
+    assert page.one("h1").text == "Writes continued"
+    assert "At the end of this report, it was not resolved." in page.one("header").text
+    assert "stopped, 08:00:06.202 to 08:00:20.000, 13.8 s" in lanes(page)
+
+
+def test_quiet_range_has_the_same_form(tmp_path: Path) -> None:
+    scene = three_live()
+    play_seconds(scene, 60)
+    page = report(record(tmp_path / "quiet.helios", scene.observations))
+    assert [h2.text for h2 in page.all("h2")] == SECTIONS
+    assert page.one("h1").text == "No incidents"
+    assert page.one("p", class_="reason").text == "node1 is leader, term 1."
+    assert "Nothing: no incident, no election, and no missing data." in section(page, "What happened").text
+
+
+@pytest.mark.parametrize("minutes", [None, 15])
+def test_report_without_any_data(stopped: Path, tmp_path: Path, minutes: int | None) -> None:
+    if minutes is None:
+        page = report(record(tmp_path / "empty.helios"))
+    else:
+        page = report(stopped, since_ns=(START_S + 60 * minutes) * NS, until_ns=(START_S + 60 * minutes + 60) * NS)
+    assert [h2.text for h2 in page.all("h2")] == SECTIONS
+    assert page.one("h1").text == "No data"
+
+
+def test_missing_data_is_part_of_the_story(tmp_path: Path) -> None:
+    scene = Scene()
+    scene.live(*THREE)
+    play_seconds(scene, 60)
+    for node in THREE:
+        scene.phase(node, Phase.BACKOFF, Cause.UNREACHABLE)
+    scene.wait(1_800)
+    scene.live(*THREE)
+    play_seconds(scene, 60)
+    second = Scene()
+    second.now_ns = scene.now_ns + 300 * NS
+    second.live(*THREE)
+    play_seconds(second, 30, "node2", 4)
+    page = report(record(tmp_path / "runs.helios", scene.observations, second.observations))
+    text = sentences(page)
+    assert any("No gateway reported a status for 30 min" in line for line in text), text
+    assert text[-1] == "08:32:00.0 Nothing was recorded for 5 min 0 s. Helios Desktop was not running."
+    assert len(section(page, "Data quality").all("table")[0].all("tr")) == 5
+    assert any(bar.startswith("leader, 08:37:00") for bar in lanes(page))
+
+
+def test_report_continues_with_the_checkpoint_after_a_write_error(tmp_path: Path) -> None:
+    scene = three_live()
+    play_seconds(scene, 30)
+    before = len(scene.observations)
+    play_seconds(scene, 30, "node3", 6)
+    until = len(scene.observations)
+    play_seconds(scene, 30, "node3", 6)
+    seen = scene.observations
+    page = report(record_with_a_hole(tmp_path / "hole.helios", seen[:before], seen[before:until], seen[until:]))
+    assert "08:00:30.0 Nothing was recorded for 30.0 s. Disk full." in sentences(page)
+    assert figures(page)[-1].endswith("node3 is leader, term 6")
+
+
+def test_events_of_an_older_version_are_derived_again(stopped: Path, tmp_path: Path) -> None:
+    old = tmp_path / "old.helios"
+    old.write_bytes(stopped.read_bytes())
+    with closing(sqlite3.connect(old)) as connection, connection:
+        connection.execute("UPDATE run SET fold = 1")
+        connection.execute("DELETE FROM checkpoint")
+        connection.execute("UPDATE block SET facets = '[]', counts = '[]', events = ?", (zlib.compress(b""),))
+    before = old.read_bytes()
+    page = report(old)
+    assert sentences(page) == sentences(report(stopped))
+    assert page.one("p", class_="end").text.startswith("old.helios, ")
+    assert old.read_bytes() == before
+
+
+def test_simulated_data_is_labelled(tmp_path: Path) -> None:
+    scene = three_live()
+    scene.frame("node1", "pong", {}, simulated=True)
+    page = report(record(tmp_path / "demo.helios", scene.observations))
+    assert page.one("span", class_="environment").text == "DEMO"
+
+
+def test_filter_applies_to_the_listed_events(stopped: Path) -> None:
+    page = report(stopped, chosen=EventFilter(types=frozenset({"leader_lost", "node_reachable"})))
+    events = section(page, "Events and evidence")
+    assert [event.one("span", class_="type").text for event in events.all("li")] == ["leader_lost", "node_reachable"]
+    assert "2 events. Only these types: leader_lost, node_reachable." in events.text
+    assert len(sentences(page)) == 3
+    with pytest.raises(PatternError):
+        report(stopped, chosen=EventFilter(pattern="("))
+
+
+def test_notes_are_listed(tmp_path: Path) -> None:
+    scene = three_live()
+    play_seconds(scene, 30)
+    path, start_ns = record(tmp_path / "notes.helios", scene.observations), START_S * NS
+    write_note(path, Note(1, start_ns + 5 * NS, None, None, "why <now>?\nunclear", start_ns))
+    write_note(path, Note(2, start_ns + 2 * NS, start_ns + 9 * NS, None, "", start_ns))
+    write_note(path, Note(3, start_ns - 90 * NS, None, None, "before it", start_ns))
+    notes = section(report(path), "Notes")
+    assert [note.text for note in notes.all("li")] == [
+        "08:00:02.0Bookmark until 08:00:09.0",
+        "08:00:05.0why <now>? unclear",
+    ]
+
+
+def test_long_lists_and_messages_are_cut(tmp_path: Path) -> None:
+    scene = three_live()
+    scene.text("node1", '{"type":"strange","data":"' + "x" * MAX_RAW_LENGTH + '"}')
+    for number in range(MAX_EVENTS):
+        scene.frame("node1", f"strange{number % 7}", {"n": number})
+    for term in range(2, MAX_LINES + 10):
+        scene.wait(100)
+        scene.beat(THREE[term % 3], term)
+    page = report(record(tmp_path / "many.helios", scene.observations))
+    events = section(page, "Events and evidence")
+    assert len(events.one("ol").all("li")) == MAX_EVENTS
+    assert f"The first {MAX_EVENTS} are shown." in events.text
+    assert "28 more characters are in the recording." in events.text
+    assert len(sentences(page)) == MAX_LINES
+    assert re.search(r"And \d+ more\.", section(page, "What happened").text)
+
+
+def test_incidents_that_are_left_out_are_mentioned(stopped: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("helios_desktop.core.export.report.MAX_STORY_EVENTS", 1)
+    assert "Later incidents are left out." in section(report(stopped), "What happened").text
+
+
+def test_cancelled_report_leaves_the_old_file(stopped: Path, tmp_path: Path) -> None:
+    path = tmp_path / "report.html"
+    path.write_text("the old one")
+    calls = 0
+
+    def is_cancelled() -> bool:
+        nonlocal calls
+        calls += 1
+        return calls > 3
+
+    with pytest.raises(ExportCancelled):
+        write_report(path, stopped, zone=UTC, progress=lambda _share: None, is_cancelled=is_cancelled)
+    assert [(one.name, one.read_text()) for one in tmp_path.iterdir()] == [("report.html", "the old one")]
+
+
+def test_progress_rises_to_one(stopped: Path) -> None:
+    shares: list[float] = []
+    report(stopped, progress=shares.append)
+    assert shares == sorted(shares)
+    assert (shares[0] < 0.5, shares[-1]) == (True, 1.0)
+
+
+def test_read_and_write_errors_name_the_cause(stopped: Path, tmp_path: Path) -> None:
+    nowhere = tmp_path / "none" / "report.html"
+    with pytest.raises(ExportError, match="folder does not exist"):
+        write_report(nowhere, stopped, zone=UTC, progress=lambda _share: None, is_cancelled=lambda: False)
+    foreign = tmp_path / "foreign.helios"
+    foreign.write_text("no recording")
+    with pytest.raises(RecordingError, match=re.escape(str(foreign))):
+        report(foreign)
+
+
+def test_report_does_not_overwrite_its_source(stopped: Path) -> None:
+    before = stopped.read_bytes()
+    for path in (stopped, Path(f"{stopped}-wal")):
+        with pytest.raises(ExportError, match="is the source recording"):
+            write_report(path, stopped, zone=UTC, progress=lambda _share: None, is_cancelled=lambda: False)
+    assert stopped.read_bytes() == before
+    assert not Path(f"{stopped}-wal").exists()

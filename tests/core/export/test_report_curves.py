@@ -1,0 +1,75 @@
+"""The graphs and lanes of a report."""
+
+from datetime import UTC
+
+import numpy as np
+import pytest
+
+from helios_desktop.core.export.formatting import Clock
+from helios_desktop.core.export.report_graphs import COLUMNS, Bar, Curve, add_bar, graph, time_ticks
+
+NS = 1_000_000_000
+SPAN = (0, COLUMNS * NS)
+"""One column per second."""
+NO_BREAKS = np.array([])
+
+
+def curve(times_s: list[float], values: list[float], breaks_s: list[float] | None = None) -> Curve:
+    drawn = Curve(SPAN, (12.0, 100.0))
+    drawn.add(np.array(times_s), np.array(values), np.array(breaks_s or []))
+    return drawn
+
+
+def test_graph_shows_the_minimum_and_maximum_of_each_column() -> None:
+    drawn = curve([1.1, 1.2, 1.3, 2.5], [5, 1, 9, 4])
+    assert (drawn.lowest, drawn.highest, drawn.highest_at_ns) == (1, 9, 1_300_000_000)
+    assert drawn.path(10) == "M2.5 90.0V10.0L4.2 60.0h0.1"
+
+
+@pytest.mark.parametrize(("times_s", "breaks_s"), [([1, 6, 40, 45], []), ([1, 6, 11, 16], [11])])
+def test_no_line_across_a_gap(times_s: list[float], breaks_s: list[float]) -> None:
+    assert curve(times_s, [1, 1, 1, 1], breaks_s).path(2).count("M") == 2
+
+
+def test_samples_of_several_checkpoints_are_connected_unless_there_is_a_gap() -> None:
+    drawn = curve([1, 6], [1, 1])
+    drawn.add(np.array([11.0]), np.array([1.0]), NO_BREAKS)
+    assert drawn.path(2).count("M") == 1
+    drawn.add(np.array([60.0]), np.array([1.0]), NO_BREAKS)
+    assert drawn.path(2).count("M") == 2
+
+
+def test_exact_value_is_known_only_soon_after_a_sample() -> None:
+    assert curve([5, 10, 15], [1, 2, 3]).values == {12.0: 2.0}
+
+
+def test_samples_outside_the_range_are_left_out() -> None:
+    drawn = curve([-5, 5, COLUMNS + 1], [100, 2, 100])
+    assert (drawn.highest, drawn.path(4)) == (2, "M9.2 50.0h0.1")
+
+
+def test_two_graphs_become_one_with_the_higher_values() -> None:
+    drawn = curve([1, 6], [1, 5])
+    drawn.add_highest(curve([1, 6, 11], [3, 2, 1]))
+    assert drawn.path(10) == "M2.5 70.0h0.1L10.8 50.0h0.1L19.2 90.0h0.1"
+
+
+def test_axis_has_round_labels_with_one_unit() -> None:
+    for highest, labels in ((241.0, ["300", "150", "0"]), (0.0, ["1", "0.5", "0"])):
+        assert graph("", [], curve([1], [highest]), lambda value: f"{value:g}").labels == labels
+
+
+def test_ticks_are_at_round_times() -> None:
+    since_ns = 1_800_000_000 * NS + 90 * NS
+    ticks = time_ticks((since_ns, since_ns + 960 * NS), Clock(UTC, since_ns, since_ns + 960 * NS))
+    assert [tick.text for tick in ticks] == ["08:02", "08:04", "08:06", "08:08", "08:10", "08:12", "08:14", "08:16"]
+
+
+def test_short_parts_of_a_lane_are_merged_if_they_look_the_same() -> None:
+    bars: list[Bar] = []
+    for kind, since_s, until_s in (("candidate", 0, 10), ("candidate", 10, 20), ("leader", 20, 20.001)):
+        add_bar(bars, kind, (int(since_s * NS), int(until_s * NS)), SPAN, Clock(UTC, *SPAN), kind)
+    assert [(bar.kind, bar.x, bar.width, bar.text) for bar in bars] == [
+        ("candidate", 0, 3.33, ""),
+        ("leader", 3.33, 0.15, "leader"),
+    ]

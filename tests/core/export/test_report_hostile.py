@@ -1,0 +1,85 @@
+"""Text from gateways, users and files never becomes markup in a report."""
+
+import re
+import tempfile
+from functools import cache
+from pathlib import Path
+
+from hypothesis import example, given
+from hypothesis import strategies as st
+
+from helios_desktop.core.export.report import visible
+from helios_desktop.core.journal.notes import Note
+from tests.core.cluster.scene import NS, START_S, THREE, Scene
+from tests.core.export.reported import Element, record, report, write_note
+from tests.examples import examples
+
+MARKUP = (
+    "<script>alert(1)</script>",
+    '"><img src=x onerror=alert(1)>',
+    "' onload='alert(1)",
+    "</title></style></svg></pre><svg/onload=alert(1)>",
+    "<!-- ",
+    "]]>",
+    "{{ 7 * 7 }}{% include 'x' %}",
+    "&lt;b&gt;&amp;#60;",
+    "javascript:alert(1)",
+    "\u202egnp.exe\u2066",
+    "a\x00b\x1b[31m\x9b",
+    "\ufeff\uffff",
+    "x" * 5_000,
+)
+hostile = st.lists(st.one_of(st.sampled_from(MARKUP), st.text(max_size=20)), min_size=1, max_size=3).map("".join)
+_CANNOT_BE_SEEN = re.compile("[\x00-\x08\x0b-\x1f\x7f-\x9f\u200e\u200f\u202a-\u202e\u2066-\u2069\ufeff\uffff]")
+
+
+def reported(text: str) -> tuple[Element, str]:
+    """Return the report of a cluster that has `text` in every field, and the source of the page."""
+    with tempfile.TemporaryDirectory() as folder:
+        scene = Scene()
+        scene.live(text, *THREE)
+        scene.beat()
+        for leader, term in (("node1", 1), (text, 2)):
+            scene.status(text, "Leader", term, 100, leader, (text, *THREE), node=text)
+            scene.frame(text, "latency", {"peers": {text: {"peer_id": text, "reachable": False}}})
+            scene.frame("node1", text, text)
+            scene.text("node1", text)
+            scene.frame("node1", "error", text)
+            scene.frame("node1", "state_change", {"old_state": text, "new_state": text, "term": term})
+            scene.frame("node1", "peer_change", {"event_type": text, "peer_id": text, "peer_address": text})
+            scene.wait(20)
+        about = {"cluster": text, "environment": text, "sources": text}
+        path = record(Path(folder) / "hostile.helios", scene.observations, about=about)
+        write_note(path, Note(1, START_S * NS, None, None, text, START_S * NS))
+        return report(path), path.with_suffix(".html").read_text(encoding="utf-8")
+
+
+def shapes(page: Element) -> set[tuple[str, frozenset[str]]]:
+    """Return tag and names of the attributes of all elements."""
+    return {(element.tag, frozenset(element.attributes)) for element in page.all()}
+
+
+@cache
+def harmless_shapes() -> set[tuple[str, frozenset[str]]]:
+    return shapes(reported("harmless")[0])
+
+
+@examples(8)
+@given(hostile)
+@example(MARKUP[0])
+@example(MARKUP[1])
+@example(MARKUP[3])
+@example(MARKUP[9])
+@example(MARKUP[10])
+def test_text_never_becomes_markup(text: str) -> None:
+    page, source = reported(text)
+    # Long names leave no room for some labels, so there can be fewer elements.
+    assert shapes(page) <= harmless_shapes() | {("h1", frozenset()), ("p", frozenset({"class"}))}
+    assert _CANNOT_BE_SEEN.search(source) is None
+    shown = " ".join(str(visible(text)).split())
+    assert shown[:200] in page.one("p", class_="top").text or not shown
+
+
+def test_invisible_characters_are_escaped() -> None:
+    assert visible("a\x00b\u202ec\td\n") == "a\\u0000b\\u202ec\td\n"
+    assert visible(7) == 7

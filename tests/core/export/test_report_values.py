@@ -1,0 +1,96 @@
+"""The report: progress, memory use, and the format of times and amounts."""
+
+import gc
+import tracemalloc
+from datetime import UTC
+from pathlib import Path
+from zoneinfo import ZoneInfo
+
+import pytest
+
+from helios_desktop.core.export.formatting import Clock, latency_text, rate_text, span_text
+from helios_desktop.core.export.report import write_report
+from helios_desktop.core.model.event import duration_text
+from helios_desktop.core.model.sentences import names_text
+from tests.core.cluster.scene import THREE, latency, peer, three_live
+from tests.core.export.reported import record
+from tests.examples import IS_FUZZING
+
+NS = 1_000_000_000
+
+
+def peak_bytes(path: Path, observations: int) -> int:
+    """Return the peak memory use of a report with this number of observations."""
+    if not path.exists():
+        scene, leader, term, beats = three_live(), "node1", 1, 0
+        while len(scene.observations) < observations:
+            beats += 1
+            if beats % 200 == 0:
+                term += 1
+                leader = THREE[term % 3]
+            scene.beat(leader, term, 100 * beats)
+            scene.frame(leader, "latency", latency(*(peer(other) for other in THREE if other != leader)))
+            scene.wait(1)
+            scene.events.clear()
+        record(path, scene.observations)
+        del scene
+    gc.collect()
+    tracemalloc.start()
+    try:
+        write_report(
+            path.with_suffix(".html"), path, zone=UTC, progress=lambda _share: None, is_cancelled=lambda: False
+        )
+        return tracemalloc.get_traced_memory()[1]
+    finally:
+        tracemalloc.stop()
+
+
+@pytest.mark.slow
+def test_memory_use_does_not_grow_with_the_recording(tmp_path: Path) -> None:
+    peak_bytes(tmp_path / "first.helios", 200)  # imports modules and loads the template
+    many = 100_000 if IS_FUZZING else 5_000
+    peak_of_few, peak_of_many = (peak_bytes(tmp_path / f"{count}.helios", count) for count in (1_500, many))
+    # The shorter recording does not reach the limits for events, evidence and samples.
+    assert peak_of_many < peak_of_few + 14_000_000, f"{peak_of_few} bytes, then {peak_of_many}"
+
+
+def test_times_have_a_date_if_the_range_has_several_days() -> None:
+    start_ns = 1_800_000_000 * NS  # 2027-01-15T08:00:00Z
+    assert Clock(UTC, start_ns, start_ns + NS).time(start_ns) == "08:00:00.000"
+    assert Clock(UTC, start_ns, start_ns + 86_400 * NS).time(start_ns + 5_000_000) == "01-15 08:00:00.005"
+    assert Clock(UTC, start_ns, start_ns + 400 * 86_400 * NS).time(start_ns) == "2027-01-15 08:00:00.000"
+
+
+def test_range_over_the_end_of_summer_time_has_both_offsets() -> None:
+    clock = Clock(ZoneInfo("Europe/Berlin"), 1_792_880_000 * NS, 1_792_900_000 * NS)
+    assert clock.zone_name == "Europe/Berlin (UTC+02:00, later UTC+01:00)"
+    assert [clock.full(at * NS)[11:] for at in (1_792_889_999, 1_792_890_000)] == [
+        "02:59:59.000 UTC+02:00",
+        "02:00:00.000 UTC+01:00",
+    ]
+    assert [clock.time(at * NS) for at in (1_792_888_200, 1_792_891_800)] == [
+        "02:30:00.000 UTC+02:00",
+        "02:30:00.000 UTC+01:00",
+    ]
+    assert clock.span() == "25 October 2026, 00:13 UTC+02:00 to 04:46 UTC+01:00"
+
+
+def test_durations_in_the_report_are_those_of_the_incidents() -> None:
+    for duration_ns in (999_400_000, 1_777_457_721, 2_453_745_312, 37_552_538_692):
+        assert span_text(duration_ns) == duration_text(duration_ns)
+
+
+def test_units_of_durations_latencies_and_rates() -> None:
+    spans = (0, 900, 421 * 10**6, 1_340 * 10**6, 125 * NS, 11_520 * NS, 270_000 * NS)
+    assert [span_text(span) for span in spans] == [
+        "0 ms", "<1 ms", "421 ms", "1.3 s", "2 min 5 s", "3 h 12 min", "3 d 3 h",
+    ]  # fmt: skip
+    latencies = [latency_text(value).replace("\N{NO-BREAK SPACE}", " ") for value in (0, 0.0004, 0.82, 1.25, 30, 1_200)]
+    assert latencies == ["0 ms", "0.4 µs", "820 µs", "1.25 ms", "30 ms", "1.2 s"]
+    assert rate_text(1_234.5).replace("\N{NO-BREAK SPACE}", " ") == "1 234 /s"
+    assert [names_text(names) for names in ([], ["a"], ["a", "b"], ["a", "b", "c"])] == [
+        "",
+        "a",
+        "a and b",
+        "a, b and c",
+    ]

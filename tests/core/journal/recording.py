@@ -1,0 +1,103 @@
+"""A recorder for tests, with disk errors on demand, and helpers that read what it wrote."""
+
+import asyncio
+import sqlite3
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager
+from pathlib import Path
+
+from helios_desktop.core.journal.database import open_journal
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.journal.recorder import Recorder
+from helios_desktop.core.journal.writer_thread import Opening, RecorderRun
+from helios_desktop.core.model.event import RecordedObservation
+from helios_desktop.core.model.observation import Observation
+from tests.core.journal.stream import FOLD, START_NS, ObservationStream
+
+
+class RecordedStream:
+    """A recorder and the stream that it records."""
+
+    def __init__(self, recorder: Recorder, stream: ObservationStream) -> None:
+        self.recorder = recorder
+        self.stream = stream
+
+    def record(self, *seen: RecordedObservation) -> None:
+        """Record observations as the monitor does."""
+        for one in seen:
+            self.recorder.record(one)
+            if self.recorder.wants_checkpoint:
+                self.recorder.put_checkpoint(self.stream.checkpoint())
+
+    async def recorded(self) -> None:
+        """Wait until everything is on the disk."""
+        await until(lambda: self.recorder.status.last_event == self.stream.next_event - 1)
+
+    @property
+    def problem(self) -> str:
+        """The reason why nothing is recorded."""
+        return self.recorder.status.problem
+
+
+@asynccontextmanager
+async def recording(recorder: Recorder, *, how: Opening = Opening.RECORDING) -> AsyncIterator[RecordedStream]:
+    """Open a recording, and close it at the end."""
+    assert await recorder.open() is how
+    try:
+        yield RecordedStream(recorder, ObservationStream(recorder.first_event))
+    finally:
+        await recorder.close()
+
+
+def a_run() -> RecorderRun:
+    """Return the description of a run."""
+    return RecorderRun(START_NS, "test", FOLD, {"cluster": "Test"})
+
+
+async def until(condition: Callable[[], bool]) -> None:
+    """Wait for a result of another thread."""
+    async with asyncio.timeout(60):
+        while not condition():  # noqa: ASYNC110 - of what another thread does there is no event
+            await asyncio.sleep(0.005)
+
+
+def read(path: Path) -> list[Observation]:
+    """Return all observations of a file in order, after checking that none is missing."""
+    with JournalReader(path) as reader:
+        found = list(reader.observations())
+    assert [seq for seq, _ in found] == list(range(1, len(found) + 1))
+    return [one for _, one in found]
+
+
+class FaultyConnection(sqlite3.Connection):
+    """A connection whose writing statements raise the error that `fault` returns, if any."""
+
+    fault: Callable[[], Exception | None] = staticmethod(lambda: None)
+
+    def execute(self, sql: str, *values: object) -> sqlite3.Cursor:
+        """Execute a statement, or raise the error."""
+        error = None if sql.startswith(("SELECT", "PRAGMA")) else self.fault()
+        if error is not None:
+            raise error
+        return super().execute(sql, *values)  # type: ignore[arg-type]
+
+
+def faulty(fault: Callable[[], Exception | None]) -> Callable[[Path], sqlite3.Connection]:
+    """Return a function for `Recorder(connect=…)`."""
+
+    def connect(path: Path) -> sqlite3.Connection:
+        open_journal(path).close()
+        connection = sqlite3.connect(
+            path, isolation_level="IMMEDIATE", check_same_thread=False, factory=FaultyConnection
+        )
+        connection.fault = fault
+        return connection
+
+    return connect
+
+
+def sqlite_error(code: int) -> sqlite3.OperationalError:
+    """Return an error as Python's sqlite3 raises it."""
+    error = sqlite3.OperationalError("as if")
+    error.sqlite_errorcode = code
+    return error

@@ -1,0 +1,178 @@
+"""Hostile recordings are refused before a row is read, or the size of the file limits the cost of reading them."""
+
+import shutil
+import sqlite3
+from contextlib import closing, suppress
+from pathlib import Path
+
+import pytest
+
+from helios_desktop.core.journal import database
+from helios_desktop.core.journal.database import is_damage, open_journal
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.journal.recorder import Recorder
+from helios_desktop.core.journal.recording import RecordingError, opened
+from helios_desktop.core.journal.schema import AlteredSchemaError
+from helios_desktop.core.journal.search import latest_events
+from helios_desktop.core.journal.writer_thread import Opening, RecorderRun
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.recordings.overview import Surveyor
+from helios_desktop.core.recordings.saving import Maker, rebuild
+from helios_desktop.core.recordings.state_at import place_at
+from tests.fixtures.journals import hostile
+
+ENDLESS = "WITH RECURSIVE n (x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM n) SELECT count(*) FROM n"
+
+WRONG_VALUES = (
+    "run.started_ns 'x'",
+    "run.first_seq -9223372036854775808",
+    "block.first_seq 9223372036854775807",
+    "block.last_seq 9223372036854775807",
+    "block.first_ns 'x'",
+    "block.first_event -9223372036854775808",
+    "block.end_event 9223372036854775807",
+    "block.facets '[]'",
+    "block.counts '[-1]'",
+    "block.minutes '[[1e99,1,1]]'",
+    "block.minutes 5",
+    "block.is_packed 'x'",
+    "block.words 'x'",
+    "block.words x''",
+    "block.events 'x'",
+    "block.observations NULL",
+    "checkpoint.state 'x'",
+    "checkpoint.at_ns 1.5",
+    "gap.since_ns 'x'",
+    "note.at_ns NULL",
+    "meta.value x'00'",
+)
+"""Columns with wrong types and absurd numbers."""
+
+
+@pytest.fixture(scope="module")
+def whole(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """An unchanged recording."""
+    return hostile.make(tmp_path_factory.mktemp("recording") / "whole.helios")
+
+
+@pytest.fixture
+def recording(whole: Path, tmp_path: Path) -> Path:
+    """A copy that can be changed."""
+    return Path(shutil.copy(whole, tmp_path / "a.helios"))
+
+
+@pytest.mark.parametrize("name", hostile.SCHEMAS)
+def test_recording_with_an_altered_schema_is_refused_before_a_row_is_read(recording: Path, name: str) -> None:
+    hostile.SCHEMAS[name](recording)
+    with pytest.raises(AlteredSchemaError):
+        JournalReader(recording)
+    with pytest.raises(RecordingError, match=r"another program changed its tables\. Save what can still be read"):
+        opened(recording).__enter__()
+
+
+def test_journal_with_an_altered_schema_is_not_written_to(recording: Path) -> None:
+    hostile.SCHEMAS["a trigger"](recording)
+    before = recording.read_bytes()
+    with pytest.raises(AlteredSchemaError):
+        open_journal(recording)
+    assert recording.read_bytes() == before
+
+
+async def test_journal_with_an_altered_schema_is_set_aside_for_a_new_one(recording: Path) -> None:
+    hostile.SCHEMAS["another table"](recording)
+    recorder = Recorder(recording, RecorderRun(1, "test", 1))
+    assert await recorder.open() is Opening.RECORDING
+    aside = recorder.status.set_aside
+    await recorder.close()
+    assert aside is not None
+    assert aside.exists()
+
+
+def test_overview_of_a_recording_over_centuries_has_a_bounded_size(recording: Path) -> None:
+    with closing(sqlite3.connect(recording)) as connection, connection:
+        connection.execute("UPDATE block SET first_ns = -9000000000000000000 WHERE first_seq = 1")
+        connection.execute("UPDATE block SET last_ns = 9000000000000000000 WHERE first_seq > 1")
+        connection.execute("UPDATE block SET minutes = '[[-150000000,1000000,0],[150000000,1000000,0]]'")
+    with closing(Surveyor(recording)) as surveyor:
+        density = surveyor.read().density
+    assert len(density.counts) <= 1_000_000
+    assert density.counts.sum() > 1_000_000
+
+
+def test_recording_with_statistics_of_sqlite_is_read(recording: Path) -> None:
+    with closing(sqlite3.connect(recording)) as connection:
+        connection.execute("ANALYZE")
+    with JournalReader(recording) as reader:
+        assert reader.runs()
+
+
+@pytest.mark.parametrize("version", [0, -5])
+def test_format_version_below_one_is_refused(recording: Path, version: int) -> None:
+    with closing(sqlite3.connect(recording)) as connection:
+        connection.execute(f"PRAGMA user_version = {version}")
+    for opening in (JournalReader, open_journal):
+        with pytest.raises(AlteredSchemaError):
+            opening(recording)
+
+
+@pytest.mark.parametrize("table", ["run", "block"])
+def test_query_of_pages_that_refer_to_each_other_ends(recording: Path, table: str) -> None:
+    hostile.branching(table, recording)
+    with pytest.raises(RecordingError, match="damaged"), opened(recording) as reader:
+        reader.connection.execute(f"SELECT sum(rowid) FROM {table}").fetchone()  # noqa: S608 - ours
+
+
+def test_checkpoint_that_inflates_to_a_gigabyte_is_ignored(whole: Path, recording: Path) -> None:
+    hostile.inflating("checkpoint", "state", recording)
+    with JournalReader(whole) as reader, JournalReader(recording) as changed:
+        assert place_at(changed, 100).picture.state == place_at(reader, 100).picture.state
+
+
+@pytest.mark.parametrize("name", [name for name in hostile.CONTENTS if "observations" in name or "events" in name])
+def test_block_that_inflates_too_much_is_damage(recording: Path, name: str) -> None:
+    hostile.CONTENTS[name](recording)
+    with pytest.raises(RecordingError, match="it contains an impossible size"), opened(recording) as reader:
+        assert reader.event(reader.first_event()) and list(reader.observations())  # noqa: PT018 - only one is damaged
+
+
+@pytest.mark.parametrize("name", [*hostile.SCHEMAS, *(name for name in hostile.CONTENTS if "gigabyte" not in name)])
+def test_recovery_of_a_hostile_recording_ends(recording: Path, tmp_path: Path, name: str) -> None:
+    {**hostile.SCHEMAS, **hostile.CONTENTS}[name](recording)
+    with suppress(RecordingError):
+        rebuild(recording, tmp_path / "new.helios", Maker("test", 1))
+    assert {path.name for path in tmp_path.iterdir()} <= {"a.helios", "new.helios"}
+
+
+@pytest.mark.parametrize("wrong", WRONG_VALUES)
+def test_wrong_values_are_damage(recording: Path, wrong: str) -> None:
+    column, _blank, value = wrong.partition(" ")
+    table, _dot, name = column.partition(".")
+    hostile.with_value(table, name, value, recording)
+    try:
+        with opened(recording) as reader:
+            for seq, _observation in reader.observations():
+                place_at(reader, seq)
+            reader.rows(range(reader.first_event(), min(reader.end_event(), reader.first_event() + 1_000)))
+            latest_events(reader, EventFilter(text="leader"), 10)
+    except RecordingError as error:
+        assert "is damaged" in str(error)  # noqa: PT017 - some are harmless
+
+
+def test_query_is_interrupted_when_its_job_is_cancelled(recording: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(database, "_STEPS_PER_BYTE", 2**60)
+    asked = iter((False, False))
+    with JournalReader(recording) as reader:
+        database.is_cancelled.set(lambda: next(asked, True))
+        try:
+            with pytest.raises(sqlite3.OperationalError, match="interrupted"):
+                reader.connection.execute(ENDLESS).fetchone()
+            with pytest.raises(sqlite3.OperationalError, match="interrupted"):
+                reader.runs()
+        finally:
+            database.is_cancelled.set(lambda: False)
+
+
+def test_query_that_takes_more_steps_than_the_file_allows_is_damage(recording: Path) -> None:
+    with JournalReader(recording) as reader, pytest.raises(sqlite3.OperationalError) as raised:
+        reader.connection.execute(ENDLESS).fetchone()
+    assert is_damage(raised.value)

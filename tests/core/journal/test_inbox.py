@@ -1,0 +1,94 @@
+"""The queue between the event loop and the writer thread: limited, in order, and with a gap for what it dropped."""
+
+import threading
+
+from helios_desktop.core.journal.writer import Item, RecordingGap
+from helios_desktop.core.journal.writer_thread import ITEM_BYTES, WriteQueue
+from tests.core.journal.stream import ObservationStream
+
+
+def put(queue: WriteQueue, stream: ObservationStream, number: int) -> list[bool]:
+    """Add observations one by one, and return which were accepted."""
+    fits = []
+    for _ in range(number):
+        queue.put((stream.frame(),))
+        fits.append(not queue.is_losing)
+    return fits
+
+
+def test_queue_returns_items_in_order() -> None:
+    queue, stream = WriteQueue(), ObservationStream()
+    put(queue, stream, 5)
+    state = stream.checkpoint()
+    queue.put_checkpoint(state)
+    put(queue, stream, 1)
+    assert queue.pop(3) == stream.seen[:3]
+    assert queue.pop(10) == [*stream.seen[3:5], state, stream.seen[5]]
+    assert queue.pop(10) == []
+
+
+def test_full_queue_counts_dropped_observations_as_a_gap() -> None:
+    queue, stream = WriteQueue(max_bytes=10 * (2 * ITEM_BYTES + 200)), ObservationStream()
+    queue.reason = "disk full"
+    fits = put(queue, stream, 30)
+    kept = fits.index(False)
+    assert fits == [True] * kept + [False] * (30 - kept)
+    assert (queue.lost, queue.waiting) == (30 - kept, kept)
+    queue.reason = "another"  # the gap keeps the reason of its start
+    assert len(queue.pop(100)) == kept
+    assert put(queue, stream, 1) == [False]  # it is not written yet
+    queue.mark_written()
+    assert queue.waiting == 0
+    assert put(queue, stream, 1) == [True]
+    seen = [one.observation for one in stream.seen]
+    gap = RecordingGap(seen[kept].received_ns, seen[31].received_ns, "disk full", 31 - kept)
+    assert queue.pop(100) == [gap, stream.seen[31]]
+
+
+def test_last_gap_is_added_once() -> None:
+    queue, stream = WriteQueue(max_bytes=1), ObservationStream()
+    put(queue, stream, 3)
+    queue.close_gap()
+    queue.close_gap()
+    first, last = stream.seen[0].observation, stream.seen[-1].observation
+    assert queue.pop(9) == [RecordingGap(first.received_ns, last.received_ns, "", 3)]
+
+
+def test_queue_is_thread_safe() -> None:
+    queue, stream = WriteQueue(), ObservationStream()
+    seen = stream.frames(20_000)
+    taken: list[Item] = []
+
+    def take() -> None:
+        while len(taken) < len(seen):
+            assert queue.wait(60)
+            batch = queue.pop(97)
+            taken.extend(batch)
+            queue.mark_written()
+
+    thread = threading.Thread(target=take)
+    thread.start()
+    for at in range(0, len(seen), 50):
+        queue.put(seen[at : at + 50])
+    thread.join(60)
+    assert taken == seen
+    assert queue.waiting == 0
+
+
+def test_queue_keeps_as_many_observations_as_fit() -> None:
+    queue, stream = WriteQueue(max_bytes=10 * (2 * ITEM_BYTES + 200)), ObservationStream()
+    seen = stream.frames(30)
+    queue.put(seen)
+    taken = queue.pop(100)
+    assert taken == seen[: len(taken)]
+    assert len(taken) >= 10
+    assert (queue.lost, queue.is_losing) == (30 - len(taken), True)
+
+
+def test_tick_without_events_is_written_with_the_next_message() -> None:
+    queue, stream = WriteQueue(), ObservationStream()
+    queue.put((stream.tick(),))
+    assert not queue.wait(0)
+    put(queue, stream, 1)
+    assert queue.wait(0)
+    assert queue.pop(10) == stream.seen

@@ -1,0 +1,80 @@
+"""Only one recorder can write a journal."""
+
+import asyncio
+import os
+import signal
+from pathlib import Path
+
+import pytest
+
+from helios_desktop.core.journal.database import JournalLock
+from helios_desktop.core.journal.recorder import Recorder
+from helios_desktop.core.journal.writer_thread import Opening
+from tests.core.journal.recording import a_run, read, recording, until
+from tests.core.journal.test_recorder_kill import victims
+
+
+async def test_journal_is_locked_until_its_recorder_is_closed(tmp_path: Path) -> None:
+    path = tmp_path / "a.journal"
+    async with recording(Recorder(path, a_run())) as live:
+        live.record(*live.stream.frames(5))
+        second = Recorder(path, a_run())
+        assert await second.open() is Opening.BUSY
+        assert await second.close() == 0
+        live.record(*live.stream.frames(5))
+    async with recording(Recorder(path, a_run())) as later:
+        later.record(*later.stream.frames(5))
+    assert len(read(path)) == 15
+
+
+@pytest.mark.skipif(not hasattr(os, "fork"), reason="there is no kill -9 here")
+async def test_lock_is_released_when_its_process_is_killed(tmp_path: Path) -> None:
+    path = tmp_path / "a.journal"
+    with victims() as made:
+        process = made.process
+        assert process.stdin is not None
+        assert process.stdout is not None
+        process.stdin.write(f"{path}\n")
+        process.stdin.flush()
+        pid = 0
+        for line in process.stdout:
+            if line.startswith("pid"):
+                pid = int(line.split()[1])
+            if pid and line.startswith("put"):
+                break
+        assert await Recorder(path, a_run()).open() is Opening.BUSY
+        os.kill(pid, signal.SIGKILL)
+        assert any(line == "ended\n" for line in process.stdout)
+        async with recording(Recorder(path, a_run())) as live:
+            live.record(*live.stream.frames(5))
+            await until(lambda: live.recorder.status.last_event == live.stream.next_event - 1)
+
+
+async def test_recorder_can_be_closed_after_open_was_cancelled(tmp_path: Path) -> None:
+    recorder = Recorder(tmp_path / "a.journal", a_run())
+    opening = asyncio.create_task(recorder.open())
+    await asyncio.sleep(0)
+    opening.cancel()
+    await asyncio.wait({opening})
+    assert await recorder.close() == 0
+    assert JournalLock(recorder.path).acquire()
+
+
+def test_lock_is_acquired_again_if_its_file_was_deleted(tmp_path: Path) -> None:
+    path = tmp_path / "a.journal"
+    first, second = JournalLock(path), JournalLock(path)
+    assert first.acquire()
+    assert first.acquire()
+    assert not second.acquire()
+    Path(f"{path}.lock").unlink()
+    assert second.acquire()
+    assert not first.acquire()  # another lock has a new file of that name
+    second.release()
+    assert first.acquire()
+    first.release()
+
+
+def test_lock_in_an_impossible_folder_is_an_error(tmp_path: Path) -> None:
+    (tmp_path / "folder").write_text("a file in its place")
+    with pytest.raises(OSError, match="folder"):
+        JournalLock(tmp_path / "folder" / "a.journal").acquire()

@@ -1,0 +1,275 @@
+"""If a file is not a valid recording, the error says which file, what is wrong, and what to do."""
+
+import os
+import shutil
+import sqlite3
+import zlib
+from collections.abc import Callable
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from helios_desktop.core.journal.bulk_reader import Passage
+from helios_desktop.core.journal.database import DamagedError, JournalLock, open_journal, open_recording
+from helios_desktop.core.journal.recording import RecordingError, check_recording, new_recording, open_reader, reading
+from helios_desktop.core.journal.schema import version
+from helios_desktop.core.journal.writer import Writer
+from helios_desktop.core.model.event_filter import EventFilter
+from tests.core.journal.stream import ObservationStream
+
+
+def write(path: Path, frames: int = 50) -> None:
+    """Write a recording of a few rows."""
+    with closing(open_recording(path)) as connection:
+        stream = ObservationStream()
+        writer = Writer(connection)
+        writer.begin_run(stream.started_ns, 1, "test", 1)
+        writer.write(stream.frames(frames))
+
+
+def foreign_text(path: Path) -> None:
+    path.write_text("not a database at all, but long enough to be one")
+
+
+def foreign_database(path: Path) -> None:
+    with closing(sqlite3.connect(path)) as connection:
+        connection.execute("PRAGMA journal_mode = WAL")
+        connection.execute("CREATE TABLE observation (seq INTEGER)")
+
+
+def later_version(path: Path) -> None:
+    write(path)
+    with closing(sqlite3.connect(path)) as connection:
+        connection.execute(f"PRAGMA user_version = {version() + 1}")
+
+
+def without_its_end(path: Path) -> None:
+    write(path)
+    os.truncate(path, path.stat().st_size // 2)
+
+
+def without_tables(path: Path) -> None:
+    with closing(open_recording(path)) as connection:
+        connection.execute("DROP TABLE meta")
+
+
+def with_broken_tables(path: Path) -> None:
+    write(path)
+    content = bytearray(path.read_bytes())
+    content[100:4096] = os.urandom(3996)
+    path.write_bytes(content)
+
+
+def with_a_broken_statement(path: Path) -> None:
+    """Make a statement in the schema invalid UTF-8, which SQLite quotes in its message."""
+    write(path)
+    path.write_bytes(path.read_bytes().replace(b"CREATE TABLE note", b"CREATE TABL\xe4 note"))
+
+
+def with_a_broken_name(path: Path) -> None:
+    write(path)
+    with closing(sqlite3.connect(path)) as connection, connection:
+        connection.execute("INSERT INTO meta VALUES ('cluster', CAST(x'ff41' AS TEXT))")
+
+
+def nothing(path: Path) -> None:
+    """Create no file."""
+
+
+@pytest.mark.parametrize(
+    ("make", "sentence", "is_damaged"),
+    [
+        (nothing, "{path} not found. Check whether it was moved or renamed.", False),
+        (Path.mkdir, "{path} is a folder. Choose a recording, a file named *.helios.", False),
+        (Path.touch, "{path} is empty. Choose a recording, a file named *.helios.", False),
+        (foreign_text, "{path} is not a Helios Desktop recording. Choose a recording", False),
+        (foreign_database, "Cannot open {path}: it is a database of another program. Open it", False),
+        (later_version, "Cannot open {path}: a later version of this program wrote it (format", False),
+        (
+            without_its_end,
+            "{path} is damaged (its end is missing). Save what can still be read: helios-desktop trim",
+            True,
+        ),
+        (
+            without_tables,
+            "{path} is damaged (a table is missing). Save what can still be read: helios-desktop trim",
+            True,
+        ),
+        (with_broken_tables, "{path} is damaged (", True),
+        (with_a_broken_statement, "{path} is damaged (it has invalid text)", True),
+        (with_a_broken_name, "{path} is damaged (it has invalid text). Save what", True),
+    ],
+    ids=lambda case: getattr(case, "__name__", ""),
+)
+def test_error_explains_why_a_file_cannot_be_opened(
+    tmp_path: Path, make: Callable[[Path], None], sentence: str, is_damaged: bool
+) -> None:
+    path = tmp_path / "some.helios"
+    make(path)
+    with pytest.raises(RecordingError) as raised:
+        check_recording(path)
+    assert str(raised.value).startswith(sentence.format(path=path))
+    assert raised.value.is_damaged is is_damaged
+
+
+def test_journal_with_an_invalid_schema_is_damaged(tmp_path: Path) -> None:
+    path = tmp_path / "some.journal"
+    with_a_broken_statement(path)
+    with pytest.raises(DamagedError):
+        open_journal(path)
+
+
+@pytest.mark.parametrize(
+    "line",
+    [b'[1,"a",1,0,"\xff"]', b'[1,"a",1,99]', b'[1,"a",1,-1]', b"[1"],
+    ids=["no UTF-8", "kind", "negative", "cut"],
+)
+def test_invalid_row_is_reported_as_damage_without_its_sql(tmp_path: Path, line: bytes) -> None:
+    path = tmp_path / "some.helios"
+    write(path)
+    with closing(sqlite3.connect(path)) as connection, connection:
+        (count,) = connection.execute("SELECT last_seq - first_seq + 1 FROM block").fetchone()
+        connection.execute("UPDATE block SET observations = ?", (zlib.compress(b"\n".join([line] * count)),))
+    with open_reader(path) as reader, pytest.raises(RecordingError) as raised, reading(path):
+        list(reader.observations())
+    assert raised.value.is_damaged
+    assert str(raised.value).startswith(f"{path} is damaged (it has invalid text). Save what can still be read")
+    with open_reader(path) as reader, pytest.raises(RecordingError, match="is damaged"), reading(path):
+        list(Passage(reader, EventFilter()).events())
+
+
+@pytest.mark.skipif(os.geteuid() == 0, reason="root may read everything")
+def test_missing_read_permission_is_reported(tmp_path: Path) -> None:
+    path = tmp_path / "some.helios"
+    write(path)
+    path.chmod(0)
+    with pytest.raises(RecordingError, match="permission denied"):
+        check_recording(path)
+
+
+def test_recording_and_active_journal_can_be_opened(tmp_path: Path) -> None:
+    write(tmp_path / "some.helios")
+    check_recording(tmp_path / "some.helios")
+    with closing(open_journal(tmp_path / "some.journal")) as connection:
+        writer = Writer(connection)
+        writer.begin_run(1, 1, "test", 1)
+        writer.write(ObservationStream().frames(3))
+        with open_reader(tmp_path / "some.journal") as reader:
+            assert reader.extent().observations == 3
+
+
+def test_new_recording_gets_its_name_when_it_is_complete(tmp_path: Path) -> None:
+    target = tmp_path / "new.helios"
+    target.write_text("what was there")
+    with new_recording(target) as new:
+        assert new.path.parent == tmp_path
+        assert target.read_text() == "what was there"
+        Writer(new.connection).describe({"cluster": "Test"})
+    check_recording(target)
+    assert [path.name for path in tmp_path.iterdir()] == ["new.helios"]
+
+
+def test_long_unicode_file_name_works(tmp_path: Path) -> None:
+    target = tmp_path / f"{'é' * 118}.helios"
+    with new_recording(target) as new:
+        Writer(new.connection).describe({"cluster": "Test"})
+    check_recording(target)
+
+
+def test_failed_recording_leaves_no_file(tmp_path: Path) -> None:
+    def fail() -> None:
+        with new_recording(tmp_path / "new.helios") as new:
+            Writer(new.connection).describe({"cluster": "Test"})
+            raise ZeroDivisionError
+
+    with pytest.raises(ZeroDivisionError):
+        fail()
+    assert list(tmp_path.iterdir()) == []
+
+
+def kill_while_writing(path: Path) -> None:
+    """Leave the files of a killed recorder: nearly everything is in the log."""
+    living = path.with_name("living.journal")
+    with closing(open_journal(living)) as connection:
+        writer = Writer(connection)
+        writer.begin_run(1, 1, "test", 1)
+        writer.write(ObservationStream().frames(3))
+        for ending in ("", "-wal"):
+            shutil.copy(f"{living}{ending}", f"{path}{ending}")
+    living.unlink()
+
+
+@pytest.mark.parametrize("has_file", [True, False])
+def test_new_recording_ignores_the_log_of_the_file_it_replaces(tmp_path: Path, *, has_file: bool) -> None:
+    target = tmp_path / "new.helios"
+    kill_while_writing(target)
+    if not has_file:
+        target.unlink()
+    with new_recording(target) as new:
+        Writer(new.connection).describe({"cluster": "Test"})
+    with open_reader(target) as reader:
+        assert reader.meta()["cluster"] == "Test"
+        assert reader.extent().observations == 0
+    assert [path.name for path in tmp_path.iterdir()] == ["new.helios"]
+
+
+def test_existing_file_is_restored_if_it_cannot_be_replaced(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    target = tmp_path / "new.helios"
+    kill_while_writing(target)
+
+    def fail(path: Path, _target: Path) -> None:
+        raise PermissionError(1, "Operation not permitted", str(path))
+
+    monkeypatch.setattr(Path, "replace", fail)
+    with pytest.raises(RecordingError, match="Cannot write"), new_recording(target):
+        pass
+    assert sorted(path.name for path in tmp_path.iterdir()) == ["new.helios", "new.helios-wal"]
+    with open_reader(target) as reader:
+        assert reader.extent().observations == 3
+
+
+def test_active_journal_is_not_replaced(tmp_path: Path) -> None:
+    target = tmp_path / "new.helios"
+    target.write_text("what is recorded")
+    lock = JournalLock(target)
+    assert lock.acquire()
+    with pytest.raises(RecordingError, match="is being written by another process"), new_recording(target):
+        pass
+    assert target.read_text() == "what is recorded"
+    lock.release()
+    with new_recording(target) as new:
+        Writer(new.connection).describe({"cluster": "Test"})
+    check_recording(target)
+
+
+def test_file_with_an_unreadable_log_is_refused(tmp_path: Path) -> None:
+    path = tmp_path / "some.helios"
+    kill_while_writing(path)
+    Path(f"{path}-shm").symlink_to("nowhere")  # SQLite cannot create it, as in a read-only folder
+    with pytest.raises(RecordingError, match=r"a separate log file.* Copy it together with some\.helios-wal"):
+        check_recording(path)
+    Path(f"{path}-shm").unlink()
+    with open_reader(path) as reader:
+        assert reader.extent().observations == 3
+
+
+def test_error_names_the_missing_log_of_a_killed_recorder(tmp_path: Path) -> None:
+    path = tmp_path / "some.helios"
+    kill_while_writing(path)
+    (tmp_path / "link.helios").symlink_to(path)
+    check_recording(tmp_path / "link.helios")
+    Path(f"{path}-wal").unlink()
+    with pytest.raises(RecordingError, match=r"is empty without some\.helios-wal"):
+        check_recording(path)
+
+
+def test_journal_without_a_log_is_read_from_a_read_only_folder(tmp_path: Path) -> None:
+    path = tmp_path / "some.journal"
+    with closing(open_journal(path)) as connection:
+        writer = Writer(connection)
+        writer.begin_run(1, 1, "test", 1)
+        writer.write(ObservationStream().frames(3))
+    Path(f"{path}-shm").symlink_to("nowhere")
+    with open_reader(path) as reader:
+        assert reader.extent().observations == 3

@@ -1,0 +1,254 @@
+"""Searching a journal page by page finds the same events as filtering in memory, in either direction."""
+
+import itertools
+import json
+from collections.abc import Callable, Iterator, Sequence
+from pathlib import Path
+
+import numpy as np
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from helios_desktop.core.cluster.event_log import EventLog
+from helios_desktop.core.journal.block import plain_event
+from helios_desktop.core.journal.database import open_journal
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.journal.search import Search, SearchPage, next_of
+from helios_desktop.core.journal.writer import Writer
+from helios_desktop.core.model.event import Event, RecordedObservation
+from helios_desktop.core.model.event_filter import EventFilter, PatternError
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.observation import Kind, Observation
+from tests.examples import examples
+
+START_NS = 1_700_000_000_000_000_000
+NEWEST = 2**62
+# Characters of Unicode 6.1, for which Python and SQLite fold case in the same way: see `tokens`.
+SIGNS = "aAbB09éÉßøØйЙλΛσς中文かア١٢ñ_-./:\"'* ()\u0301{}😀"
+WORDS = st.text(SIGNS, min_size=0, max_size=8)
+TYPES = ("error", "pong", "gap_of_ours", "leader_lost")
+NODES = ("node1", "node2", "")
+OBSERVERS = ("gw1:80", "gw2:80")
+
+
+def make_event(number: int, event_type: str, node: str, observer: str, text: str, at_ns: int | None = None) -> Event:
+    data = {"error": text} if event_type == "error" else {"text": text}
+    raw = json.dumps({"type": event_type, "data": data}, ensure_ascii=False)
+    at_ns = START_NS + number * 1_000_000_000 if at_ns is None else at_ns
+    return plain_event(Observation(observer, 1, at_ns, Kind.FRAME, raw), node)
+
+
+def error(number: int, text: str = "broken", node: str = "node1") -> Event:
+    return make_event(number, "error", node, "gw1:80", text)
+
+
+class SearchableJournal:
+    """A file and a log with the same events and numbers."""
+
+    def __init__(self, path: Path) -> None:
+        self._connection = open_journal(path)
+        self._writer = Writer(self._connection)
+        self._writer.begin_run(START_NS, 1, "test", 1)
+        self.log = EventLog(10_000, start=1)
+        self._reader = JournalReader(path)
+
+    def add(self, events: Sequence[Event], *, is_packed: bool = True) -> None:
+        """Write events. If they must not be packed, others follow, so that there are several blocks."""
+        for event in events:
+            self.log.extend((event,))
+        seen = [
+            RecordedObservation(event.observation, (event,), (self.log.end - len(events) + at,))
+            for at, event in enumerate(events)
+        ]
+        self._writer.write(seen)
+        if is_packed:
+            while self._writer.pack(is_ending=True):
+                pass
+        else:
+            for _block in range(30):
+                padding = error(0, "padding")
+                self.log.extend((padding,))
+                self._writer.write([RecordedObservation(padding.observation, (padding,), (self.log.end - 1,))])
+
+    def begin_run(self, started_ns: int) -> None:
+        """Begin a new run."""
+        self._writer.begin_run(started_ns, self.log.end, "test", 1)
+
+    def search(self, chosen: EventFilter) -> Search:
+        """Open a reader."""
+        return Search(self._reader, chosen)
+
+    def close(self) -> None:
+        """Close the file."""
+        self._reader.close()
+        self._connection.close()
+
+
+@pytest.fixture
+def journal(tmp_path: Path) -> Iterator[SearchableJournal]:
+    made = SearchableJournal(tmp_path / "test.journal")
+    yield made
+    made.close()
+
+
+def older_pages(search: Search, limit: int) -> list[SearchPage]:
+    pages = [search.older(NEWEST, limit)]
+    while not pages[-1].is_last:
+        pages.append(search.older(pages[-1].first, limit))
+    return pages
+
+
+def newer_pages(search: Search, limit: int) -> list[SearchPage]:
+    pages = [search.newer(0, limit)]
+    while not pages[-1].is_last:
+        pages.append(search.newer(pages[-1].end, limit))
+    return pages
+
+
+def numbers(pages: list[SearchPage]) -> list[int]:
+    return [int(number) for page in pages for number in page.numbers]
+
+
+EVENTS = st.lists(
+    st.tuples(st.sampled_from(TYPES), st.sampled_from(NODES), st.sampled_from(OBSERVERS), WORDS, st.integers(-3, 3)),
+    min_size=1,
+    max_size=30,
+)
+NAMES = st.none() | st.frozensets(st.sampled_from(NODES))
+FILTERS = st.builds(
+    EventFilter,
+    types=st.none() | st.frozensets(st.sampled_from(TYPES)),
+    hidden_types=st.frozensets(st.sampled_from(TYPES), max_size=2),
+    text=WORDS,
+    severities=st.none() | st.frozensets(st.sampled_from(Severity)),
+    nodes=NAMES,
+    hidden_nodes=st.frozensets(st.sampled_from(NODES), max_size=1),
+    observers=st.none() | st.frozensets(st.sampled_from(OBSERVERS)),
+    hidden_observers=st.frozensets(st.sampled_from(OBSERVERS), max_size=1),
+    pattern=st.sampled_from(("", "b", "[0-9]+", "node1$", "^$")),
+    since_ns=st.none() | st.integers(-2, 32).map(lambda at: START_NS + at * 1_000_000_000),
+    until_ns=st.none() | st.integers(-2, 32).map(lambda at: START_NS + at * 1_000_000_000),
+)
+
+
+@examples(40)
+@given(events=EVENTS, chosen=st.lists(FILTERS, min_size=1, max_size=4), limit=st.integers(1, 7), data=st.data())
+def test_search_equals_filtering_in_memory(
+    tmp_path_factory: pytest.TempPathFactory,
+    events: list[tuple[str, str, str, str, int]],
+    chosen: list[EventFilter],
+    limit: int,
+    data: st.DataObject,
+) -> None:
+    journal = SearchableJournal(tmp_path_factory.mktemp("journal") / "test.journal")
+    try:
+        journal.add(
+            [
+                make_event(number, kind, node, observer, text, START_NS + (number + late) * 1_000_000_000)
+                for number, (kind, node, observer, text, late) in enumerate(events)
+            ]
+        )
+        # Words that exist find more than random ones.
+        there = data.draw(st.sampled_from(events))[3]
+        for one in (*chosen, EventFilter(text=there)):
+            expected = journal.log.select(one, 0)
+            older = older_pages(journal.search(one), limit)
+            assert numbers(older[::-1]) == expected, one
+            assert numbers(newer_pages(journal.search(one), limit)) == expected, one
+            assert all(before.first == after.end for before, after in itertools.pairwise(older))
+    finally:
+        journal.close()
+
+
+def test_events_that_are_not_packed_yet_are_found(journal: SearchableJournal) -> None:
+    journal.add([error(1, "early broken"), error(2, "other")])
+    journal.add([error(3, "late broken"), error(4, "broken again")], is_packed=False)
+    expected = [1, 3, 4]
+    assert journal.log.select(EventFilter(text="broken"), 0) == expected
+    assert numbers(older_pages(journal.search(EventFilter(text="broken")), 10)[::-1]) == expected
+    assert numbers(newer_pages(journal.search(EventFilter(text="broken")), 10)) == expected
+    assert numbers(older_pages(journal.search(EventFilter(pattern="^(late|early)")), 10)[::-1]) == [1, 3]
+
+
+def test_synonyms_find_event_types_on_disk_also_by_their_stored_names(journal: SearchableJournal) -> None:
+    journal.add(
+        [error(1), make_event(2, "leader_lost", "node1", "gw1:80", "gone"), make_event(3, "split_brain", "", "", "")]
+    )
+    journal.add([make_event(4, "two_leaders", "", "", "")])
+    for text, expected in (("quorum", [2]), ("outage gone", [2]), ("split", [3, 4]), ("outage other", [])):
+        assert numbers(older_pages(journal.search(EventFilter(text=text)), 10)) == expected, text
+
+
+def test_page_has_the_newest_events_with_time_and_severity(journal: SearchableJournal) -> None:
+    journal.add([error(n) for n in range(1, 6)] + [make_event(6, "leader_lost", "node1", "gw1:80", "gone")])
+    page = journal.search(EventFilter()).older(NEWEST, 2)
+    assert page.numbers.tolist() == [5, 6]
+    assert page.at_ns.tolist() == [START_NS + 5_000_000_000, START_NS + 6_000_000_000]
+    assert page.severities.tolist() == [Severity.WARNING, Severity.CRITICAL]
+    assert (page.first, page.end, page.is_last) == (5, NEWEST, False)
+
+
+def test_repeated_events_are_marked(journal: SearchableJournal) -> None:
+    journal.add([error(1, "a"), error(2, "a"), error(3, "b"), error(4, "b", "node2"), error(5, "b", "node2")])
+    page = journal.search(EventFilter()).older(NEWEST, 10)
+    assert page.repeats.tolist() == [False, True, False, False, True]
+
+
+@pytest.mark.parametrize("count", [5, 40])
+def test_prefix_finds_all_words_that_begin_with_it(journal: SearchableJournal, count: int) -> None:
+    ends = ["", "é", "中", *map(str, range(count))]
+    journal.add([error(n, f"shard{end}") for n, end in enumerate(ends)] + [error(99, "shar d harsh")])
+    found = numbers(older_pages(journal.search(EventFilter(text="shard")), 7)[::-1])
+    assert found == list(range(1, len(ends) + 1)) == journal.log.select(EventFilter(text="shard"), 0)
+
+
+def test_empty_page_says_how_far_it_searched(journal: SearchableJournal, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("helios_desktop.core.journal.search._EVENTS_PER_PAGE", 10)
+    journal.add([error(1, "needle")])
+    journal.add([error(n) for n in range(2, 12)], is_packed=False)
+    search = journal.search(EventFilter(pattern="needle"))
+    first = search.older(NEWEST, 10)
+    assert (len(first.numbers), first.is_last) == (0, False)
+    assert first.looked_ns is not None
+    pages = older_pages(search, 10)
+    assert numbers(pages) == [1]
+    assert pages[-1].looked_ns == START_NS + 1_000_000_000
+
+
+def test_endless_pattern_is_stopped_with_an_error(journal: SearchableJournal) -> None:
+    journal.add([error(1, "a" * 60 + "!")])
+    with pytest.raises(PatternError, match="takes too long"):
+        journal.search(EventFilter(pattern="(a|aa)+$")).older(NEWEST, 10)
+    with pytest.raises(PatternError, match="is not a valid regular expression"):
+        journal.search(EventFilter(pattern="(a"))
+
+
+def test_next_event_is_found_in_either_direction(journal: SearchableJournal) -> None:
+    journal.add([error(1, "needle")])
+    journal.add([error(n) for n in range(2, 10)], is_packed=False)
+    journal.add([error(99, "needle")])
+    last = journal.log.end - 1
+    chosen = EventFilter(pattern="needle")
+    for number, step, expected in ((1, 1, last), (-1, 1, 1), (last, -1, 1), (NEWEST, -1, last), (last, 1, None)):
+        assert next_of(journal.search(chosen), number, step) == expected, (number, step)
+
+
+def test_time_filter_works_after_the_clock_was_set_back(journal: SearchableJournal) -> None:
+    journal.add([error(n) for n in range(1, 5)])
+    journal.begin_run(START_NS - 10_000_000_000)
+    journal.add([error(n) for n in (-9, -8, 3)])
+    for since, until in ((2, 4), (-9, -8), (-20, 20), (4, None), (None, -8)):
+        chosen = EventFilter(
+            since_ns=None if since is None else START_NS + since * 1_000_000_000,
+            until_ns=None if until is None else START_NS + until * 1_000_000_000,
+        )
+        assert numbers(older_pages(journal.search(chosen), 1)[::-1]) == journal.log.select(chosen, 0), (since, until)
+
+
+def test_empty_journal_has_one_empty_page(journal: SearchableJournal) -> None:
+    search: Callable[[], Search] = lambda: journal.search(EventFilter(text="any"))  # noqa: E731
+    for page in (search().older(NEWEST, 5), search().newer(0, 5)):
+        assert page.is_last
+        assert page.numbers.dtype == np.int64
+        assert not len(page.numbers)

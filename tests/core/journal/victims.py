@@ -1,0 +1,65 @@
+"""Starts processes that record and can be killed. Each line on standard input is the path of a journal.
+
+For each, a new process opens the journal and records until it is killed, about as fast as a busy monitor, with bursts.
+Its lines on standard output say what must be in the file:
+
+    pid NUMBER                   the process was started
+    opened HOW                   it opened the journal
+    put COUNT                    its recorder received so many observations; at most one line per 5 ms
+    written COUNT                its recorder's status said that so many are on the disk
+    ended                        the process ended
+
+Everything is imported once, before the first process, so that each starts within milliseconds.
+"""
+
+import asyncio
+import os
+import sys
+import time
+from pathlib import Path
+from random import Random
+
+from helios_desktop.core.journal.recorder import Recorder
+from helios_desktop.core.journal.writer_thread import RecorderRun
+from tests.core.journal.stream import FOLD, ObservationStream
+
+
+def say(*words: object) -> None:
+    """Write a whole line. It is short enough that a pipe does not split it."""
+    os.write(sys.stdout.fileno(), (" ".join(map(str, words)) + "\n").encode())
+
+
+async def record(path: Path, rng: Random) -> None:
+    """Record until the process is killed."""
+    recorder = Recorder(path, RecorderRun(time.time_ns(), "victim", FOLD))
+    say("opened", (await recorder.open()).name)
+    stream = ObservationStream(recorder.first_event, recorder.started_ns)
+    written, first = recorder.status.last_event, recorder.first_event
+    while True:
+        # Each observation reports one event, so that both counts are equal.
+        for _ in range(2_000 if rng.random() < 0.01 else 10):
+            recorder.record(stream.frame())
+            if recorder.wants_checkpoint:
+                recorder.put_checkpoint(stream.checkpoint())
+        say("put", len(stream.seen))
+        if recorder.status.last_event != written:
+            written = recorder.status.last_event
+            say("written", written - first + 1)
+        await asyncio.sleep(0.005)
+
+
+def main() -> None:
+    """Start one process per line."""
+    rng = Random(1)
+    for line in sys.stdin:
+        seed = rng.random()
+        pid = os.fork()
+        if not pid:
+            asyncio.run(record(Path(line.strip()), Random(seed)))
+        say("pid", pid)
+        os.waitpid(pid, 0)
+        say("ended")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,96 @@
+"""Words and patterns that events are searched for."""
+
+import sqlite3
+import unicodedata
+
+import pytest
+
+from helios_desktop.core.model.event_filter import EventFilter, Finder, PatternError, phrases, seen_text, tokens
+
+SEEN = seen_text("node2 leads, term 7", "leader_change", "node2", "gw1.example:8443")
+RAW = '{"type":"status","data":{"leader_id":"node2","note":"größer"}}'
+
+
+@pytest.mark.parametrize(
+    ("text", "is_found"),
+    [
+        ("leads", True),
+        ("LEADS term", True),
+        ("term leads", True),
+        ("lea", True),
+        ("le", False),  # two characters must match a whole word
+        ("7", True),
+        ("gw1.example:8443", True),
+        ("example:84", False),  # its last token has two characters, and does not match a whole word
+        ("example:844", False),  # a number must match a whole word
+        ("GRÖSSER", False),
+        ("Größ", True),
+        ("leader node2", True),
+        ("leads absent", False),
+        ("node2 gw1", True),
+        ("node2.gw1", True),  # the tokens are consecutive
+        ("gw1.example:8443.type", False),  # a phrase does not continue from the row into the raw text
+        ("...", True),  # no search
+    ],
+)
+def test_search_words_match_the_beginning_of_words(text: str, is_found: bool) -> None:
+    assert Finder(EventFilter(text=text)).finds(SEEN, RAW) is is_found
+
+
+@pytest.mark.parametrize(
+    ("text", "event_type"),
+    [
+        ("election", "leader_change"),
+        ("quorum", "leader_lost"),
+        ("down", "node_unreachable"),
+        ("heartbeat", "status_timeout"),
+        ("partit", "node_unreachable"),  # the beginning of a synonym
+        ("freeze", "monitor_suspended"),
+        ("split brain", "split_brain"),
+    ],
+)
+def test_synonyms_find_event_types(text: str, event_type: str) -> None:
+    assert Finder(EventFilter(text=text)).finds(seen_text("", event_type, "node2", "gw1:80"), "")
+    assert not Finder(EventFilter(text=text)).finds(seen_text("", "uptime", "node2", "gw1:80"), "")
+
+
+def test_pattern_is_searched_only_in_the_visible_text() -> None:
+    assert Finder(EventFilter(pattern=r"TERM \d")).finds(SEEN, RAW)
+    assert not Finder(EventFilter(pattern="größer")).finds(SEEN, RAW)
+
+
+def test_pattern_anchors_match_each_column() -> None:
+    for pattern, is_found in ((r"term \d$", True), ("^leader_change$", True), ("^leads", False), ("7.leader", False)):
+        assert Finder(EventFilter(pattern=pattern)).finds(SEEN, RAW) is is_found, pattern
+
+
+def test_invalid_pattern_has_an_error_message() -> None:
+    with pytest.raises(PatternError, match=r"“\(a” is not a valid regular expression: missing \)"):
+        Finder(EventFilter(pattern="(a"))
+
+
+def test_slow_pattern_is_aborted() -> None:
+    with pytest.raises(PatternError, match="takes too long"):
+        Finder(EventFilter(pattern="(a|aa)+$")).finds("a" * 60 + "!", "")
+
+
+def test_search_words_with_several_tokens_are_phrases() -> None:
+    assert phrases('  gw1:80 "x" -- ') == (("gw1", "80"), ("x",))
+    assert phrases("…") == ()
+
+
+def test_tokens_match_sqlite() -> None:
+    connection = sqlite3.connect(":memory:")
+    connection.execute("CREATE VIRTUAL TABLE text USING fts5 (words, tokenize = 'unicode61 remove_diacritics 0')")
+    connection.execute("CREATE VIRTUAL TABLE token USING fts5vocab ('text', 'instance')")
+    # Characters of Unicode 6.1, except a capital letter whose lower case has two characters.
+    codes = (*range(1, 0x370), *range(0x384, 0x528), *range(0x4E00, 0x4E80))
+    signs = [chr(code) for code in codes if code != 0x130 and unicodedata.category(chr(code)) != "Cn"]
+    for number, sign in enumerate(signs, 1):
+        connection.execute("INSERT INTO text (rowid, words) VALUES (?, ?)", (number, f"a{sign}b"))
+    found: dict[int, list[str]] = {}
+    for number, term in connection.execute("SELECT doc, term FROM token ORDER BY doc, offset"):
+        found.setdefault(number, []).append(term)
+    connection.close()
+    differing = [sign for number, sign in enumerate(signs, 1) if tokens(f"a{sign}b") != found[number]]
+    assert differing == []

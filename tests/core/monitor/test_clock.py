@@ -1,0 +1,174 @@
+"""This machine's clock is set while a cluster is watched and recorded."""
+
+import asyncio
+import json
+import random
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+import pytest
+
+from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.journal.recorder import Recorder
+from helios_desktop.core.journal.recording import find_manifest
+from helios_desktop.core.journal.writer_thread import Opening, RecorderRun
+from helios_desktop.core.model.event import Event, LeaderChange, MonitorSuspended
+from helios_desktop.core.model.observation import (
+    ClockChange,
+    ConnectionChange,
+    Kind,
+    Observation,
+    Phase,
+    connection_change,
+    connection_observation,
+    tick,
+)
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.recordings.overview import Surveyor
+from helios_desktop.core.recordings.saving import Maker, save
+from helios_desktop.core.recordings.state_at import place_at
+from helios_desktop.core.sources.address import parse_address
+from helios_desktop.core.sources.credentials import Credentials
+
+START_NS = 1_800_000_000 * NS
+HOURS_NS = 8 * 3_600 * NS
+TARGET = ClusterConfig("Test", (parse_address("http://127.0.0.1:8080"),), Credentials())
+
+
+class MonitorWithClock:
+    """A monitor on a machine whose clock can be set. `steady_ns` is the time of the monitor's sessions."""
+
+    def __init__(self, recorder: Recorder | None = None) -> None:
+        self.steady_ns = START_NS
+        self.clock_error_ns = 0
+        self.monitor = Monitor(
+            TARGET,
+            now_ns=lambda: self.steady_ns,
+            rng=random.Random(1),
+            recorder=recorder,
+            wall_ns=lambda: self.steady_ns + self.clock_error_ns,
+        )
+        self.seen: list[Observation] = []
+        self.events: list[Event] = []
+        self.monitor.listen(self._see)
+
+    def _see(self, observation: Observation, events: tuple[Event, ...]) -> None:
+        self.seen.append(observation)
+        self.events += events
+
+    def connect(self) -> None:
+        """Make the session live, with a token for an hour."""
+        change = ConnectionChange(Phase.LIVE, token_expires_at_ns=self.steady_ns + 3_600 * NS)
+        self.monitor._on_observation(connection_observation("node1", 1, self.steady_ns, change))
+
+    def run(self, seconds: int) -> None:
+        """Advance the time, with a status from the leader per second."""
+        status = {"node_id": "node1", "state": "Leader", "term": 5, "commit_index": 7, "leader": "node1", "peers": []}
+        for _second in range(seconds):
+            self.steady_ns += NS
+            text = json.dumps({"type": "status", "timestamp": "", "data": status})
+            self.monitor._on_observation(Observation("node1", 1, self.steady_ns, Kind.FRAME, text))
+            self.tick()
+
+    def tick(self) -> None:
+        """Do what the monitor does once a second."""
+        self.monitor._check_clock()
+        self.monitor._on_observation(tick(self.steady_ns))
+
+    def types(self) -> list[str]:
+        """Return the types of the inferred events."""
+        return [event.type for event in self.events if event.is_derived]
+
+
+@pytest.fixture
+async def recorder(tmp_path: Path) -> AsyncIterator[Recorder]:
+    made = Recorder(tmp_path / "a.journal", RecorderRun(START_NS, "test", FOLD_VERSION))
+    assert await made.open() is Opening.RECORDING
+    yield made
+    await made.close()
+
+
+@pytest.mark.parametrize("by_ns", [HOURS_NS, -HOURS_NS])
+async def test_times_follow_a_clock_change_and_ages_stay(by_ns: int) -> None:
+    machine = MonitorWithClock()
+    machine.connect()
+    machine.run(10)
+    monitor, end = machine.monitor, machine.monitor.log.end
+    jumps: list[int] = []
+    monitor.listen_to_jumps(lambda: jumps.append(monitor.log.end))
+    machine.clock_error_ns = by_ns
+    machine.run(10)
+    assert machine.types() == ["leader_change", "clock_changed"]
+    (changed,) = (event for event in machine.events if event.body == ClockChange(by_ns))
+    assert changed.at_ns == START_NS + 11 * NS + by_ns
+    assert monitor.now_ns() == monitor.state.now_ns == START_NS + 20 * NS + by_ns
+    assert monitor.state.leader_since_ns == START_NS + NS + by_ns, "it has been the leader for 19 s"
+    assert monitor.state.observers["node1"].token_expires_at_ns == START_NS + 3_600 * NS + by_ns
+    assert jumps == [end + 1], "one status came before the next tick"
+    assert monitor.log.first == end + 1, "event numbers go on"
+    (_key, terms), *_others = ((key, series) for key, series in monitor.series.items() if key.kind == "term")
+    assert terms.times_s[0] >= (START_NS + by_ns) / NS
+
+
+async def test_session_times_are_converted_after_a_clock_change() -> None:
+    machine = MonitorWithClock()
+    machine.clock_error_ns = HOURS_NS
+    machine.tick()
+    machine.connect()
+    change = connection_change(machine.seen[-1])
+    assert change.token_expires_at_ns == machine.seen[-1].received_ns + 3_600 * NS
+    assert machine.seen[-1].received_ns == START_NS + HOURS_NS
+
+
+async def test_slow_correction_by_ntp_is_followed_without_an_event() -> None:
+    machine = MonitorWithClock()
+    machine.connect()
+    for _minute in range(60):
+        machine.clock_error_ns -= NS // 2
+        machine.run(1)
+    assert machine.types() == ["leader_change"]
+    assert machine.monitor.now_ns() == START_NS + 30 * NS
+    times = [observation.received_ns for observation in machine.seen]
+    assert times == sorted(times)
+
+
+async def test_sleep_of_the_machine_is_no_clock_change() -> None:
+    machine = MonitorWithClock()
+    machine.run(2)
+    machine.steady_ns += HOURS_NS  # it continues during sleep, as does the wall clock
+    machine.tick()
+    assert [event.type for event in machine.events if isinstance(event.body, MonitorSuspended | ClockChange)] == [
+        "monitor_suspended"
+    ]
+
+
+@pytest.mark.parametrize("by_ns", [HOURS_NS, -HOURS_NS])
+async def test_recording_continues_after_a_clock_change(recorder: Recorder, by_ns: int) -> None:
+    machine = MonitorWithClock(recorder)
+    machine.connect()
+    machine.run(10)
+    machine.clock_error_ns = by_ns
+    machine.run(10)
+    await machine.monitor.close_recording()
+    with JournalReader(recorder.path) as reader:
+        first, second = reader.runs()
+        assert (first.ended_ns, second.started_ns) == (START_NS + 11 * NS, START_NS + 11 * NS + by_ns)
+        rows = reader.rows(range(reader.first_event(), reader.end_event())).values()
+        assert [row.type for row in rows if row.is_derived] == ["leader_change", "clock_changed"]
+        assert [row.id for row in rows] == sorted(row.id for row in rows)
+        assert reader.span_ns() == (min(START_NS, START_NS + 11 * NS + by_ns), START_NS + 20 * NS + by_ns)
+        assert find_manifest(reader).gaps == ()
+        at_ns = START_NS + 15 * NS + by_ns
+        state = place_at(reader, reader.seq_at(at_ns)).picture.state
+        assert (state.now_ns, state.leader_since_ns) == (at_ns, START_NS + NS + by_ns)
+    surveyor = await asyncio.to_thread(Surveyor, recorder.path)
+    survey = surveyor.read()
+    surveyor.close()
+    saved = await asyncio.to_thread(save, recorder.path, recorder.path.with_name("b.helios"), Maker("test", 0))
+    assert saved.gaps == ()
+    assert survey.last_ns == START_NS + 20 * NS + by_ns
+    assert survey.blinds == ()
+    assert LeaderChange(None, "node1", 5) in [event.body for event in machine.events]

@@ -1,0 +1,240 @@
+"""Opening and closing several clusters at a time, errors, and listeners. The monitors are not connected."""
+
+import asyncio
+import random
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from dataclasses import replace
+
+import pytest
+
+from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
+from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.monitor.fleet import Fleet, OpenCluster, Say, Show, is_same_cluster
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.sources.address import parse_address
+from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.failures import CallError, Failure
+from helios_desktop.core.sources.helios.rest import LoginAnswer
+
+
+def target_of(host: str, *, profile_id: str = "", typed: str = "pw") -> ClusterConfig:
+    address = parse_address(f"https://{host}.example.com")
+    return ClusterConfig(profile_id or host, (address,), Credentials("ops", typed), profile_id=profile_id)
+
+
+class FleetWithoutNetwork:
+    """A fleet whose clusters are not connected.
+
+    events:  the starts and ends of tasks, in order
+    faults:  setting one raises an exception in the task of the cluster with that name
+    is_slow: a task ends only when `may_end` is set, as if its journal were still being written
+    """
+
+    def __init__(self) -> None:
+        self.events: list[str] = []
+        self.faults: dict[str, asyncio.Event] = {}
+        self.silent: set[str] = set()
+        self.is_slow = False
+        self.may_end = asyncio.Event()
+        self.demo_error: OSError | None = None
+        self.fleet = Fleet(self.watch, self.serve_demo)
+
+    async def watch(self, target: ClusterConfig, show: Show, say: Say) -> None:
+        """Replaces `app.program.watch`."""
+        self.events.append(f"begin {target.name}")
+        try:
+            if target.name in self.silent:
+                say("Another window watches it.")
+            else:
+                show(Monitor(target, now_ns=lambda: 1, rng=random.Random(1)))
+            await self.faults.setdefault(target.name, asyncio.Event()).wait()
+            raise ValueError("a bug")
+        finally:
+            if self.is_slow:
+                await self.may_end.wait()
+            self.events.append(f"end {target.name}")
+
+    @asynccontextmanager
+    async def serve_demo(self) -> AsyncIterator[tuple[ClusterConfig, DemoAccess]]:
+        """Replaces the embedded gateway."""
+        if self.demo_error is not None:
+            raise self.demo_error
+        self.events.append("serve")
+        try:
+            yield target_of("demo"), DemoAccess("http://127.0.0.1:1", "admin", "pw")
+        finally:
+            self.events.append("served")
+
+
+@pytest.fixture
+async def world() -> AsyncIterator[FleetWithoutNetwork]:
+    made = FleetWithoutNetwork()
+    yield made
+    made.may_end.set()
+    await made.fleet.end()
+
+
+async def test_every_opened_cluster_stays_live(world: FleetWithoutNetwork) -> None:
+    first = await world.fleet.open(target_of("a"))
+    second = await world.fleet.open(target_of("b"))
+    assert world.fleet.opened == (first, second)
+    assert isinstance(first.monitor, Monitor)
+    assert isinstance(second.monitor, Monitor)
+    assert world.events == ["begin a", "begin b"]
+
+
+async def test_opening_a_cluster_again_returns_the_open_one(world: FleetWithoutNetwork) -> None:
+    target = target_of("a", profile_id="prod")
+    first = await world.fleet.open(target)
+    watched = first.monitor
+    # The login path is learnt while connecting, and does not count as a different setting.
+    assert await world.fleet.open(replace(target, login_path="/api/v1/auth/login")) is first
+    assert first.monitor is watched
+    assert world.events == ["begin prod"]
+
+
+async def test_opening_a_cluster_concurrently_returns_the_same_one(world: FleetWithoutNetwork) -> None:
+    target = target_of("a")
+    one, other = await asyncio.gather(world.fleet.open(target), world.fleet.open(target))
+    assert one is other
+    one, other = await asyncio.gather(world.fleet.open_demo(), world.fleet.open_demo())
+    assert one is other
+    assert world.events == ["begin a", "serve", "begin demo"]
+
+
+async def test_new_password_restarts_the_monitor_when_the_journal_is_free(world: FleetWithoutNetwork) -> None:
+    opened = await world.fleet.open(target_of("a"))
+    world.is_slow = True
+    again = asyncio.create_task(world.fleet.open(target_of("a", typed="new")))
+    for _turn in range(5):
+        await asyncio.sleep(0)
+    assert world.events == ["begin a"]
+    world.may_end.set()
+    assert await again is opened
+    assert world.events == ["begin a", "end a", "begin a"]
+    assert opened.monitor is not None
+    assert opened.monitor.target.credentials.password == "new"
+    assert world.fleet.opened == (opened,)
+
+
+async def test_refused_password_is_retried_if_the_user_enters_it_again(world: FleetWithoutNetwork) -> None:
+    target = target_of("a")
+
+    async def refuse() -> LoginAnswer:
+        raise CallError(Failure(Cause.BAD_CREDENTIALS))
+
+    opened = await world.fleet.open(target)
+    with pytest.raises(CallError):
+        await world.fleet.refused.log_in(target.credentials, "a", refuse, is_renewal=True)
+    await world.fleet.open(target)
+    assert world.events == ["begin a"]
+    typed = replace(target, credentials=replace(target.credentials, is_typed=True))
+    for _time in range(2):
+        assert await world.fleet.open(typed) is opened
+        assert world.events == ["begin a", "end a", "begin a"]
+
+
+async def test_closed_cluster_is_removed_immediately(world: FleetWithoutNetwork) -> None:
+    gone, kept = await world.fleet.open(target_of("a")), await world.fleet.open(target_of("b"))
+    world.is_slow = True
+    closing = asyncio.create_task(world.fleet.close(gone))
+    await asyncio.sleep(0)
+    assert world.fleet.opened == (kept,)
+    assert not closing.done()
+    reopened = asyncio.create_task(world.fleet.open(target_of("a")))
+    await asyncio.sleep(0)
+    world.may_end.set()
+    await closing
+    assert await reopened is not gone
+    assert world.events == ["begin a", "begin b", "end a", "begin a"]
+
+
+async def test_error_in_one_cluster_does_not_affect_others(world: FleetWithoutNetwork) -> None:
+    errors: list[str] = []
+    asyncio.get_running_loop().set_exception_handler(lambda _loop, about: errors.append(str(about["exception"])))
+    bad, good = await world.fleet.open(target_of("bad")), await world.fleet.open(target_of("good"))
+    last = bad.monitor
+    sentences: list[str] = []
+    world.fleet.listen(lambda: sentences.append(bad.message))
+    world.faults.pop("bad").set()
+    async with asyncio.timeout(60):
+        while not sentences:  # noqa: ASYNC110 - the fault has no event of its own
+            await asyncio.sleep(0)
+    assert errors == ["a bug"]
+    assert sentences == ["The monitor stopped because of an error in Helios Desktop: a bug"]
+    assert (bad.monitor, good.message) == (last, "")
+    assert world.fleet.opened == (bad, good)
+    await world.fleet.reconnect(bad)
+    assert bad.message == ""
+    assert bad.monitor is not last
+    assert "end good" not in world.events
+
+
+async def test_demo_is_served_while_it_is_open(world: FleetWithoutNetwork) -> None:
+    demo = await world.fleet.open_demo()
+    assert demo.demo is not None
+    assert world.fleet.opened == (demo,)
+    # A connection to the demo gateway by URL counts as another cluster.
+    by_hand = await world.fleet.open(target_of("demo"))
+    assert by_hand is not demo
+    await world.fleet.close(by_hand)
+    await world.fleet.close(demo)
+    assert world.events == ["serve", "begin demo", "begin demo", "end demo", "end demo", "served"]
+    assert await world.fleet.open_demo() is not demo
+
+
+async def test_demo_that_cannot_be_served_can_be_retried(world: FleetWithoutNetwork) -> None:
+    world.demo_error = OSError("no port")
+    with pytest.raises(OSError, match="no port"):
+        await world.fleet.open_demo()
+    assert world.fleet.opened == ()
+    world.demo_error = None
+    assert (await world.fleet.open_demo()).monitor is not None
+
+
+async def test_cluster_without_data_has_a_sentence(world: FleetWithoutNetwork) -> None:
+    world.silent.add("a")
+    opened = await world.fleet.open(target_of("a"))
+    assert (opened.monitor, opened.message) == (None, "Another window watches it.")
+
+
+async def test_cancelled_caller_leaves_the_cluster_open(world: FleetWithoutNetwork) -> None:
+    asking = asyncio.create_task(world.fleet.open(target_of("a")))
+    await asyncio.sleep(0)
+    asking.cancel()
+    await asyncio.wait({asking})
+    (opened,) = world.fleet.opened
+    async with asyncio.timeout(60):
+        await opened.is_ready.wait()
+    assert opened.monitor is not None
+
+
+async def test_listeners_are_called_until_they_stop(world: FleetWithoutNetwork) -> None:
+    seen: list[tuple[OpenCluster, ...]] = []
+    stop = world.fleet.listen(lambda: seen.append(world.fleet.opened))
+    opened = await world.fleet.open(target_of("a"))
+    await world.fleet.close(opened)
+    assert seen[0] == (opened,)
+    assert seen[-1] == ()
+    stop()
+    count = len(seen)
+    await world.fleet.open(target_of("a"))
+    assert len(seen) == count
+
+
+async def test_end_stops_all_clusters(world: FleetWithoutNetwork) -> None:
+    before = asyncio.all_tasks()
+    await world.fleet.open(target_of("a"))
+    await world.fleet.open_demo()
+    await world.fleet.end()
+    assert asyncio.all_tasks() == before
+    assert sorted(world.events[-3:]) == ["end a", "end demo", "served"]
+
+
+def test_clusters_are_compared_by_profile_or_gateways() -> None:
+    bare, saved = target_of("a"), target_of("a", profile_id="prod")
+    assert is_same_cluster(bare, saved)
+    assert is_same_cluster(saved, replace(saved, addresses=target_of("b").addresses))
+    assert not is_same_cluster(saved, replace(saved, profile_id="prod-as-viewer"))
+    assert not is_same_cluster(bare, target_of("b"))

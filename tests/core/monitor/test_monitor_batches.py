@@ -1,0 +1,175 @@
+"""Frames that arrive in one turn of the event loop are applied as a batch, in order with all other observations."""
+
+import asyncio
+import json
+import random
+from collections.abc import Awaitable, Callable
+from dataclasses import replace
+
+import pytest
+
+from helios_desktop.core.cluster.fold import Step, fold
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.model.observation import (
+    Cause,
+    ConnectionChange,
+    Kind,
+    Observation,
+    Phase,
+    connection_observation,
+)
+from helios_desktop.core.monitor.monitor import MAX_BATCH, Monitor
+from helios_desktop.core.sources.address import parse_address
+from helios_desktop.core.sources.credentials import Credentials
+
+TARGET = ClusterConfig("Test", (parse_address("http://127.0.0.1:8080"),), Credentials())
+Watching = Callable[[ClusterConfig], Awaitable[tuple[Monitor, "asyncio.Task[None]"]]]
+PONG = json.dumps({"type": "pong", "timestamp": ""})
+
+
+class ObservedMonitor:
+    """A monitor, the observations that were sent to it, and those that its listener received."""
+
+    def __init__(self) -> None:
+        self.monitor = Monitor(TARGET, now_ns=lambda: 1, rng=random.Random(1))
+        self.sent: list[Observation] = []
+        self.received: list[Observation] = []
+        self.monitor.listen(lambda observation, _events: self.received.append(observation))
+
+    def send(self, observation: Observation) -> None:
+        """Send an observation, as a session does."""
+        self.sent.append(observation)
+        self.monitor._on_observation(observation)
+
+    def send_frames(self, count: int) -> None:
+        """Send so many frames."""
+        for _ in range(count):
+            self.send(Observation("node1", 1, 10 + len(self.sent), Kind.FRAME, PONG))
+
+    def send_phase(self, phase: Phase) -> None:
+        """Send a change of the connection."""
+        self.send(connection_observation("node1", 1, 10 + len(self.sent), ConnectionChange(phase)))
+
+
+@pytest.fixture
+def observed() -> ObservedMonitor:
+    return ObservedMonitor()
+
+
+async def test_frames_are_applied_at_the_end_of_the_event_loop_turn(observed: ObservedMonitor) -> None:
+    for _turn in range(3):
+        observed.send_frames(5)
+        assert len(observed.received) == len(observed.sent) - 5
+        await asyncio.sleep(0)
+        assert observed.received == observed.sent
+    assert observed.monitor.state.observers["node1"].messages == 15
+
+
+async def test_connection_changes_are_applied_immediately_after_earlier_frames(observed: ObservedMonitor) -> None:
+    observed.send_frames(3)
+    observed.send_phase(Phase.LIVE)
+    assert observed.received == observed.sent
+    observed.send_frames(2)
+    observed.send_phase(Phase.BACKOFF)
+    assert observed.received == observed.sent
+    assert observed.monitor.state.observers["node1"].phase is Phase.BACKOFF
+
+
+async def test_batch_size_is_limited(observed: ObservedMonitor) -> None:
+    observed.send_frames(10 * MAX_BATCH + 1)
+    assert len(observed.received) == 10 * MAX_BATCH
+    await asyncio.sleep(0)
+    assert observed.received == observed.sent
+
+
+class FakeSession:
+    """Replaces a session; the test calls `on_observation` of the last one."""
+
+    on_observation: Callable[[Observation], None]
+
+    def __init__(self, *_args: object, on_observation: Callable[[Observation], None], **_options: object) -> None:
+        FakeSession.on_observation = staticmethod(on_observation)
+
+    async def run(self) -> None:
+        """Wait until cancelled."""
+        await asyncio.Event().wait()
+
+
+@pytest.fixture
+def watching(monkeypatch: pytest.MonkeyPatch) -> Watching:
+    """Return a function that runs a monitor with fake sessions."""
+    monkeypatch.setattr("helios_desktop.core.sources.helios.session.Session", FakeSession)
+
+    async def watch(target: ClusterConfig) -> tuple[Monitor, "asyncio.Task[None]"]:
+        monitor = Monitor(target, now_ns=lambda: 1, rng=random.Random(1))
+        running = asyncio.create_task(monitor.run())
+        await asyncio.sleep(0)
+        return monitor, running
+
+    return watch
+
+
+async def test_exception_while_applying_frames_stops_the_monitor(watching: Watching) -> None:
+    monitor, running = await watching(TARGET)
+
+    def fail(_observation: Observation, _events: object) -> None:
+        raise ValueError("a bug")
+
+    monitor.listen(fail)
+    FakeSession.on_observation(Observation("node1", 1, 1, Kind.FRAME, PONG))
+    await asyncio.wait({running}, timeout=60)
+    assert isinstance(running.exception(), ExceptionGroup)
+
+
+async def test_new_member_gets_no_session_while_the_monitor_stops(watching: Watching) -> None:
+    monitor, running = await watching(replace(TARGET, follows_members=True, first_members=("node1",)))
+    running.cancel()
+    status = {"node_id": "node1", "state": "Leader", "term": 1, "peers": ["node2"]}
+    FakeSession.on_observation(Observation("node1", 1, 1, Kind.FRAME, json.dumps({"type": "status", "data": status})))
+    await asyncio.wait({running}, timeout=60)
+    assert running.cancelled()
+    assert monitor.state.members == {"node1", "node2"}
+
+
+async def test_exception_of_a_session_stays_at_its_member(watching: Watching, monkeypatch: pytest.MonkeyPatch) -> None:
+    started: asyncio.Queue[FakeSession] = asyncio.Queue()
+    errors = [ValueError("a secret")]
+
+    async def run(session: FakeSession) -> None:
+        started.put_nowait(session)
+        if errors:
+            raise errors.pop()
+        await asyncio.Event().wait()
+
+    monkeypatch.setattr(FakeSession, "run", run)
+    monkeypatch.setattr("helios_desktop.core.system.tasks.FIRST_PAUSE_S", 0.001)
+    monitor, running = await watching(replace(TARGET, addresses=(*TARGET.addresses, parse_address("127.0.0.1:8081"))))
+    async with asyncio.timeout(60):
+        assert len({await started.get() for _ in range(3)}) == 3
+    (failed,) = monitor.state.observers.values()
+    assert (failed.name, failed.cause, failed.detail) == ("127.0.0.1:8080", Cause.INTERNAL_ERROR, "ValueError")
+    running.cancel()
+    await asyncio.wait({running})
+    assert running.cancelled()
+
+
+async def test_frame_that_breaks_the_fold_stays_at_its_member(
+    watching: Watching, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def broken_fold(state: ClusterState, observation: Observation) -> Step:
+        if observation.text == "odd":
+            raise ValueError("a bug")
+        return fold(state, observation)
+
+    monkeypatch.setattr("helios_desktop.core.monitor.monitor.fold", broken_fold)
+    monitor, running = await watching(TARGET)
+    causes: asyncio.Queue[Cause] = asyncio.Queue()
+    monitor.listen(lambda one, _events: causes.put_nowait(monitor.state.observers[one.observer].cause))
+    FakeSession.on_observation(Observation("127.0.0.1:8080", 1, 1, Kind.FRAME, "odd"))
+    FakeSession.on_observation(Observation("other", 1, 1, Kind.FRAME, PONG))
+    async with asyncio.timeout(60):
+        assert [await causes.get(), await causes.get()] == [Cause.NONE, Cause.INTERNAL_ERROR]
+    running.cancel()
+    await asyncio.wait({running})
+    assert running.cancelled()

@@ -1,0 +1,49 @@
+"""Members of the demo cluster are added and removed, and connections to removed ones are closed."""
+
+import asyncio
+import random
+from collections.abc import Callable
+
+from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
+from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.sources.address import parse_address
+from helios_desktop.core.sources.credentials import Credentials
+from helios_gateway.gateway import embedded_gateway
+
+
+async def _until(condition: Callable[[], bool]) -> None:
+    async with asyncio.timeout(60):
+        while not condition():  # noqa: ASYNC110 - tasks have no event for their number
+            await asyncio.sleep(0.01)
+
+
+def _sessions() -> list[str]:
+    return sorted(name for task in asyncio.all_tasks() if (name := task.get_name()).startswith("session"))
+
+
+async def test_removed_member_is_disconnected_and_reconnected_when_it_returns() -> None:
+    async with embedded_gateway(seed=4, is_calm=True, speed=20) as gateway:
+        credentials = Credentials(gateway.username, gateway.password)
+        address = parse_address(gateway.url)
+        target = ClusterConfig("Demo", (address,), credentials, follows_members=True, first_members=gateway.members())
+        monitor = Monitor(target, now_ns=make_clock(), rng=random.Random(1))
+        running = asyncio.create_task(monitor.run())
+        demo = DemoAccess(gateway.url, gateway.username, gateway.password)
+        three = [f"session node{number}" for number in (1, 2, 3)]
+        await _until(lambda: len(monitor.state.nodes) == 3 and monitor.state.leader is not None)
+        epochs = []
+        for _time in range(2):
+            async with asyncio.timeout(60):
+                # Its process can stop a little later than its connection.
+                while await demo.fault({"fault": "add", "node": "node4"}) is not None:  # noqa: ASYNC110 - there is no event to wait for
+                    await asyncio.sleep(0.01)
+            await _until(lambda: _sessions() == [*three, "session node4"])
+            await _until(lambda: not monitor.state.nodes["node4"].is_own_report_stale)
+            epochs.append(monitor.state.observers["node4"].epoch)
+            assert await demo.fault({"fault": "remove", "node": "node4"}) is None
+            await _until(lambda: _sessions() == three)
+        # Otherwise the new process would be compared with the old one, for example with its commit index.
+        assert epochs[1] > epochs[0]
+        running.cancel()
+        await asyncio.gather(running, return_exceptions=True)

@@ -1,0 +1,148 @@
+"""Causes of missing statuses, and polling of data that is not pushed."""
+
+import pytest
+
+from helios_desktop.core.cluster.connection_stats import silence
+from helios_desktop.core.model.observation import Cause, Kind, Phase
+from helios_desktop.core.monitor.monitor import NO_CALLS, calls_to_poll
+from helios_desktop.core.sources.failures import explain
+from helios_desktop.core.sources.helios.rest import RestCall
+from helios_desktop.core.sources.helios.subscription import ALL_TOPICS, Topic, subscribe_frame
+from tests.core.cluster.scene import Scene, real_data
+
+GATEWAY = "gw:8443"
+RAFT_OFF = "Raft not enabled\n"
+STATUS = frozenset({RestCall.STATUS})
+POLLED = frozenset({RestCall.LATENCY, RestCall.UPTIME, RestCall.UPTIME_HISTORY, RestCall.SNAPSHOT, RestCall.METRICS})
+
+
+def opened() -> Scene:
+    scene = Scene()
+    scene.live(GATEWAY)
+    scene.frame(GATEWAY, "pong", None)
+    return scene
+
+
+def why(scene: Scene) -> Cause:
+    return silence(scene.observer(GATEWAY), scene.now_ns)
+
+
+def wanted(scene: Scene) -> frozenset[RestCall]:
+    return calls_to_poll(scene.state, scene.observer(GATEWAY), scene.now_ns)
+
+
+def test_missing_status_is_polled_over_rest_before_it_is_reported() -> None:
+    scene = opened()
+    scene.wait(5)
+    assert (why(scene), wanted(scene)) == (Cause.NONE, NO_CALLS)
+    scene.wait(2)
+    assert (why(scene), wanted(scene)) == (Cause.NONE, STATUS)
+    scene.wait(5)
+    assert why(scene) is Cause.NO_STATUS
+
+
+@pytest.mark.parametrize(
+    ("status", "text"), [(503, RAFT_OFF), (500, "Failed to get cluster status: raft not enabled\n")]
+)
+def test_rest_confirms_that_raft_is_not_enabled(status: int, text: str) -> None:
+    scene = opened()
+    scene.wait(7)
+    scene.rest(GATEWAY, RestCall.STATUS, text, status)
+    assert (why(scene), wanted(scene)) == (Cause.RAFT_NOT_ENABLED, STATUS)
+    scene.real_status(GATEWAY, node="node1")
+    assert why(scene) is Cause.NONE
+
+
+def test_other_rest_errors_do_not_mean_that_raft_is_disabled() -> None:
+    scene = opened()
+    scene.wait(12)
+    scene.rest(GATEWAY, RestCall.STATUS, "Rate limit exceeded\n", 429)
+    assert why(scene) is Cause.NO_STATUS
+
+
+def test_status_over_rest_is_used_and_reported_as_polled() -> None:
+    scene = opened()
+    for _beat in range(3):
+        scene.wait(5)
+        scene.rest(GATEWAY, RestCall.STATUS, real_data("node1", "Leader", 3, 50, ("node1", "node2")))
+    assert why(scene) is Cause.STATUS_BY_REST
+    assert (scene.state.leader, scene.node("node1").is_stale) == ("node1", False)
+    assert RestCall.STATUS in wanted(scene)
+
+
+def test_blocked_websocket_is_replaced_by_polling() -> None:
+    scene = Scene()
+    scene.phase(GATEWAY, Phase.POLLING, Cause.SOCKET_BLOCKED)
+    scene.rest(GATEWAY, RestCall.STATUS, real_data("node1", "Leader", 3, 50, ("node1", "node2")))
+    assert (scene.state.leader, scene.node("node1").is_stale) == ("node1", False)
+    assert wanted(scene) == POLLED
+    scene.wait(12)
+    assert scene.node("node1").is_stale
+
+
+def test_disabled_topic_is_not_polled() -> None:
+    scene = opened()
+    scene.real_status(GATEWAY, node="node1")
+    scene.text(GATEWAY, subscribe_frame(frozenset()), Kind.SENT)
+    scene.wait(60)
+    assert (why(scene), wanted(scene)) == (Cause.NONE, NO_CALLS)
+
+
+def test_go_gateway_is_polled_for_topics_it_does_not_push() -> None:
+    scene = opened()
+    scene.real_status(GATEWAY, node="node1")
+    assert wanted(scene) == POLLED
+    scene.frame(GATEWAY, "custom_metrics", {"total_metrics": 0, "metrics": {}})
+    assert wanted(scene) == POLLED - {RestCall.METRICS}
+
+
+def test_simulated_gateway_is_polled_only_for_missing_topics() -> None:
+    scene = opened()
+    scene.text(GATEWAY, subscribe_frame(ALL_TOPICS - {Topic.UPTIME}), Kind.SENT)
+    scene.status(GATEWAY, node="node1")
+    assert wanted(scene) == NO_CALLS
+    for _beat in range(8):
+        scene.wait(5)
+        scene.status(GATEWAY, node="node1")
+    assert wanted(scene) == {RestCall.LATENCY}
+    scene.frame(GATEWAY, "latency", {"aggregated": {}})
+    assert wanted(scene) == NO_CALLS
+
+
+def test_status_is_polled_once_after_the_leader_changed() -> None:
+    scene = Scene()
+    scene.live("node1", "node2")
+    for node in ("node1", "node2"):
+        scene.real_status(node, "Leader" if node == "node1" else "Follower")
+        scene.wait(1)
+    scene.real_status("node2", "Leader", 2)
+    old_leader = scene.observer("node1")
+    assert RestCall.STATUS in calls_to_poll(scene.state, old_leader, scene.now_ns)
+    scene.wait(1)
+    scene.rest("node1", RestCall.STATUS, real_data("node1", "Follower", 2, 50, ("node1", "node2")))
+    assert RestCall.STATUS not in calls_to_poll(scene.state, scene.observer("node1"), scene.now_ns)
+
+
+def test_stopped_node_reported_by_its_gateway_is_not_polled() -> None:
+    scene = opened()
+    scene.status(GATEWAY, node="node1")
+    for _beat in range(10):
+        scene.wait(5)
+        scene.frame(GATEWAY, "error", {"error": "Failed to retrieve cluster status"})
+    # Over REST, our own gateway uses the error message of a gateway without Raft.
+    scene.rest(GATEWAY, RestCall.LATENCY, "Raft not enabled: node1 is stopped", 503)
+    assert (why(scene), wanted(scene)) == (Cause.NONE, NO_CALLS)
+
+
+def test_each_cause_has_its_own_message_and_next_step() -> None:
+    reasons = (
+        *(Cause.SILENT, Cause.HUB_NOT_RUNNING, Cause.RAFT_NOT_ENABLED, Cause.NO_STATUS, Cause.STATUS_BY_REST),
+        *(Cause.SOCKET_BLOCKED, Cause.SLEPT),
+    )
+    messages = [explain(reason, "") for reason in reasons]
+    assert all(message.sentence and message.next_step for message in messages)
+    assert (
+        len({message.sentence for message in messages})
+        == len({message.next_step for message in messages})
+        == len(reasons)
+    )

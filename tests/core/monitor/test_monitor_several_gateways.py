@@ -1,0 +1,84 @@
+"""Connects to several gateways of one cluster, and polls those that send nothing."""
+
+import asyncio
+import random
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager
+
+from helios_desktop.core.cluster.health import assess
+from helios_desktop.core.cluster.state import ClusterState, Role
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.sources.address import parse_address
+from helios_desktop.core.sources.credentials import Credentials
+from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
+from helios_gateway.admission.limits import Limits
+from helios_gateway.demo.simulated import SimulatedCluster
+from helios_gateway.demo.simulation.faults import Start, Stop
+from helios_gateway.demo.simulation.simulation import Simulation
+from helios_gateway.gateway import Gateway, GatewayOptions
+
+
+@asynccontextmanager
+async def served() -> AsyncIterator[tuple[Gateway, SimulatedCluster]]:
+    """Start one gateway per node, each on its own port, with a short status period."""
+    clock = make_clock()
+    cluster = SimulatedCluster(Simulation(seed=7, nodes=3, is_calm=True), now_ns=clock, speed=5)
+    gateway = Gateway(
+        {"": cluster}, GatewayOptions(DEMO_ACCOUNTS, port=0, node=None, limits=Limits(status_s=0.5), now_ns=clock)
+    )
+    async with gateway.serving():
+        yield gateway, cluster
+
+
+@asynccontextmanager
+async def watching(gateway: Gateway) -> AsyncIterator[Monitor]:
+    addresses = tuple(parse_address(port.url) for port in gateway.ports.values())
+    target = ClusterConfig("Test", addresses, Credentials("admin", "admin123"))
+    monitor = Monitor(target, now_ns=make_clock(), rng=random.Random(1))
+    running = asyncio.create_task(monitor.run())
+    try:
+        yield monitor
+    finally:
+        running.cancel()
+        await asyncio.wait({running})
+
+
+async def until(monitor: Monitor, holds: Callable[[ClusterState], bool]) -> None:
+    """Wait until the state satisfies the condition."""
+    reached = asyncio.Event()
+
+    def look(*_seen: object) -> None:
+        if holds(monitor.state):
+            reached.set()
+
+    stop = monitor.listen(look)
+    try:
+        look()
+        async with asyncio.timeout(60):
+            await reached.wait()
+    finally:
+        stop()
+
+
+async def test_three_gateways_are_merged_and_one_can_stop() -> None:
+    async with served() as (gateway, cluster), watching(gateway) as monitor:
+        await until(monitor, lambda state: assess(state).text.endswith("tolerates 1 failure."))
+        names = {node: parse_address(port.url).host_and_port for node, port in gateway.ports.items()}
+        assert set(monitor.state.observers) == set(names.values())
+        for node in monitor.state.nodes.values():
+            assert (node.is_direct, node.reported_by) == (True, names[node.id])
+        first = monitor.state.leader
+        assert first is not None
+        await cluster.apply(Stop(first))
+        await until(monitor, lambda state: state.leader not in {first, None})
+        await until(monitor, lambda state: state.nodes[first].role is Role.UNREACHABLE)
+        others = [node for node in monitor.state.nodes.values() if node.id != first]
+        assert all(not node.is_stale and not node.is_own_report_stale for node in others)
+        await until(monitor, lambda state: assess(state).text.endswith("One more failure stops them."))
+        await cluster.apply(Start(first))
+        monitor.reconnect_now()
+        await until(monitor, lambda state: assess(state).text.endswith("tolerates 1 failure."))
+        assert not monitor.state.nodes[first].is_own_report_stale
+        assert monitor.state.disagreements == ()

@@ -1,0 +1,198 @@
+"""Completes a journal with what a gateway has recorded, as if both had watched a captured cluster."""
+
+import sqlite3
+from contextlib import closing
+from pathlib import Path
+from random import Random
+
+import pytest
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
+from helios_desktop.core.cluster.event_log import EventLog
+from helios_desktop.core.cluster.projection import ClusterProjection, blank_projection
+from helios_desktop.core.cluster.series import new_samples
+from helios_desktop.core.journal.database import open_journal
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.journal.recording import NothingRecordedError, RecordingError
+from helios_desktop.core.journal.retention import Retention, RetentionLimits
+from helios_desktop.core.journal.writer import NOT_FETCHED, NewRun, Writer
+from helios_desktop.core.model.observation import (
+    Cause,
+    ConnectionChange,
+    Observation,
+    Phase,
+    connection_observation,
+    tick,
+)
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.recordings.fetching import fetch_history
+from helios_desktop.core.recordings.projection_recorder import checkpoint_of
+from helios_desktop.core.recordings.saving import Maker, save
+from helios_desktop.core.recordings.state_at import place_at
+from helios_desktop.core.sources.failures import CallError, Failure
+from tests.core.cluster.scene import captured
+from tests.core.export import reported
+from tests.core.journal.checks import check_whole
+
+
+class Pair:
+    """A gateway with a complete recording, and a laptop that watches the cluster through it now and then."""
+
+    def __init__(self, seen: list[Observation], folder: Path) -> None:
+        self.seen = seen
+        self.length_ns = seen[-1].received_ns - seen[0].received_ns
+        self.restarted = 0
+        """The first observation after a restart of the gateway."""
+        self.gateway = reported.record(folder / "gateway.helios", seen)
+        self.laptop = folder / "laptop.journal"
+        self.refuses = Random(0)
+        self.is_reachable = True
+
+    def restart_gateway(self, at: int) -> None:
+        """Let the gateway begin a new run with this observation."""
+        self.restarted = at
+        reported.record(self.gateway, self.seen[:at], self.seen[at:])
+
+    def watch(self, first: int, end: int) -> None:
+        """Let the laptop record the observations from `first` to below `end`, after an attempt to connect."""
+        begin = self.restarted if first > self.restarted else 0
+        whole = blank_projection(self.seen[begin].received_ns)
+        whole.apply_all(self.seen[begin:first])
+        now_ns = whole.state.now_ns
+        with closing(open_journal(self.laptop)) as connection:
+            writer = Writer(connection)
+            began_ns = now_ns - NS
+            attempt = blank_projection(began_ns, max(began_ns // 1_000, writer.last_event + 1))
+            writer.begin_run(began_ns, attempt.log.end, "0.1.0", FOLD_VERSION, unended="killed")
+            connecting = connection_observation("gateway", 0, began_ns, ConnectionChange(Phase.CONNECTING))
+            writer.write([*attempt.apply_all([connecting, tick(began_ns + 1)])])
+            here = ClusterProjection(whole.state, EventLog(start=max(attempt.log.end, now_ns // 1_000)), whole.series)
+            start = NewRun(now_ns, now_ns, here.log.end, history_since_ns=now_ns - self.length_ns)
+            writer.write([start, checkpoint_of(here, {})])
+            for one in self.seen[first:end]:
+                writer.write([here.apply(one)])
+
+    async def download(self, since_ns: int, until_ns: int, target: Path) -> bool:
+        """Save a part of the gateway's recording, unless it cannot be reached."""
+        if not self.is_reachable and self.refuses.random() < 0.3:
+            raise CallError(Failure(Cause.REFUSED))
+        try:
+            save(self.gateway, target, Maker("0.1.0", 0), since_ns=since_ns, until_ns=until_ns)
+        except NothingRecordedError:
+            return False
+        return True
+
+
+@pytest.fixture
+def pair(captures: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Pair:
+    monkeypatch.setattr("helios_desktop.core.recordings.fetching.MAX_RECORDING_NS", 5 * NS)
+    monkeypatch.setattr(reported, "CHECKPOINT_EVERY", 20)
+    seen = captured(captures / "leader_stopped_election_upstream_wiring.jsonl")
+    # A real clock does not give two observations the same nanosecond.
+    return Pair([replace(one, received_ns=one.received_ns + number) for number, one in enumerate(seen)], tmp_path)
+
+
+@pytest.mark.parametrize("seed", range(8))
+async def test_nothing_is_missing_and_nothing_appears_twice(pair: Pair, seed: int) -> None:
+    rng = Random(seed)
+    pair.refuses = rng
+    ends = sorted(rng.sample(range(1, len(pair.seen)), 6))
+    for first, end in zip(ends[::2], ends[1::2], strict=True):
+        pair.watch(first, end)
+        pair.is_reachable = False
+        try:
+            await fetch_history(pair.laptop, pair.download, lambda: None)
+        except CallError:
+            continue
+    pair.is_reachable = True
+    await fetch_history(pair.laptop, pair.download, lambda: None)
+    with JournalReader(pair.laptop) as here, JournalReader(pair.gateway) as there:
+        assert [one for _seq, one in here.observations()] == pair.seen[: ends[-1]]
+        for reader in (here, there):
+            assert not reader.gaps()
+        last = [[seq for seq, _one in reader.observations()][ends[-1] - 1] for reader in (here, there)]
+        places = [place_at(reader, seq).picture for reader, seq in zip((here, there), last, strict=True)]
+        assert places[0].state == places[1].state
+        assert new_samples(places[0].series, {}) == new_samples(places[1].series, {})
+    with closing(open_journal(pair.laptop)) as connection:
+        check_whole(connection)
+
+
+async def test_fetching_continues_where_the_gateway_was_restarted(pair: Pair) -> None:
+    hour_ns = 5 * NS
+    restarted = next(
+        at for at, one in enumerate(pair.seen) if one.received_ns // hour_ns > pair.seen[0].received_ns // hour_ns + 1
+    )
+    pair.gateway.unlink()
+    pair.restart_gateway(restarted)
+    pair.watch(len(pair.seen) - 10, len(pair.seen))
+    restarted_ns = pair.seen[restarted].received_ns
+
+    async def download(since_ns: int, until_ns: int, target: Path) -> bool:
+        if until_ns <= restarted_ns:
+            raise CallError(Failure(Cause.REFUSED))
+        return await pair.download(since_ns, until_ns, target)
+
+    with pytest.raises(CallError):
+        await fetch_history(pair.laptop, download, lambda: None)
+    await fetch_history(pair.laptop, pair.download, lambda: None)
+    with JournalReader(pair.laptop) as reader:
+        assert [one for _seq, one in reader.observations()] == pair.seen
+        assert not reader.gaps()
+    with closing(open_journal(pair.laptop)) as connection:
+        check_whole(connection)
+
+
+async def test_fetching_ends_when_retention_deletes_the_oldest_part(pair: Pair) -> None:
+    pair.watch(len(pair.seen) - 10, len(pair.seen))
+
+    def retain() -> None:
+        retention = Retention(pair.laptop, lambda: RetentionLimits(size_bytes=0, free_bytes=0))
+        with closing(open_journal(pair.laptop)) as connection:
+            retention.step(connection)
+
+    with pytest.raises(RecordingError, match="no room"):
+        await fetch_history(pair.laptop, pair.download, retain)
+    with JournalReader(pair.laptop) as reader:
+        assert not reader.gaps()
+
+
+async def test_second_connect_to_a_gateway_leaves_one_gap(pair: Pair) -> None:
+    pair.watch(40, 40)
+    pair.watch(50, 60)
+    await fetch_history(pair.laptop, pair.download, lambda: None)
+    with JournalReader(pair.laptop) as reader:
+        assert [one for _seq, one in reader.observations()] == pair.seen[:60]
+        assert not reader.gaps()
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        "UPDATE checkpoint SET samples = x'00'",
+        "UPDATE checkpoint SET next_event = 'x'",
+        "UPDATE block SET first_seq = 9223372036854775807",
+    ],
+)
+async def test_damaged_recording_of_a_gateway_is_refused(pair: Pair, change: str) -> None:
+    pair.watch(len(pair.seen) - 10, len(pair.seen))
+
+    async def download(since_ns: int, until_ns: int, target: Path) -> bool:
+        has_data = await pair.download(since_ns, until_ns, target)
+        with closing(sqlite3.connect(target)) as connection, connection:
+            connection.execute(change)
+        return has_data
+
+    with pytest.raises(RecordingError, match="damaged"):
+        await fetch_history(pair.laptop, download, lambda: None)
+
+
+async def test_gap_that_a_gateway_will_fill_is_not_fetched_again(pair: Pair) -> None:
+    pair.watch(len(pair.seen) - 10, len(pair.seen))
+    since_ns = pair.seen[0].received_ns
+    with closing(sqlite3.connect(pair.gateway)) as connection, connection:
+        connection.execute("INSERT INTO gap VALUES (NULL, ?, ?, ?, 0)", (since_ns, since_ns + NS, NOT_FETCHED))
+    await fetch_history(pair.laptop, pair.download, lambda: None)
+    with JournalReader(pair.laptop) as reader:
+        assert [one for _seq, one in reader.observations()] == pair.seen

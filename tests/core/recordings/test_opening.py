@@ -1,0 +1,133 @@
+"""Opening recordings in the window: directly, or as a repaired copy if one is damaged or from another version."""
+
+import sqlite3
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
+from helios_desktop.core.cluster.projection import ClusterProjection, blank_projection
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.journal.recorder import Recorder
+from helios_desktop.core.journal.recording import RecordingError
+from helios_desktop.core.journal.writer_thread import RecorderRun
+from helios_desktop.core.model.observation import (
+    ConnectionChange,
+    Kind,
+    Observation,
+    Phase,
+    connection_observation,
+    tick,
+)
+from helios_desktop.core.recordings.opening import Opener
+from helios_desktop.core.recordings.saving import Maker, save
+from helios_desktop.core.sources.credentials import Credentials
+from tests.core.journal.checks import damage_page_of
+from tests.tools.benchmarks.store_server import guide_message
+
+NS = 1_000_000_000
+BEGIN_NS = 1_800_000_000 * NS
+SECONDS = 3_000
+ABOUT = {"cluster": "prod-eu", "environment": "PROD", "sources": "http://a.example:8080\nhttp://b.example:8080"}
+
+
+async def recorded(path: Path, fold: int = FOLD_VERSION) -> ClusterProjection:
+    """Record some three thousand frames and ticks, and return their projection."""
+    recorder = Recorder(path, RecorderRun(BEGIN_NS, "test", fold, ABOUT))
+    await recorder.open()
+    picture = blank_projection(BEGIN_NS, recorder.first_event)
+    seen = [connection_observation("node1", 1, BEGIN_NS, ConnectionChange(Phase.LIVE))]
+    for second in range(SECONDS):
+        at_ns = BEGIN_NS + second * NS
+        seen.append(Observation("node1", 1, at_ns + 1, Kind.FRAME, guide_message(second)))
+        seen.append(tick(at_ns + NS // 2))
+    for observation in seen:
+        recorder.record(picture.apply(observation))
+    assert await recorder.close() == 0
+    return picture
+
+
+def content_of(path: Path) -> bytes:
+    return path.read_bytes()
+
+
+@pytest.fixture
+async def recording(tmp_path: Path) -> Path:
+    journal, path = tmp_path / "a.journal", tmp_path / "a.helios"
+    await recorded(journal)
+    save(journal, path, Maker("test", BEGIN_NS))
+    return path
+
+
+@pytest.fixture
+def opener(tmp_path: Path) -> Opener:
+    (tmp_path / "scratch").mkdir()
+    return Opener(tmp_path / "scratch")
+
+
+async def test_an_intact_recording_is_opened_directly(recording: Path, opener: Opener) -> None:
+    before = content_of(recording)
+    replay, sentence = await opener.open(recording, BEGIN_NS)
+    assert sentence == ""
+    assert replay.history == recording
+    assert replay.target.name == "prod-eu"
+    assert replay.target.environment == "PROD"
+    assert [address.host for address in replay.target.addresses] == ["a.example", "b.example"]
+    assert replay.target.credentials == Credentials()
+    await replay.seek(BEGIN_NS + SECONDS * NS)
+    assert replay.state.observers["node1"].messages == SECONDS
+    await replay.close()
+    assert content_of(recording) == before
+
+
+async def test_a_damaged_recording_is_recovered_into_a_copy(recording: Path, opener: Opener) -> None:
+    damage_page_of(recording, "block", is_root=False)
+    content = content_of(recording)
+    replay, sentence = await opener.open(recording, BEGIN_NS)
+    assert sentence.startswith(f"{recording} is damaged: ")
+    assert replay.history != recording
+    with JournalReader(replay.history) as reader:
+        found = reader.extent().observations
+        assert reader.gaps()
+    assert 0 < found < 2 * SECONDS + 1
+    await replay.seek(replay.last_ns)
+    assert replay.state.observers["node1"].messages > 0
+    await replay.close()
+    assert content_of(recording) == content
+
+
+async def test_damage_in_the_middle_is_found_before_the_recording_is_shown(recording: Path, opener: Opener) -> None:
+    damage_page_of(recording, "block_packed", is_root=True)
+    replay, sentence = await opener.open(recording, BEGIN_NS)
+    assert "You see a temporary copy" in sentence
+    with JournalReader(replay.history) as reader:
+        assert reader.extent().observations == 2 * SECONDS + 1
+    await replay.close()
+
+
+async def test_a_recording_of_another_version_is_reprocessed(tmp_path: Path, opener: Opener) -> None:
+    path = tmp_path / "old.journal"
+    picture = await recorded(path, fold=FOLD_VERSION + 1)
+    replay, sentence = await opener.open(path, BEGIN_NS)
+    assert sentence.startswith(f"{path} is damaged, or was recorded by another version of Helios Desktop. ")
+    assert replay.history != path
+    with JournalReader(replay.history) as reader:
+        assert {run.fold for run in reader.runs()} == {FOLD_VERSION}
+        assert reader.extent().events == picture.log.end - picture.log.start
+    await replay.close()
+
+
+async def test_a_file_that_is_not_a_recording_is_rejected(tmp_path: Path, opener: Opener) -> None:
+    text, other, empty = tmp_path / "a.txt", tmp_path / "other.db", tmp_path / "empty.helios"
+    text.write_text("nothing of ours\n" * 100)
+    with closing(sqlite3.connect(other)) as connection, connection:
+        connection.execute("CREATE TABLE t (x)")
+    connection.close()
+    empty.touch()
+    for path in (text, other, empty, tmp_path, tmp_path / "absent.helios"):
+        with pytest.raises(RecordingError) as refused:
+            await opener.open(path, BEGIN_NS)
+        assert str(path) in str(refused.value)
+        assert str(refused.value).endswith(".")
+    assert text.read_text().startswith("nothing of ours")

@@ -1,0 +1,95 @@
+"""If observations could not be recorded, a replay continues with the next checkpoint."""
+
+import asyncio
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.journal.recorder import Recorder
+from helios_desktop.core.journal.writer_thread import RecorderRun
+from helios_desktop.core.recordings.replay import open_replay
+from helios_desktop.core.recordings.state_at import place_at
+from tests.qt.recordings import go_on
+from tests.qt.scene import NS, START_S, Story
+
+BEFORE_S, LOST_S, AFTER_S = 30, 20, 30
+
+
+class JournalWithGaps:
+    """A cluster and its journal, whose queue can be full."""
+
+    def __init__(self, path: Path) -> None:
+        self.path = path
+        self.recorder = Recorder(path, RecorderRun(round(START_S * NS), "test", FOLD_VERSION, {"cluster": "Demo"}))
+
+    async def begin(self) -> Story:
+        """Record for some seconds."""
+        await self.recorder.open()
+        story = Story(recorder=self.recorder)
+        story.go_live()
+        go_on(story, BEFORE_S)
+        await self.is_written(story)
+        return story
+
+    # Private attributes make the queue seem full without filling it.
+
+    async def is_written(self, story: Story) -> None:
+        """Wait until everything is written."""
+        await until(lambda: self.recorder.status.last_event == story.monitor.log.end - 1)
+
+    async def lose_some(self, story: Story) -> None:
+        """Continue while nothing can be recorded, and then while it can."""
+        inbox = self.recorder._queue
+        room, inbox._max_bytes = inbox._max_bytes, 0
+        go_on(story, LOST_S)
+        inbox._max_bytes = room
+        go_on(story, AFTER_S)
+        await self.is_written(story)
+
+
+async def until(condition: Callable[[], bool]) -> None:
+    async with asyncio.timeout(60):
+        while not condition():  # noqa: ASYNC110 - of what another thread does there is no event
+            await asyncio.sleep(0.005)
+
+
+@pytest.fixture
+def recorded(tmp_path: Path) -> JournalWithGaps:
+    return JournalWithGaps(tmp_path / "a.journal")
+
+
+async def test_replay_skips_a_recording_gap(recorded: JournalWithGaps) -> None:
+    story = await recorded.begin()
+    await recorded.lose_some(story)
+    await story.monitor.close_recording()
+    with JournalReader(recorded.path) as reader:
+        (gap,) = reader.gaps()
+        after = place_at(reader, reader.seq_at(gap.until_ns + NS)).picture
+    replay = await open_replay(recorded.path, story.monitor.target, gap.since_ns - NS)
+    await replay.seek(gap.until_ns + NS)
+    assert replay.log.end == after.log.end
+    assert replay.state == after.state
+
+    await replay.seek(gap.since_ns - NS)
+    numbers = []
+    while (number := await replay.step(forwards=True)) is not None:
+        numbers.append(number)
+    assert numbers == sorted(set(numbers))
+    assert replay.log.end == story.monitor.log.end
+    assert {name: one.messages for name, one in replay.state.observers.items()} == {
+        name: one.messages for name, one in story.monitor.state.observers.items()
+    }
+    await replay.close()
+
+
+async def test_no_checkpoint_is_written_while_observations_are_lost(recorded: JournalWithGaps) -> None:
+    story = await recorded.begin()
+    recorder = recorded.recorder
+    recorder._writer_thread.needs_checkpoint = True
+    recorder._queue._max_bytes = 0
+    go_on(story, 2)
+    assert not recorder.wants_checkpoint
+    await story.monitor.close_recording()

@@ -1,0 +1,192 @@
+"""Folding a recording of the demo with random faults again gives the same state, events and series.
+
+So does reading the recording at any time, in any order.
+"""
+
+import asyncio
+import random
+from collections.abc import Callable, Sequence
+from functools import partial
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
+from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.series import SeriesBook
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.journal.recorder import Recorder
+from helios_desktop.core.journal.search import latest_events
+from helios_desktop.core.journal.writer_thread import RecorderRun
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.recordings.replay import open_replay
+from helios_desktop.core.recordings.state_at import place_at
+from helios_desktop.core.sources.address import parse_address
+from helios_desktop.core.sources.credentials import Credentials
+from helios_gateway.gateway import embedded_gateway
+from tests.core.cluster.scene import keep
+
+FAULTS = 8
+STORY = ("leader_change", "leader_lost", "state_change", "peer_change", "node_unreachable")
+
+
+def random_fault(rng: random.Random) -> dict[str, object]:
+    node = rng.choice(("node1", "node2", "node3"))
+    faults: tuple[dict[str, object], ...] = (
+        {"fault": "stop", "node": node},
+        {"fault": "start", "node": node},
+        {"fault": "partition", "nodes": [node], "one_way": rng.random() < 0.5},
+        {"fault": "lose", "loss": 0.4},
+        {"fault": "slow", "delay_ms": 300},
+        {"fault": "heal"},
+        {"fault": "add"},
+        {"fault": "step", "seconds": 10},
+    )
+    return rng.choice(faults)
+
+
+class RecordedDemo:
+    """The observations of a monitor, and their results."""
+
+    def __init__(self, monitor: Monitor) -> None:
+        self.monitor = monitor
+        self.observations: list[Observation] = []
+        self.events: list[Event] = []
+        self.states: list[ClusterState] = []
+        """Return the state after each observation."""
+        self._news = asyncio.Event()
+        monitor.listen(self._see)
+
+    async def until(self, condition: Callable[[], bool]) -> None:
+        """Wait until the condition is true after an observation."""
+        async with asyncio.timeout(180):
+            while not condition():
+                self._news.clear()
+                await self._news.wait()
+
+    def has(self, event_type: str) -> bool:
+        """Return whether the event happened."""
+        return any(event.type == event_type for event in self.events)
+
+    def _see(self, observation: Observation, reported: Sequence[Event]) -> None:
+        self.observations.append(observation)
+        self.events.extend(reported)
+        self._news.set()
+
+
+async def recorded(path: Path) -> RecordedDemo:
+    rng = random.Random(5)
+    async with embedded_gateway(seed=11, speed=10) as gateway:
+        credentials = Credentials(gateway.username, gateway.password)
+        address, members = parse_address(gateway.url), gateway.members()
+        target = ClusterConfig("Demo", (address,), credentials, follows_members=True, first_members=members)
+        now_ns = make_clock()
+        recorder = Recorder(path, RecorderRun(now_ns(), "test", FOLD_VERSION))
+        await recorder.open()
+        recording = RecordedDemo(Monitor(target, now_ns=now_ns, rng=rng, recorder=recorder))
+        watching = asyncio.create_task(recording.monitor.run())
+        demo = DemoAccess(gateway.url, gateway.username, gateway.password)
+        # Each run contains a new member and a stopped leader, whatever else happens.
+        await recording.until(lambda: recording.has("leader_change"))
+        await demo.fault({"fault": "add"})
+        await recording.until(lambda: recording.has("peer_change"))
+        await demo.fault({"fault": "stop", "node": recording.monitor.state.leader})
+        await recording.until(lambda: recording.has("leader_lost"))
+        for _ in range(FAULTS):
+            await demo.fault(random_fault(rng))
+            enough = len(recording.observations) + 8
+            await recording.until(partial(lambda count: len(recording.observations) > count, enough))
+        watching.cancel()
+        await asyncio.wait({watching})
+        assert await recording.monitor.close_recording() == 0
+    return recording
+
+
+async def test_replay_of_random_faults_gives_the_same_result(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    # As in a long recording, most times are between two checkpoints.
+    monkeypatch.setattr("helios_desktop.core.journal.recorder.CHECKPOINT_EVERY", 40)
+    recording = await recorded(tmp_path / "demo.journal")
+    monitor, events = recording.monitor, recording.events
+    state = first_state(tmp_path / "demo.journal")
+    book = SeriesBook()
+    again: list[Event] = []
+    for observation in recording.observations:
+        before = state
+        state, reported = fold(before, observation)
+        recording.states.append(state)
+        book.add(before, state, observation)
+        again.extend(reported)
+    assert again == events
+    assert state == monitor.state
+    assert list(book.keys()) == list(monitor.series.keys())
+    for key in book.keys():  # noqa: SIM118 - no mapping
+        replayed, live = book.get(key), monitor.series.get(key)
+        assert replayed is not None
+        assert live is not None
+        assert replayed.times_s.tolist() == live.times_s.tolist()
+        assert replayed.values.tolist() == live.values.tolist()
+    with JournalReader(tmp_path / "demo.journal") as reader:
+        check_what_is_read(reader, recording)
+        check_instants(reader, recording)
+    await check_seeks(tmp_path / "demo.journal", recording)
+    missing = [kind for kind in STORY if not any(event.type == kind for event in events)]
+    assert missing == []
+
+
+def first_state(path: Path) -> ClusterState:
+    """Return the state that the first run began with."""
+    with JournalReader(path) as reader:
+        return ClusterState(now_ns=reader.runs()[0].started_ns)
+
+
+def check_what_is_read(reader: JournalReader, recording: RecordedDemo) -> None:
+    """Assert that the recording contains all observations and events, in order."""
+    assert [observation for _seq, observation in reader.observations()] == recording.observations
+    kept: list[Event] = []
+    keep(kept, recording.events)
+    numbers = latest_events(reader, EventFilter(), len(kept) + 1)[::-1]
+    # The event that was completed by another one is not kept.
+    assert [reader.event(number) for number in numbers] == [replace(event, completes=None) for event in kept]
+
+
+def check_instants(reader: JournalReader, recording: RecordedDemo) -> None:
+    """Assert that the state at any observation is the same as it was live."""
+    rng = random.Random(7)
+    for seq in sorted(rng.sample(range(1, len(recording.states) + 1), 25)):
+        place = place_at(reader, seq)
+        assert place.seq == seq
+        assert plain(place.picture.state) == plain(recording.states[seq - 1])
+
+
+async def check_seeks(path: Path, recording: RecordedDemo) -> None:
+    """Assert that the states are the same in any order, and at the end of the playback."""
+    rng = random.Random(8)
+    replay = await open_replay(path, recording.monitor.target)
+    try:
+        for _seek in range(15):
+            at_ns = rng.randrange(replay.first_ns, replay.last_ns + 1)
+            await replay.seek(at_ns)
+            then = max(n for n, one in enumerate(recording.observations) if n == 0 or one.received_ns <= at_ns)
+            assert plain(replay.state) == plain(recording.states[then])
+        await replay.seek(rng.randrange(replay.first_ns, replay.last_ns))
+        replay.speed = 1000.0
+        ended = asyncio.Event()
+        replay.moved = lambda: None if replay.is_playing else ended.set()
+        replay.play()
+        async with asyncio.timeout(180):
+            await ended.wait()
+        assert plain(replay.state) == plain(recording.states[-1])
+    finally:
+        await replay.close()
+
+
+def plain(state: ClusterState) -> ClusterState:
+    """Return the state without pending events, because restored ones have lost what they complete."""
+    return replace(state, pending_events={})

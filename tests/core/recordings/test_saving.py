@@ -1,0 +1,381 @@
+"""A saved range equals that part of its source, merged parts equal the whole, and states are the same at each time."""
+
+import sqlite3
+import tempfile
+from contextlib import closing
+from itertools import islice
+from pathlib import Path
+from typing import Final
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from helios_desktop.core.journal import recording
+from helios_desktop.core.journal.copying import Within
+from helios_desktop.core.journal.database import open_journal, open_recording
+from helios_desktop.core.journal.notes import Note
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.journal.recorder import add_note
+from helios_desktop.core.journal.recording import (
+    CancelledError,
+    MissingSpan,
+    RecordingError,
+    find_manifest,
+    open_reader,
+    read_manifest,
+)
+from helios_desktop.core.journal.retention import Retention, RetentionLimits
+from helios_desktop.core.journal.schema import APPLICATION_ID
+from helios_desktop.core.journal.writer import RecordingGap, Writer
+from helios_desktop.core.recordings.saving import merge, save
+from helios_desktop.core.recordings.state_at import place_at
+from tests.core.journal.checks import check_whole
+from tests.core.journal.life import (
+    ABOUT,
+    BEGIN_NS,
+    MAKER,
+    NS,
+    append,
+    kept_in,
+    life,
+    record,
+    state_after,
+)
+from tests.examples import examples
+
+FIRST_LIFE: Final = list(life(1, 200))
+SECOND_LIFE: Final = list(life(2, 150, FIRST_LIFE[-1].received_ns + 30 * NS))
+LAST_NS: Final = SECOND_LIFE[-1].received_ns
+instants: Final = st.integers(BEGIN_NS - NS, LAST_NS + NS)
+
+
+@pytest.fixture(scope="module")
+def journal(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """Two runs, with a gap and notes."""
+    path = tmp_path_factory.mktemp("journal") / "prod.journal"
+    record(path, FIRST_LIFE, SECOND_LIFE)
+    with closing(open_journal(path)) as connection:
+        Writer(connection).write([RecordingGap(BEGIN_NS + 5 * NS, BEGIN_NS + 6 * NS, "disk full", 3)])
+    first = min(kept_in(path).events)
+    add_note(path, Note(1, BEGIN_NS + NS, None, first, "here it began", LAST_NS))
+    add_note(path, Note(2, SECOND_LIFE[20].received_ns, SECOND_LIFE[60].received_ns, None, "odd", LAST_NS))
+    return path
+
+
+def test_whole_journal_is_saved_with_its_metadata(journal: Path, tmp_path: Path) -> None:
+    target = tmp_path / "all.helios"
+    manifest = save(journal, target, MAKER)
+    assert kept_in(target) == kept_in(journal)
+    with JournalReader(target) as reader, JournalReader(journal) as source:
+        assert read_manifest(reader) == manifest
+        assert reader.notes() == source.notes()
+        assert reader.gaps() == source.gaps()
+        assert reader.runs() == source.runs()
+    assert manifest.cluster == "Prod"
+    assert manifest.environment == "production"
+    assert manifest.sources == tuple(ABOUT["sources"].split())
+    assert manifest.observers == ("gw1.prod.corp:8443", "node-1", "node-2")
+    assert (manifest.first_ns, manifest.last_ns) == (BEGIN_NS, LAST_NS)
+    assert manifest.observations == len(kept_in(journal).observations)
+    assert manifest.events == len(kept_in(journal).events)
+    assert manifest.notes == 2
+    assert (manifest.program, manifest.created_ns) == (MAKER.program, MAKER.now_ns)
+    assert manifest.gaps == (
+        MissingSpan(BEGIN_NS + 5 * NS, BEGIN_NS + 6 * NS, "disk full", 3),
+        MissingSpan(FIRST_LIFE[-1].received_ns, SECOND_LIFE[0].received_ns, "not recording"),
+    )
+
+
+def test_recording_is_a_single_valid_sqlite_file(journal: Path, tmp_path: Path) -> None:
+    target = tmp_path / "all.helios"
+    save(journal, target, MAKER)
+    assert [path.name for path in tmp_path.iterdir()] == ["all.helios"]
+    with closing(sqlite3.connect(target)) as connection:
+        assert connection.execute("PRAGMA application_id").fetchone() == (APPLICATION_ID,)
+        assert connection.execute("PRAGMA journal_mode").fetchone() == ("delete",)
+        check_whole(connection)
+    with open_reader(target) as reader:
+        reader.extent()
+    assert [path.name for path in tmp_path.iterdir()] == ["all.helios"]
+
+
+@given(st.tuples(instants, instants).map(sorted))
+@examples(6)
+def test_saved_range_has_the_same_events_and_states(journal: Path, times: list[int]) -> None:
+    since_ns, until_ns = times
+    expected = kept_in(journal).within(since_ns, until_ns)
+    with tempfile.TemporaryDirectory() as made:
+        target = Path(made) / "part.helios"
+        if not expected.observations:
+            with pytest.raises(RecordingError, match="no data in this time range"):
+                save(journal, target, MAKER, since_ns=since_ns, until_ns=until_ns)
+            return
+        save(journal, target, MAKER, since_ns=since_ns, until_ns=until_ns)
+        assert kept_in(target) == expected
+        with closing(sqlite3.connect(target)) as connection:
+            check_whole(connection)
+        with JournalReader(target) as part, JournalReader(journal) as whole:
+            seqs = [seq for seq, _ in part.observations()]
+            for seq in seqs[:: max(1, len(seqs) // 5)] + seqs[-1:]:
+                assert part.observation(seq) == whole.observation(seq)
+                assert state_after(target, seq) == state_after(journal, seq)
+                assert place_at(part, seq).picture.log.end == place_at(whole, seq).picture.log.end
+
+
+def has_saved(journal: Path, target: Path, within: Within) -> bool:
+    """Save a range. Return False if it has no data."""
+    try:
+        save(journal, target, MAKER, since_ns=within.since_ns, until_ns=within.until_ns)
+    except RecordingError:
+        return False
+    return True
+
+
+@given(cut_ns=instants, overlap_s=st.integers(0, 40), is_second_first=st.booleans())
+@examples(4)
+def test_merged_slices_equal_the_whole_recording(
+    journal: Path, cut_ns: int, overlap_s: int, is_second_first: bool
+) -> None:
+    with tempfile.TemporaryDirectory() as made:
+        sources = [
+            path
+            for path, within in (
+                (Path(made) / "a.helios", Within(None, cut_ns)),
+                (Path(made) / "b.helios", Within(cut_ns - overlap_s * NS, None)),
+            )
+            if has_saved(journal, path, within)
+        ]
+        if is_second_first:
+            sources.reverse()
+        target = Path(made) / "joined.helios"
+        manifest = merge(sources, target, MAKER)
+        whole = kept_in(journal)
+        assert kept_in(target) == whole
+        assert manifest.observations == len(whole.observations)
+        with JournalReader(target) as joined, JournalReader(journal) as source:
+            assert joined.runs() == source.runs()
+            assert joined.notes() == source.notes()
+            assert joined.gaps() == source.gaps()
+            for seq in range(1, len(whole.observations), 37):
+                there, here = place_at(source, seq).picture, place_at(joined, seq).picture
+                assert state_after(target, seq) == state_after(journal, seq)
+                assert {key: series.times_s.tolist() for key, series in here.series.items()} == {
+                    key: series.times_s.tolist() for key, series in there.series.items()
+                }
+
+
+def test_recording_can_be_trimmed_like_a_journal(journal: Path, tmp_path: Path) -> None:
+    since_ns, until_ns = FIRST_LIFE[50].received_ns, SECOND_LIFE[50].received_ns
+    save(journal, tmp_path / "all.helios", MAKER, since_ns=FIRST_LIFE[30].received_ns)
+    save(tmp_path / "all.helios", tmp_path / "less.helios", MAKER, since_ns=since_ns, until_ns=until_ns)
+    save(journal, tmp_path / "direct.helios", MAKER, since_ns=since_ns, until_ns=until_ns)
+    assert kept_in(tmp_path / "less.helios") == kept_in(tmp_path / "direct.helios")
+    with JournalReader(tmp_path / "less.helios") as less, JournalReader(tmp_path / "direct.helios") as direct:
+        assert less.runs() == direct.runs()
+        # The states between are calculated from these, and from the same observations.
+        for seq, _observation in islice(direct.observations(), 0, None, 7):
+            assert state_after(less.path, seq) == state_after(direct.path, seq)
+
+
+def test_trimmed_recording_has_the_notes_and_gaps_of_its_range(journal: Path, tmp_path: Path) -> None:
+    save(journal, tmp_path / "early.helios", MAKER, until_ns=BEGIN_NS + 3 * NS)
+    save(journal, tmp_path / "late.helios", MAKER, since_ns=SECOND_LIFE[40].received_ns)
+    with JournalReader(tmp_path / "early.helios") as early, JournalReader(tmp_path / "late.helios") as late:
+        assert [note.text for note in early.notes()] == ["here it began"]
+        assert [note.text for note in late.notes()] == ["odd"]
+        assert early.gaps() == late.gaps() == []
+
+
+@pytest.fixture(scope="module")
+def retained(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """A journal from which retention deleted everything except two notes and the end."""
+    path = tmp_path_factory.mktemp("retained") / "prod.journal"
+    long_life = list(life(1, 1_500))
+    now_ns = long_life[-1].received_ns + NS
+    record(path, long_life)
+    for place in (400, 1_000):
+        add_note(path, Note(place, long_life[place].received_ns, None, None, "keep this", now_ns))
+    with closing(open_journal(path)) as connection:
+        retention = Retention(path, lambda: RetentionLimits(age_s=1), free=lambda _folder: 2**60, now_ns=lambda: now_ns)
+        while retention.step(connection):
+            pass
+    return path
+
+
+@pytest.mark.parametrize("is_anonymised", [False, True])
+def test_gaps_from_retention_are_saved(retained: Path, tmp_path: Path, is_anonymised: bool) -> None:
+    path, target = retained, tmp_path / "all.helios"
+    left = kept_in(path)
+    assert 0 < len(left.observations) < 1_000
+    manifest = save(path, target, MAKER, is_anonymised=is_anonymised)
+    assert manifest.observations == len(left.observations)
+    assert [gap.reason for gap in manifest.gaps] == 2 * ["not recording" if is_anonymised else "let go"]
+    for gap in manifest.gaps:
+        assert not [one for one in left.observations if gap.since_ns < one.received_ns < gap.until_ns]
+    assert list(kept_in(target).events) == list(left.events)
+    with JournalReader(path) as source, JournalReader(target) as reader:
+        assert [seq for seq, _ in reader.observations()] == [seq for seq, _ in source.observations()]
+        assert [gap.reason for gap in find_manifest(source).gaps] == ["let go", "let go"]
+        seqs = [seq for seq, _observation in source.observations()]
+        for seq in () if is_anonymised else (*seqs[:3], *seqs[3::29], *seqs[-3:]):
+            assert state_after(target, seq) == state_after(path, seq)
+
+
+def test_journal_can_be_saved_while_recording(tmp_path: Path) -> None:
+    path = tmp_path / "prod.journal"
+    record(path, FIRST_LIFE)
+    before = kept_in(path)
+    with closing(open_journal(path)) as connection:
+        writer = Writer(connection)
+        written: list[int] = []
+
+        def write_on(_done: float) -> None:
+            # During the save: if it blocked the writer, this would fail with a busy error.
+            if not written:
+                append(writer, SECOND_LIFE, 40)
+                written.append(1)
+
+        save(path, tmp_path / "all.helios", MAKER, progress=write_on)
+    assert written
+    assert kept_in(tmp_path / "all.helios") == before
+    assert len(kept_in(path).observations) == len(before.observations) + len(SECOND_LIFE)
+
+
+def test_save_reports_progress(journal: Path, tmp_path: Path) -> None:
+    for is_anonymised in (False, True):
+        steps: list[float] = []
+        save(journal, tmp_path / "all.helios", MAKER, is_anonymised=is_anonymised, progress=steps.append)
+        assert steps == sorted(steps)
+        assert steps[-1] == 1.0
+
+
+@pytest.mark.parametrize("is_anonymised", [False, True])
+def test_cancelled_save_keeps_the_existing_file(journal: Path, tmp_path: Path, is_anonymised: bool) -> None:
+    target = tmp_path / "all.helios"
+    target.write_text("what was there")
+    begun: list[float] = []
+    with pytest.raises(CancelledError):
+        save(
+            journal,
+            target,
+            MAKER,
+            is_anonymised=is_anonymised,
+            progress=begun.append,
+            is_cancelled=lambda: bool(begun),
+        )
+    assert begun
+    assert [path.name for path in tmp_path.iterdir()] == ["all.helios"]
+    assert target.read_text() == "what was there"
+
+
+@pytest.mark.parametrize("is_anonymised", [False, True])
+def test_full_disk_is_reported_and_leaves_no_file(
+    journal: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, is_anonymised: bool
+) -> None:
+    def open_on_a_small_disk(path: Path) -> sqlite3.Connection:
+        connection = open_recording(path)
+        connection.execute("PRAGMA max_page_count = 40")
+        return connection
+
+    monkeypatch.setattr(recording, "open_recording", open_on_a_small_disk)
+    with pytest.raises(RecordingError) as raised:
+        save(journal, tmp_path / "all.helios", MAKER, is_anonymised=is_anonymised)
+    sentence = "disk full. Choose another folder, or free some disk space, and try again."
+    assert str(raised.value) == f"Cannot write {tmp_path / 'all.helios'}: {sentence}"
+    assert list(tmp_path.iterdir()) == []
+
+
+def test_missing_target_folder_is_reported(journal: Path, tmp_path: Path) -> None:
+    with pytest.raises(RecordingError, match=r"Cannot write .*: the f"):
+        save(journal, tmp_path / "gone" / "all.helios", MAKER)
+    with pytest.raises(RecordingError, match="is a folder"):
+        save(journal, tmp_path, MAKER)
+
+
+def test_recording_cannot_replace_its_source(journal: Path) -> None:
+    before = journal.read_bytes()
+    with pytest.raises(RecordingError, match="is the source recording"):
+        save(journal, journal, MAKER)
+    with pytest.raises(RecordingError, match="is the source recording"):
+        merge([journal], journal, MAKER)
+    assert journal.read_bytes() == before
+
+
+def test_merge_refuses_recordings_of_different_clusters(journal: Path, tmp_path: Path) -> None:
+    other = tmp_path / "test.journal"
+    record(other, SECOND_LIFE, about={"cluster": "Test"})
+    with pytest.raises(RecordingError, match="different clusters: Prod, Test"):
+        merge([journal, other], tmp_path / "both.helios", MAKER)
+    assert not (tmp_path / "both.helios").exists()
+    merge([journal, other], tmp_path / "both.helios", MAKER, is_one_cluster=True)
+    with JournalReader(tmp_path / "both.helios") as reader:
+        assert read_manifest(reader).cluster == "Prod"
+
+
+def test_merge_refuses_recordings_of_two_demo_clusters(tmp_path: Path) -> None:
+    paths = [tmp_path / f"{port}.journal" for port in (4001, 4002)]
+    for path in paths:
+        about = {"cluster": "Demo", "environment": "DEMO", "sources": f"http://127.0.0.1:{path.stem}"}
+        record(path, SECOND_LIFE, about=about)
+    with pytest.raises(RecordingError, match=r"127.0.0.1:4001\), Demo .* add --one-cluster"):
+        merge(paths, tmp_path / "both.helios", MAKER)
+
+
+def test_merge_uses_one_of_simultaneous_recorders_at_each_time(tmp_path: Path) -> None:
+    first, second, during = (tmp_path / f"{name}.journal" for name in ("first", "second", "during"))
+    record(first, list(life(3, 120, BEGIN_NS)))
+    record(second, list(life(3, 120, BEGIN_NS + 30 * NS)))
+    record(during, list(life(3, 20, BEGIN_NS + 10 * NS)))
+    add_note(second, Note(1, BEGIN_NS + 31 * NS, None, None, "elsewhere", LAST_NS))
+    later = kept_in(second).within(kept_in(first).observations[-1].received_ns + 1, LAST_NS)
+    assert 0 < len(later.observations) < len(kept_in(second).observations)
+    assert merge([during, second, first], tmp_path / "both.helios", MAKER).gaps == ()
+    both = kept_in(tmp_path / "both.helios")
+    assert both.observations == [*kept_in(first).observations, *later.observations]
+    assert len(both.events) == len(kept_in(first).events) + len(later.events)
+    with JournalReader(tmp_path / "both.helios") as reader:
+        assert [note.text for note in reader.notes()] == ["elsewhere"]
+        last, _observation = list(reader.observations())[-1]
+        assert state_after(reader.path, last) == state_after(second, len(kept_in(second).observations))
+
+
+def test_merge_ignores_a_recording_that_another_contains(journal: Path, tmp_path: Path) -> None:
+    save(
+        journal,
+        tmp_path / "part.helios",
+        MAKER,
+        since_ns=FIRST_LIFE[50].received_ns,
+        until_ns=FIRST_LIFE[90].received_ns,
+    )
+    merge([tmp_path / "part.helios", journal], tmp_path / "all.helios", MAKER)
+    assert kept_in(tmp_path / "all.helios") == kept_in(journal)
+
+
+def test_merge_reports_the_gap_between_two_slices(journal: Path, tmp_path: Path) -> None:
+    save(journal, tmp_path / "a.helios", MAKER, until_ns=FIRST_LIFE[60].received_ns)
+    save(journal, tmp_path / "b.helios", MAKER, since_ns=FIRST_LIFE[100].received_ns)
+    manifest = merge([tmp_path / "a.helios", tmp_path / "b.helios"], tmp_path / "c.helios", MAKER)
+    parts = [kept_in(tmp_path / name) for name in ("a.helios", "b.helios")]
+    assert kept_in(tmp_path / "c.helios").observations == [one for part in parts for one in part.observations]
+    hole = MissingSpan(parts[0].observations[-1].received_ns, parts[1].observations[0].received_ns, "not recording")
+    assert hole in manifest.gaps
+    with JournalReader(tmp_path / "b.helios") as part, JournalReader(tmp_path / "c.helios") as joined:
+        seqs = [seq for seq, _ in joined.observations()][len(parts[0].observations) :]
+        pairs = zip(seqs, part.observations(), strict=True)
+        for seq, (old, _observation) in islice(pairs, 0, None, 7):
+            assert state_after(joined.path, seq) == state_after(part.path, old)
+
+
+def test_merge_names_the_damaged_recording(journal: Path, tmp_path: Path) -> None:
+    save(journal, tmp_path / "whole.helios", MAKER)
+    content = bytearray((tmp_path / "whole.helios").read_bytes())
+    with closing(sqlite3.connect(tmp_path / "whole.helios")) as connection:
+        root = connection.execute("SELECT rootpage FROM sqlite_schema WHERE name = 'block'").fetchone()[0]
+    content[(root - 1) * 4_096 : root * 4_096] = bytes(4_096)
+    (tmp_path / "damaged.helios").write_bytes(content)
+    for sources in (["whole.helios", "damaged.helios"], ["damaged.helios", "whole.helios"]):
+        with pytest.raises(RecordingError, match=r"/damaged\.helios is damaged") as raised:
+            merge([tmp_path / name for name in sources], tmp_path / "both.helios", MAKER)
+        assert raised.value.is_damaged
+    assert not (tmp_path / "both.helios").exists()

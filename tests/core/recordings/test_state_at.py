@@ -1,0 +1,99 @@
+"""The state at a time, with and without a checkpoint."""
+
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.journal.database import open_recording
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.journal.recorder import Recorder
+from helios_desktop.core.journal.writer_thread import RecorderRun
+from helios_desktop.core.recordings.state_at import EmptyError, place_at, state_at
+from tests.qt.recordings import begin, elect, go_on
+
+
+@pytest.fixture
+async def recorded(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> tuple[Path, list[ClusterState]]:
+    """Return a journal of two runs with many checkpoints, and the live state after each observation."""
+    monkeypatch.setattr("helios_desktop.core.journal.recorder.CHECKPOINT_EVERY", 10)
+    path, states = tmp_path / "a.journal", list[ClusterState]()
+    for start_s in (1_700_000_000, 1_700_000_500):
+        story = await begin(path, start_s)
+        story.monitor.listen(lambda _seen, _events, one=story: states.append(one.monitor.state))  # type: ignore[misc]
+        story.go_live()
+        go_on(story, 30)
+        elect(story)
+        await story.monitor.close_recording()
+    return path, states
+
+
+def plain(state: ClusterState) -> ClusterState:
+    return replace(state, pending_events={})
+
+
+async def test_state_after_each_observation_equals_the_live_state(
+    recorded: tuple[Path, list[ClusterState]],
+) -> None:
+    path, states = recorded
+    with JournalReader(path) as reader:
+        runs = reader.runs()
+        for seq, state in enumerate(states, 1):
+            place = place_at(reader, seq)
+            assert (place.seq, place.run.id) == (seq, runs[0].id if seq < runs[1].first_seq else runs[1].id)
+            assert plain(place.picture.state) == plain(state)
+            assert plain(state_at(reader, place.run, seq)) == plain(state)
+
+
+async def test_known_state_is_the_starting_point(recorded: tuple[Path, list[ClusterState]]) -> None:
+    path, states = recorded
+    with JournalReader(path) as reader:
+        run = reader.runs()[0]
+        last = reader.runs()[1].first_seq - 1
+        known = (states[3], 4)
+        assert plain(state_at(reader, run, last, known)) == plain(states[last - 1])
+
+
+async def test_checkpoints_of_another_fold_version_are_ignored(
+    recorded: tuple[Path, list[ClusterState]], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    path, states = recorded
+    monkeypatch.setattr("helios_desktop.core.recordings.state_at.FOLD_VERSION", FOLD_VERSION + 1)
+    with JournalReader(path) as reader:
+        last = reader.runs()[1].first_seq - 1
+        assert place_at(reader, last).picture.state == states[last - 1]
+
+
+async def test_position_before_the_first_observation_is_the_first(recorded: tuple[Path, list[ClusterState]]) -> None:
+    path, states = recorded
+    with JournalReader(path) as reader:
+        assert plain(place_at(reader, 0).picture.state) == plain(states[0])
+
+
+async def test_event_numbers_continue_those_of_the_journal(
+    recorded: tuple[Path, list[ClusterState]],
+) -> None:
+    path, states = recorded
+    with JournalReader(path) as reader:
+        place = place_at(reader, len(states))
+        assert place.picture.log.end == reader.end_event()
+        for number in range(place.picture.log.first, place.picture.log.end):
+            stored = reader.event(number)
+            assert stored is not None
+            assert replace(place.picture.log[number], completes=None) == stored
+
+
+async def test_journal_without_observations_has_an_empty_state(tmp_path: Path) -> None:
+    recorder = Recorder(tmp_path / "a.journal", RecorderRun(1, "test", FOLD_VERSION))
+    await recorder.open()
+    await recorder.close()
+    with JournalReader(tmp_path / "a.journal") as reader:
+        assert place_at(reader, 0).picture.state == ClusterState(now_ns=1)
+
+
+async def test_recording_without_a_run_is_empty(tmp_path: Path) -> None:
+    open_recording(tmp_path / "a.helios").close()
+    with JournalReader(tmp_path / "a.helios") as reader, pytest.raises(EmptyError):
+        place_at(reader, 0)

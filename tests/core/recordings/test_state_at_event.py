@@ -1,0 +1,56 @@
+"""The context of an event in a recording: its changes, and its neighbours."""
+
+from pathlib import Path
+
+import pytest
+
+from helios_desktop.core.cluster.diff import FactKind
+from helios_desktop.core.journal.database import open_recording
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.journal.search import latest_events
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.recordings.state_at import EmptyError, event_context, state_then
+from tests.qt.recordings import events_of, journal
+from tests.qt.scene import NS, START_S
+
+
+@pytest.fixture
+async def recorded(tmp_path: Path) -> Path:
+    """Record two runs; in the second one node1 fails, and node2 is elected."""
+    story = await journal(tmp_path / "a.journal")
+    await story.monitor.close_recording()
+    return tmp_path / "a.journal"
+
+
+async def test_event_context_has_changes_and_neighbours(recorded: Path) -> None:
+    (lost,), (elected,) = events_of(recorded, "leader_lost"), events_of(recorded, "leader_change")[-1:]
+    with JournalReader(recorded) as reader:
+        around = event_context(reader, elected)
+    assert around is not None
+    changes = {change.key.aspect: (change.before.value, change.after.value) for change in around.changed.changes}
+    assert changes[FactKind.LEADER] == (None, "node2")
+    assert lost in [one.number for one in around.neighbours]
+
+
+async def test_first_event_has_an_empty_state_before_it(recorded: Path) -> None:
+    with JournalReader(recorded) as reader:
+        first = latest_events(reader, EventFilter(), 10_000)[-1]
+        around = event_context(reader, first)
+        assert around is not None
+        assert {change.key.aspect for change in around.changed.changes} <= {FactKind.CONNECTION}
+        assert event_context(reader, first - 1) is None
+
+
+async def test_state_at_a_time_contains_its_own_time(recorded: Path) -> None:
+    with JournalReader(recorded) as reader:
+        assert state_then(reader, 0).now_ns == START_S * NS
+        assert state_then(reader, (START_S + 10) * NS + 1).now_ns == (START_S + 10) * NS
+        # Nothing was recorded between the runs, so this is the last state of the first run.
+        assert state_then(reader, (START_S + 60) * NS).now_ns == (START_S + 30) * NS
+        assert state_then(reader, 2**62).leader == "node2"
+
+
+async def test_empty_recording_has_no_state(tmp_path: Path) -> None:
+    open_recording(tmp_path / "a.helios").close()
+    with JournalReader(tmp_path / "a.helios") as reader, pytest.raises(EmptyError):
+        state_then(reader, 0)

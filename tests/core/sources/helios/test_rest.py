@@ -1,0 +1,43 @@
+"""Login requests and responses, which never print a secret."""
+
+import jwt
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from helios_desktop.core.sources.helios.codec import decode_as, encode
+from helios_desktop.core.sources.helios.rest import LoginAnswer, LoginRequest, RefreshRequest, token_expiry_s
+
+KEY = "k" * 32
+
+
+@pytest.mark.parametrize("length", range(20))
+def test_expiry_of_a_jwt_is_decoded(length: int) -> None:
+    assert token_expiry_s(jwt.encode({"exp": 1_800_000_000, "sub": "a" * length}, KEY, "HS256")) == 1_800_000_000
+
+
+def test_opaque_token_has_no_expiry() -> None:
+    assert token_expiry_s("393da6a811605dacee3d71d4bac51661c32a3e66bc372c245d506efde13ac42c") is None
+    assert token_expiry_s(jwt.encode({"sub": "admin"}, KEY, "HS256")) is None
+
+
+@given(st.text(max_size=40))
+def test_no_token_raises(text: str) -> None:
+    for token in (text, f"{text}.{text}.{text}"):
+        expiry = token_expiry_s(token)
+        assert expiry is None or isinstance(expiry, float)
+
+
+def test_login_responses_of_both_gateways_are_decoded() -> None:
+    real = '{"token":"393d","user_id":"108a"}\n'
+    ours = '{"token":"a.b.c","expires_in":900,"refresh_token":"r"}'
+    assert decode_as(LoginAnswer, real) == LoginAnswer("393d", user_id="108a")
+    assert decode_as(LoginAnswer, ours) == LoginAnswer("a.b.c", 900, "r")
+
+
+def test_repr_contains_no_secret() -> None:
+    shown = repr(
+        [LoginRequest("admin", "s3cret"), RefreshRequest("s3cret"), LoginAnswer("s3cret", 900, "s3cret", "admin")]
+    )
+    assert "s3cret" not in shown
+    assert b"s3cret" in encode(LoginRequest("admin", "s3cret"))

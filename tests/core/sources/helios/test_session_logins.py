@@ -1,0 +1,178 @@
+"""Login and token renewal of a session."""
+
+from contextlib import AsyncExitStack, suppress
+from functools import partial
+
+import pytest
+from aiohttp import web
+
+from helios_desktop.core.model.observation import Cause, Kind, Phase
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.sources.credentials import Credentials, RefusedPasswords
+from helios_desktop.core.sources.failures import CallError, Failure, explain
+from helios_desktop.core.sources.helios.rest import LoginAnswer
+from tests.core.sources.helios.small_gateway import (
+    PONG,
+    STATUS,
+    SessionWatcher,
+    SmallGateway,
+    served,
+    watched,
+)
+
+
+async def test_refused_password_is_not_sent_again_by_a_reconnect() -> None:
+    gateway = SmallGateway()
+    gateway.login_answers.extend([(401, "Invalid credentials\n"), (200, "")])
+    async with served(gateway) as address, watched(address) as (watcher, session):
+        change = await watcher.until_phase(Phase.REJECTED)
+        assert (change.cause, change.detail) == (Cause.BAD_CREDENTIALS, "401 Invalid credentials")
+        refused = len(watcher.changes)
+        session.reconnect_now()
+        await watcher.until(lambda: len(watcher.changes) > refused and watcher.changes[-1].phase is Phase.REJECTED)
+    assert gateway.calls == ["POST /api/v1/auth/login"]
+
+
+async def say_hello(ws: web.WebSocketResponse, _request: web.Request) -> None:
+    """Send one status, then close."""
+    await ws.send_str(STATUS)
+
+
+async def test_password_refused_at_renewal_is_not_sent_to_any_gateway() -> None:
+    refused = RefusedPasswords()
+    gateways = [SmallGateway() for _number in range(4)]
+    for gateway in gateways:
+        gateway.hold, gateway.has_refresh = say_hello, False
+        gateway.login_answers.extend([(200, ""), (401, "Invalid credentials\n")])
+        gateway.socket_answers.extend([(200, ""), (401, "Invalid token\n")])
+    async with AsyncExitStack() as running:
+        watching = []
+        for gateway in gateways:
+            address = await running.enter_async_context(served(gateway))
+            watching.append(await running.enter_async_context(watched(address, refused=refused)))
+        for watcher, _session in watching:
+            await watcher.until_phase(Phase.BACKOFF)
+        for watcher, session in watching:
+            watcher.jump(session, 30)
+        for watcher, _session in watching:
+            change = await watcher.until_phase(Phase.REJECTED)
+            assert change.cause is Cause.BAD_CREDENTIALS
+    logins = [call for gateway in gateways for call in gateway.calls if call == "POST /api/v1/auth/login"]
+    assert len(logins) == len(gateways) + 1
+
+
+async def test_password_refused_by_one_gateway_is_still_sent_to_others() -> None:
+    refused, credentials = RefusedPasswords(), Credentials("ada", "hunter2")
+    sent: list[str] = []
+
+    async def log_in(gateway: str) -> LoginAnswer:
+        sent.append(gateway)
+        if gateway == "strict":
+            raise CallError(Failure(Cause.BAD_CREDENTIALS, "401"))
+        return LoginAnswer("token")
+
+    for gateway, is_renewal in (("strict", False), ("strict", True), ("friendly", True)):
+        with suppress(CallError):
+            await refused.log_in(credentials, gateway, partial(log_in, gateway), is_renewal=is_renewal)
+    assert sent == ["strict", "friendly"]
+
+
+async def test_first_login_refused_by_one_gateway_is_tried_at_others() -> None:
+    refused = RefusedPasswords()
+    strict, friendly = SmallGateway(), SmallGateway()
+    strict.login_answers.append((401, "Invalid credentials\n"))
+    async with served(strict) as one, served(friendly) as other:
+        async with watched(one, refused=refused) as (watcher, _session):
+            await watcher.until_phase(Phase.REJECTED)
+        async with watched(other, refused=refused) as (watcher, _session):
+            await watcher.until_phase(Phase.LIVE)
+
+
+@pytest.mark.parametrize(
+    "headers",
+    [
+        {"Retry-After": "90"},
+        {"Retry-After": "Tue, 03 Mar 2026 10:01:30 GMT", "Date": "Tue, 03 Mar 2026 10:00:00 GMT"},
+    ],
+)
+async def test_retry_after_delays_the_next_login(headers: dict[str, str]) -> None:
+    gateway = SmallGateway()
+    gateway.headers = headers
+    gateway.login_answers.extend([(429, "Too many wrong passwords\n"), (200, "")])
+    async with served(gateway) as address, watched(address) as (watcher, session):
+        change = await watcher.until_phase(Phase.BACKOFF)
+        assert str(explain(change.cause, change.detail)) == "Too many failed logins. Try again in 90 s."
+        assert change.retry_at_ns is not None
+        assert change.retry_at_ns - watcher.seen[-1].received_ns >= 90 * NS
+        session.reconnect_now()
+        watcher.jump(session, 60)
+        assert watcher.changes[-1] == change
+        watcher.jump(session, 32)
+        await watcher.until_phase(Phase.LIVE)
+
+
+@pytest.mark.parametrize("body", ["<html>hello</html>", "[]", '{"token":5}', '{"token":""}', '{"token":"a\\nb"}'])
+async def test_invalid_login_response_is_not_a_helios_gateway(body: str) -> None:
+    gateway = SmallGateway()
+    gateway.login_answers.append((200, body))
+    async with served(gateway) as address, watched(address) as (watcher, _session):
+        change = await watcher.until_phase(Phase.REJECTED)
+    assert change.cause is Cause.NOT_HELIOS
+    assert body not in change.detail
+
+
+async def test_password_is_not_sent_after_a_redirect() -> None:
+    gateway = SmallGateway()
+    gateway.login_answers.append((307, ""))
+    async with served(gateway) as address, watched(address) as (watcher, _session):
+        change = await watcher.until_phase(Phase.REJECTED)
+    assert (change.cause, change.detail) == (Cause.NOT_HELIOS, "307 redirects to another address")
+    assert gateway.calls == ["POST /api/v1/auth/login"]
+
+
+def has_pongs(watcher: SessionWatcher, number: int) -> bool:
+    return watcher.texts(Kind.FRAME).count(PONG) >= number
+
+
+async def test_token_is_renewed_while_the_websocket_stays_open() -> None:
+    gateway = SmallGateway()
+    gateway.expires_in = 100
+    async with served(gateway) as address, watched(address) as (watcher, session):
+        first = await watcher.until_phase(Phase.LIVE)
+        for pongs in range(1, 18):
+            await watcher.until(partial(has_pongs, watcher, pongs))
+            watcher.jump(session, 5)
+        await watcher.until(lambda: watcher.changes[-1].token_expires_at_ns != first.token_expires_at_ns)
+    assert gateway.calls[-1] == "POST /api/auth/refresh"
+    assert [change.phase for change in watcher.changes][-2:] == [Phase.LIVE, Phase.LIVE]
+    assert len(gateway.socket_tokens) == 1
+
+
+@pytest.mark.parametrize("path", ["/api/auth/login", "/sso/login"])
+async def test_saved_login_path_of_a_session_is_tried_first(path: str) -> None:
+    gateway = SmallGateway()
+    gateway.login_path = path
+    async with served(gateway) as address, watched(address, login_path=path) as (watcher, _session):
+        change = await watcher.until_phase(Phase.LIVE)
+    assert gateway.calls == [f"POST {path}", "GET /ws/cluster"]
+    assert change.login_path == path
+
+
+@pytest.mark.parametrize(
+    ("has_refresh", "renewal"),
+    [
+        (True, ["POST /api/auth/refresh"]),
+        (False, ["POST /api/auth/refresh", "POST /api/v1/auth/login"]),
+    ],
+)
+async def test_session_renews_its_token_before_a_reconnect(has_refresh: bool, renewal: list[str]) -> None:
+    gateway = SmallGateway()
+    gateway.has_refresh = has_refresh
+    async with served(gateway) as address, watched(address) as (watcher, session):
+        await watcher.until_phase(Phase.LIVE)
+        watcher.jumped_ns += 31 * NS
+        session.disconnect()
+        session.reconnect_now()
+        await watcher.until_phase(Phase.LIVE)
+    assert gateway.calls == ["POST /api/v1/auth/login", "GET /ws/cluster", *renewal, "GET /ws/cluster"]
+    assert gateway.socket_tokens == ["Bearer token-number-1", "Bearer token-number-2"]

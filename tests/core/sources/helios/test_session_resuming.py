@@ -1,0 +1,340 @@
+"""Resuming after a reconnect, and close codes: with a scripted gateway, then with our own."""
+
+import asyncio
+import base64
+import json
+from collections.abc import AsyncIterator, Callable
+from functools import partial
+from typing import Any
+
+import aiohttp
+import pytest
+from aiohttp import web
+
+from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.messages import Metric, ServerError
+from helios_desktop.core.model.observation import Cause, Kind, Phase
+from helios_desktop.core.sources.address import Address, parse_address
+from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.helios.codec import decode
+from helios_desktop.core.sources.helios.subscription import ALL_TOPICS, Topic, subscribe_frame
+from helios_gateway.accounts.accounts import Account, AccountRole, FixedAccounts
+from helios_gateway.accounts.auth import TokenLifetimes
+from helios_gateway.admission.limits import Limits
+from helios_gateway.backend import NodeEvent
+from helios_gateway.demo.simulated import SimulatedCluster
+from helios_gateway.demo.simulation.simulation import Simulation
+from helios_gateway.gateway import Gateway, GatewayOptions
+from helios_gateway.sockets.frames import close_frame, text_frame
+from tests.core.sources.helios.small_gateway import PASSWORD, SessionWatcher, SmallGateway, hold_dumbly, served, watched
+from tests.gateway.served import Clock
+
+BOOT = "0123456789abcdef"
+LOGIN = "POST /api/v1/auth/login"
+
+
+def numbered(seq: int, prev: int, boot: str = BOOT) -> str:
+    """Return a status with the message numbers of our own gateway."""
+    head = '{"type":"status","timestamp":"2026-11-23T08:21:37Z","data":{"node_id":"node1"}'
+    return f'{head},"boot":"{boot}","seq":{seq},"prev":{prev}}}'
+
+
+class ScriptedSockets:
+    """The messages that each socket sends, and its close code. The last socket stays open."""
+
+    def __init__(self, *sockets: tuple[list[str], int]) -> None:
+        self._sockets = list(sockets)
+
+    async def __call__(self, ws: web.WebSocketResponse, request: web.Request) -> None:
+        """Serve one socket."""
+        texts, code = self._sockets.pop(0) if self._sockets else ([numbered(99, 0)], 0)
+        for text in texts:
+            await ws.send_str(text)
+        if code:
+            await ws.close(code=code, message=b"so it is")
+        else:
+            await hold_dumbly(ws, request)
+
+
+def asked(gateway: SmallGateway) -> list[str]:
+    """Return the paths of the WebSocket requests."""
+    return [call.removeprefix("GET ") for call in gateway.calls if call.startswith("GET /ws/cluster")]
+
+
+def folded(watcher: SessionWatcher) -> tuple[ClusterState, list[Event]]:
+    """Fold the observations of a session."""
+    state, events = ClusterState(), list[Event]()
+    for observation in watcher.seen:
+        state, more = fold(state, observation)
+        events += more
+    return state, events
+
+
+def is_in(watcher: SessionWatcher, text: str) -> bool:
+    return text in watcher.texts(Kind.FRAME)
+
+
+async def test_next_websocket_resumes_after_the_last_observed_message() -> None:
+    gateway = SmallGateway()
+    gateway.hold = ScriptedSockets(([numbered(7, 0), numbered(9, 7)], 1001), ([numbered(12, 9)], 0))
+    async with served(gateway) as address, watched(address, node="node 1") as (watcher, session):
+        change = await watcher.until_phase(Phase.BACKOFF)
+        assert (change.cause, change.detail) == (Cause.SERVER_CLOSED, "close code 1001: so it is")
+        session.reconnect_now()
+        await watcher.until(partial(is_in, watcher, numbered(12, 9)))
+    assert asked(gateway) == ["/ws/cluster?node=node%201", f"/ws/cluster?node=node%201&since={BOOT}:9"]
+    state, _ = folded(watcher)
+    assert [(gap.cause, gap.lost) for gap in state.gaps] == [("disconnected", 0)]
+
+
+async def test_failed_resume_is_a_gap() -> None:
+    gateway = SmallGateway()
+    gateway.hold = ScriptedSockets(([numbered(7, 0)], 4408), ([numbered(3, 0, "fedcba9876543210")], 0))
+    async with served(gateway) as address, watched(address) as (watcher, session):
+        assert (await watcher.until_phase(Phase.BACKOFF)).cause is Cause.TOO_SLOW
+        session.reconnect_now()
+        await watcher.until(partial(is_in, watcher, numbered(3, 0, "fedcba9876543210")))
+    assert asked(gateway) == ["/ws/cluster", f"/ws/cluster?since={BOOT}:7"]
+    state, _ = folded(watcher)
+    assert [(gap.cause, gap.lost) for gap in state.gaps] == [("disconnected", None)]
+
+
+async def test_gateway_without_message_numbers_gets_no_resume_parameter() -> None:
+    gateway = SmallGateway()
+    async with served(gateway) as address, watched(address) as (watcher, session):
+        for times in (1, 2, 3):
+            await watcher.until_phase(Phase.LIVE)
+            session.disconnect()
+            await watcher.until_phase(Phase.CLOSED)
+            session.reconnect_now()
+            await gateway.until_asked("GET /ws/cluster", times)
+    assert set(asked(gateway)) == {"/ws/cluster"}
+
+
+async def test_session_logs_in_and_resumes_after_its_token_expired() -> None:
+    gateway = SmallGateway()
+    gateway.hold = ScriptedSockets(([numbered(7, 0)], 4401), ([numbered(8, 7)], 0))
+    async with served(gateway) as address, watched(address) as (watcher, _session):
+        await watcher.until(partial(is_in, watcher, numbered(8, 7)))
+    assert gateway.calls == [LOGIN, "GET /ws/cluster", LOGIN, f"GET /ws/cluster?since={BOOT}:7"]
+    assert gateway.socket_tokens == ["Bearer token-number-1", "Bearer token-number-2"]
+    assert Phase.BACKOFF not in [change.phase for change in watcher.changes]
+
+
+async def test_session_backs_off_if_its_token_expires_repeatedly() -> None:
+    gateway = SmallGateway()
+    gateway.hold = ScriptedSockets(([numbered(7, 0)], 4401), ([numbered(8, 7)], 4401))
+    async with served(gateway) as address, watched(address) as (watcher, _session):
+        change = await watcher.until_phase(Phase.BACKOFF)
+    assert (change.cause, change.detail) == (Cause.LOGIN_EXPIRED, "close code 4401: so it is")
+    assert gateway.calls.count(LOGIN) == 2
+
+
+@pytest.mark.parametrize(
+    ("code", "phase", "cause"),
+    [
+        (4403, Phase.REJECTED, Cause.REVOKED),
+        (4408, Phase.BACKOFF, Cause.TOO_SLOW),
+        (4429, Phase.BACKOFF, Cause.TOO_MANY),
+        (4404, Phase.BACKOFF, Cause.SERVER_CLOSED),
+        (4409, Phase.BACKOFF, Cause.SERVER_CLOSED),
+        (1001, Phase.BACKOFF, Cause.SERVER_CLOSED),
+    ],
+)
+async def test_each_close_code_has_its_cause(code: int, phase: Phase, cause: Cause) -> None:
+    gateway = SmallGateway()
+    gateway.hold = ScriptedSockets(([numbered(7, 0)], code))
+    async with served(gateway) as address, watched(address) as (watcher, _session):
+        change = await watcher.until_phase(phase)
+    assert (change.cause, change.detail) == (cause, f"close code {code}: so it is")
+    assert gateway.calls.count(LOGIN) == 1
+
+
+async def test_revoked_session_logs_in_only_after_reconnect_now() -> None:
+    gateway = SmallGateway()
+    gateway.hold = ScriptedSockets(([numbered(7, 0)], 4403), ([numbered(8, 7)], 0))
+    async with served(gateway) as address, watched(address) as (watcher, session):
+        await watcher.until_phase(Phase.REJECTED)
+        assert gateway.calls == [LOGIN, "GET /ws/cluster"]
+        session.reconnect_now()
+        await watcher.until_phase(Phase.LIVE)
+    assert gateway.calls[2:] == [LOGIN, f"GET /ws/cluster?since={BOOT}:7"]
+
+
+# Our own gateway
+
+
+EXPIRED_NS = (TokenLifetimes().life_s + 10) * 1_000_000_000
+QUICK = Limits(status_s=3600, latency_s=3600, uptime_s=3600, sweep_s=0.02)
+
+
+@pytest.fixture
+def clock() -> Clock:
+    return Clock()
+
+
+@pytest.fixture
+async def ours(clock: Clock) -> AsyncIterator[Gateway]:
+    """Sends only events, so that the test knows which messages arrive."""
+    cluster = SimulatedCluster(Simulation(seed=7, nodes=3, is_calm=True), now_ns=clock)
+    accounts = FixedAccounts({Account("admin", AccountRole.ADMIN): PASSWORD})
+    gateway = Gateway({"": cluster}, GatewayOptions(accounts, port=0, limits=QUICK, now_ns=clock))
+    async with gateway.serving():
+        yield gateway
+
+
+async def until(holds: Callable[[], bool]) -> None:
+    """Wait until a condition is true that causes no observation."""
+    async with asyncio.timeout(60):
+        while True:
+            if holds():
+                return
+            await asyncio.sleep(0.005)
+
+
+def place(gateway: Gateway) -> Address:
+    return parse_address(gateway.ports["node1"].url)
+
+
+def has(watcher: SessionWatcher, message_type: str, times: int = 1) -> bool:
+    return [decode(text).type for text in watcher.texts(Kind.FRAME)].count(message_type) >= times
+
+
+async def log_in(gateway: Gateway) -> tuple[str, str]:
+    """Log in, and return the token and its login."""
+    async with aiohttp.ClientSession() as http:
+        body = {"username": "admin", "password": PASSWORD}
+        async with http.post(place(gateway).http_url("/api/auth/login"), json=body) as answer:
+            token: str = (await answer.json())["token"]
+    payload = token.split(".")[1]
+    claims: dict[str, Any] = json.loads(base64.urlsafe_b64decode(payload + "=" * (-len(payload) % 4)))
+    return token, claims["sid"]
+
+
+async def test_simulated_gateway_resends_missed_messages(ours: Gateway) -> None:
+    async with watched(place(ours)) as (watcher, session):
+        await watcher.until(lambda: has(watcher, "pong"))
+        session.disconnect()
+        await until(lambda: not ours.hub.audience("node1"))
+        for value in (1.0, 2.0):
+            ours.hub.publish(NodeEvent("node1", {"load": Metric("gauge", value)}))
+        session.reconnect_now()
+        await watcher.until(lambda: has(watcher, "pong", 2))
+    state, events = folded(watcher)
+    assert [(gap.cause, gap.lost) for gap in state.gaps] == [("disconnected", 0)]
+    types = [event.type for event in events if event.type in {"custom_metrics", "gap"}]
+    assert types == ["custom_metrics", "gap", "custom_metrics"]
+    assert (state.observers["node1"].lost, ours.metrics.resumed) == (0, {"whole": 1})
+
+
+async def test_simulated_gateway_resends_nothing_if_nothing_was_missed(ours: Gateway) -> None:
+    async with watched(place(ours)) as (watcher, _session):
+        await watcher.until(lambda: has(watcher, "pong"))
+        ours.hub.end_all_at("node1", "node1 is stopped")
+        change = await watcher.until_phase(Phase.BACKOFF)
+        assert (change.cause, change.detail) == (Cause.SERVER_CLOSED, "close code 1001: node1 is stopped")
+        await watcher.until(lambda: has(watcher, "pong", 2))
+    state, _ = folded(watcher)
+    assert [(gap.cause, gap.lost) for gap in state.gaps] == [("disconnected", 0)]
+
+
+async def test_simulated_gateway_reports_a_failed_resume(ours: Gateway) -> None:
+    async with watched(place(ours)) as (watcher, session):
+        await watcher.until(lambda: has(watcher, "pong"))
+        session.disconnect()
+        await until(lambda: not ours.hub.audience("node1"))
+        for value in range(QUICK.ring_messages + 1):
+            ours.hub.publish(NodeEvent("node1", {"load": Metric("gauge", value)}))
+        session.reconnect_now()
+        await watcher.until(lambda: has(watcher, "pong", 2))
+    state, events = folded(watcher)
+    assert [(gap.cause, gap.lost) for gap in state.gaps] == [("disconnected", None)]
+    assert [event.body.error for event in events if isinstance(event.body, ServerError)] == [
+        "cannot resume after 2: the messages after it are no longer available"
+    ]
+
+
+async def test_resume_respects_disabled_topics(ours: Gateway) -> None:
+    wanted = ALL_TOPICS - {Topic.CUSTOM_METRICS}
+    async with watched(place(ours)) as (watcher, session):
+        await watcher.until(lambda: has(watcher, "pong"))
+        session.subscribe(wanted)
+        await watcher.until(lambda: subscribe_frame(wanted) in watcher.texts(Kind.SENT))
+        session.disconnect()
+        await until(lambda: not ours.hub.audience("node1"))
+        ours.hub.publish(NodeEvent("node1", {"load": Metric("gauge", 1.0)}))
+        session.reconnect_now()
+        await watcher.until(lambda: has(watcher, "pong", 2))
+        assert has(watcher, "custom_metrics")
+    state, _ = folded(watcher)
+    assert not state.observers["node1"].topics[Topic.CUSTOM_METRICS].requested
+    assert state.gaps[0].topic is Topic.CUSTOM_METRICS
+    assert state.gaps[0].until_ns is None
+
+
+async def test_expired_token_without_login_needs_the_user(ours: Gateway, clock: Clock) -> None:
+    token, _ = await log_in(ours)
+    async with watched(place(ours), credentials=Credentials(token=token)) as (watcher, _session):
+        await watcher.until_phase(Phase.LIVE)
+        clock.now_ns += EXPIRED_NS
+        change = await watcher.until_phase(Phase.REJECTED)
+    assert (change.cause, change.detail) == (Cause.LOGIN_EXPIRED, "close code 4401: token expired")
+
+
+async def test_expired_token_with_login_is_renewed(ours: Gateway, clock: Clock) -> None:
+    async with watched(place(ours)) as (watcher, _session):
+        await watcher.until(lambda: has(watcher, "pong"))
+        clock.now_ns += EXPIRED_NS
+        await watcher.until(lambda: has(watcher, "pong", 2))
+    assert [change.phase for change in watcher.changes[-4:]] == [
+        Phase.AUTHENTICATING, Phase.CONNECTING, Phase.SYNCING, Phase.LIVE,
+    ]  # fmt: skip
+    state, _ = folded(watcher)
+    assert [(gap.cause, gap.lost) for gap in state.gaps] == [("disconnected", 0)]
+
+
+async def test_login_revoked_by_the_gateway_needs_the_user(ours: Gateway) -> None:
+    token, sid = await log_in(ours)
+    async with watched(place(ours), credentials=Credentials(token=token)) as (watcher, _session):
+        await watcher.until_phase(Phase.LIVE)
+        ours.hub.end_logins([sid])
+        change = await watcher.until_phase(Phase.REJECTED)
+    assert (change.cause, change.detail) == (Cause.REVOKED, "close code 4403: token revoked")
+
+
+async def test_dropped_messages_are_a_gap_with_their_number(ours: Gateway) -> None:
+    published, help_text = 5_000, "x" * 4_000
+    async with watched(place(ours)) as (watcher, _session):
+        await watcher.until(lambda: has(watcher, "pong"))
+        # All in one turn of the event loop, so that nothing is read in between.
+        for value in range(published):
+            ours.hub.publish(NodeEvent("node1", {"load": Metric("gauge", value, help_text)}))
+        await watcher.until(lambda: has(watcher, "error"))
+        await watcher.until(lambda: has(watcher, "status", 2))
+    state, events = folded(watcher)
+    came = [event.type for event in events].count("custom_metrics")
+    lost = published - came
+    assert lost > 0
+    assert [(gap.cause, gap.lost) for gap in state.gaps] == [("lost", lost)]
+    assert state.observers["node1"].lost == 1
+
+
+@pytest.mark.parametrize(
+    ("code", "phase", "cause"), [(4403, Phase.REJECTED, Cause.REVOKED), (4408, Phase.BACKOFF, Cause.TOO_SLOW)]
+)
+async def test_received_frames_are_read_after_a_failed_send(code: int, phase: Phase, cause: Cause) -> None:
+    async def hold(_ws: web.WebSocketResponse, request: web.Request) -> None:
+        assert request.transport is not None
+        frames = [text_frame(numbered(seq, seq - 1).encode()) for seq in range(1, 1_001)]
+        request.transport.write(b"".join(frames) + close_frame(code, "so it is"))
+        request.transport.close()
+
+    gateway = SmallGateway()
+    gateway.hold = hold
+    async with served(gateway) as address, watched(address) as (watcher, _session):
+        await watcher.until(lambda: bool(watcher.changes) and watcher.changes[-1].phase in {phase, Phase.BACKOFF})
+        change = watcher.changes[-1]
+    assert len(watcher.texts(Kind.FRAME)) == 1_000
+    assert (change.phase, change.cause, change.detail) == (phase, cause, f"close code {code}: so it is")

@@ -1,0 +1,379 @@
+"""`check` with the stub of the real gateway in each of its modes, with our own gateway, and with a closed port."""
+
+import asyncio
+import base64
+import json
+import re
+import socket
+import ssl
+import time
+from collections.abc import AsyncGenerator, AsyncIterator
+from contextlib import aclosing, asynccontextmanager
+from datetime import UTC, datetime, timedelta
+
+import pytest
+import trustme
+
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.sources.address import parse_address
+from helios_desktop.core.sources.check import CheckResult, CheckStep, Outcome, check
+from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.helios import client
+from helios_gateway.gateway import embedded_gateway
+from helios_gateway.http.rest import AdminRoutes
+from tests.tools.go_gateway.answers import StubResponse, failure, success
+from tests.tools.go_gateway.gateway import RealGateway
+from tests.tools.go_gateway.mode import Mode
+
+ADMIN = Credentials("admin", "admin123")
+STATUS_PATH = "/admin/cluster/status"
+INDEPENDENT = {CheckStep.DIALECT, CheckStep.LIMIT}
+"""These steps require no other step."""
+
+
+async def checked(
+    url: str,
+    credentials: Credentials = ADMIN,
+    *,
+    watch_s: float = 0.3,
+    status_within_s: float = 60.0,
+    tls: ssl.SSLContext | None = None,
+    login_path: str = "",
+    allows_plain_text: bool = False,
+) -> dict[CheckStep, CheckResult]:
+    """Return the results by step. All steps must be there, in order, and contain no secret."""
+    address = parse_address(url)
+    target = ClusterConfig(
+        "Test", (address,), credentials, tls=tls, login_path=login_path, allows_plain_text=allows_plain_text
+    )
+    results = [
+        result
+        async for result in check(
+            target, address, now_ns=time.time_ns, watch_s=watch_s, status_within_s=status_within_s
+        )
+    ]
+    assert [result.step for result in results] == list(CheckStep)
+    assert {result.gateway for result in results} == {address.host_and_port}
+    for result in results:
+        assert result.text.endswith(".")
+        for secret in {credentials.password, credentials.token} - {""}:
+            assert secret not in result.text + result.advice
+        assert result.outcome is not Outcome.SKIPPED or result.took_s == 0
+        assert result.outcome is not Outcome.FAILED or (result.advice and result.cause is not Cause.NONE)
+    return {result.step: result for result in results}
+
+
+def outcomes(results: dict[CheckStep, CheckResult]) -> str:
+    """Return one character per step: `.` ok, `F` failed, `s` skipped, `n` note."""
+    signs = {Outcome.OK: ".", Outcome.FAILED: "F", Outcome.SKIPPED: "s", Outcome.NOTE: "n"}
+    return "".join(signs[result.outcome] for result in results.values())
+
+
+async def checking(
+    gateway: RealGateway, *, watch_s: float = 0.3, status_within_s: float = 60.0
+) -> AsyncGenerator[CheckResult, None]:
+    """Yield the results as they arrive."""
+    address = parse_address(gateway.url)
+    target = ClusterConfig("Test", (address,), ADMIN)
+    results = check(target, address, now_ns=time.time_ns, watch_s=watch_s, status_within_s=status_within_s)
+    async with aclosing(results):
+        async for result in results:
+            yield result
+
+
+@pytest.fixture
+async def gateway() -> AsyncIterator[RealGateway]:
+    async with RealGateway(cadence_s=0.05) as running:
+        yield running
+
+
+async def test_healthy_go_gateway_passes_every_step(gateway: RealGateway) -> None:
+    results = await checked(gateway.url)
+    assert outcomes(results) == ".s.........."
+    assert "127.0.0.1 is open" in results[CheckStep.ADDRESS].text
+    assert "/api/v1/auth/login" in results[CheckStep.LOGIN].text
+    assert "token lifetime unknown, assuming 15m" in results[CheckStep.CREDENTIALS].text
+    assert "node-1: Leader in term 1" in results[CheckStep.STATUS].text
+    assert "Go gateway API" in results[CheckStep.DIALECT].text
+    assert "status 1, status_update" in results[CheckStep.KINDS].text
+    assert results[CheckStep.KINDS].took_s > 0
+    assert results[CheckStep.LIMIT].text == "No request was limited."
+    assert gateway.calls == [
+        f"GET {STATUS_PATH} 401",
+        "POST /api/v1/auth/login 200",
+        f"GET {STATUS_PATH} 200",
+        "GET /ws/cluster 101",
+    ]
+
+
+async def test_own_gateway_is_recognised() -> None:
+    async with embedded_gateway(seed=7, is_calm=True) as own:
+        results = await checked(own.url, Credentials(own.username, own.password))
+    assert outcomes(results) == ".s.........."
+    assert "token (JWT) valid for" in results[CheckStep.CREDENTIALS].text
+    assert "Gateway of Helios Desktop" in results[CheckStep.DIALECT].text
+
+
+async def test_gateway_without_a_status_over_rest_has_no_warnings(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(AdminRoutes, "add_to", lambda *_: None)  # as in front of a real cluster
+    async with embedded_gateway(seed=7, is_calm=True) as own:
+        results = await checked(own.url, Credentials(own.username, own.password))
+    assert outcomes(results) == ".s...s......"
+
+
+async def test_wrong_password_fails_the_credentials_step(gateway: RealGateway) -> None:
+    results = await checked(gateway.url, Credentials("admin", "not-the-password"))
+    assert outcomes(results) == ".s..Fssssss."
+    assert results[CheckStep.CREDENTIALS].cause is Cause.BAD_CREDENTIALS
+    assert "Invalid credentials" in results[CheckStep.CREDENTIALS].text
+    assert "“Credentials” failed" in results[CheckStep.SOCKET].text
+    assert gateway.calls[-1] == "POST /api/v1/auth/login 401"
+
+
+async def test_user_without_admin_role_fails_the_admin_step(gateway: RealGateway) -> None:
+    results = await checked(gateway.url, Credentials("viewer", "viewer123"))
+    assert outcomes(results) == ".s...Fsssss."
+    assert results[CheckStep.ADMIN].cause is Cause.NOT_ADMIN
+
+
+async def test_saved_login_path_is_tried_first(gateway: RealGateway) -> None:
+    results = await checked(gateway.url, login_path="/api/auth/login")
+    assert results[CheckStep.LOGIN].text.startswith("/api/v1/auth/login ")
+    assert [call for call in gateway.calls if "login" in call] == [
+        "POST /api/auth/login 404",
+        "POST /api/v1/auth/login 200",
+    ]
+
+
+async def test_stopped_hub_is_reported_after_the_status_timeout(gateway: RealGateway) -> None:
+    gateway.mode = Mode.HUB_OFF
+    results = await checked(gateway.url, status_within_s=1.0)
+    assert outcomes(results) == ".s.....F.nn."
+    assert results[CheckStep.STATUS].cause is Cause.HUB_NOT_RUNNING
+    assert results[CheckStep.STATUS].took_s >= 1.0
+    assert "Go gateway API" in results[CheckStep.DIALECT].text, "a status over REST shows the protocol"
+
+
+@pytest.mark.parametrize("mode", [Mode.RAFT_OFF, Mode.RAFT_DISABLED])
+async def test_disabled_raft_is_reported_without_waiting_for_the_timeout(mode: Mode) -> None:
+    async with RealGateway(mode=mode) as gateway:
+        results = await checked(gateway.url)
+    assert outcomes(results) == ".s...n.Fs..."
+    assert "Raft is not enabled" in results[CheckStep.ADMIN].text
+    assert results[CheckStep.STATUS].cause is Cause.RAFT_NOT_ENABLED
+    assert results[CheckStep.STATUS].took_s < 60.0
+    assert "pong" in results[CheckStep.KINDS].text
+
+
+@pytest.mark.parametrize(
+    ("status", "signs", "cause"),
+    [
+        (success({"node_id": "node1"}), ".s.....F....", Cause.STATUS_BY_REST),
+        (failure(500, "something else"), ".s...n.Fs...", Cause.NO_STATUS),
+    ],
+)
+async def test_missing_status_has_the_cause_found_over_rest(status: StubResponse, signs: str, cause: Cause) -> None:
+    async with RealGateway(mode=Mode.RAFT_DISABLED) as gateway:
+        gateway.rest[STATUS_PATH] = status
+        results = await checked(gateway.url, status_within_s=1.0)
+    assert outcomes(results) == signs
+    assert results[CheckStep.STATUS].cause is cause
+
+
+async def test_gateway_plugin_that_blocks_websockets_is_reported(gateway: RealGateway) -> None:
+    gateway.mode = Mode.PLUGIN
+    results = await checked(gateway.url)
+    assert outcomes(results) == ".s....Fs.ss."
+    assert results[CheckStep.SOCKET].cause is Cause.SOCKET_BLOCKED
+    assert "http.Hijacker" in results[CheckStep.SOCKET].text
+    assert "skip_paths" in results[CheckStep.SOCKET].advice
+
+
+@pytest.mark.parametrize(
+    ("mode", "detail"),
+    [
+        (Mode.PROXY, "'upgrade' token not found"),
+        (Mode.PROXY_502, "502 Bad Gateway"),
+        (Mode.PROXY_HANGS, "no response in time"),
+    ],
+)
+async def test_proxy_that_blocks_websockets_is_reported(
+    gateway: RealGateway, mode: Mode, detail: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(client, "REQUEST_TIMEOUT_S", 3.0)
+    gateway.mode = mode
+    results = await checked(gateway.url)
+    assert outcomes(results) == ".s....Fs.ss."
+    assert results[CheckStep.SOCKET].cause is Cause.SOCKET_BLOCKED
+    assert "a proxy or firewall" in results[CheckStep.SOCKET].text
+    assert detail in results[CheckStep.SOCKET].text
+    assert "proxy" in results[CheckStep.SOCKET].advice
+
+
+async def test_rate_limit_is_a_warning_and_the_websocket_is_still_tried(gateway: RealGateway) -> None:
+    gateway.rest[STATUS_PATH] = failure(429, "Rate limit exceeded")
+    results = await checked(gateway.url)
+    assert outcomes(results) == ".s...n.....n"
+    assert "429" in results[CheckStep.LIMIT].text
+    assert gateway.calls.count(f"GET {STATUS_PATH} 429") == 1, "there are no extra requests"
+
+
+async def test_given_token_is_used_without_login(gateway: RealGateway) -> None:
+    token = gateway.accounts.make_token("admin")
+    results = await checked(gateway.url, Credentials(token=token))
+    assert outcomes(results) == ".s.s........"
+    assert "Using the given token" in results[CheckStep.CREDENTIALS].text
+    assert not any("login" in call for call in gateway.calls)
+    gateway.accounts.revoke(token)
+    results = await checked(gateway.url, Credentials(token=token))
+    assert outcomes(results) == ".s.s.Fsssss."
+    assert results[CheckStep.ADMIN].cause is Cause.BAD_CREDENTIALS
+
+
+async def test_expired_jwt_is_a_warning(gateway: RealGateway) -> None:
+    claims = base64.urlsafe_b64encode(json.dumps({"exp": time.time() - 3600}).encode()).rstrip(b"=").decode()
+    results = await checked(gateway.url, Credentials(token=f"header.{claims}.signature"))
+    assert results[CheckStep.CREDENTIALS].outcome is Outcome.NOTE
+    assert "expired 1h" in results[CheckStep.CREDENTIALS].text
+    assert results[CheckStep.ADMIN].cause is Cause.BAD_CREDENTIALS
+
+
+async def test_missing_credentials_are_reported(gateway: RealGateway) -> None:
+    results = await checked(gateway.url, Credentials())
+    assert outcomes(results) == ".s.sFssssss."
+    assert "No username or token given" in results[CheckStep.CREDENTIALS].text
+
+
+async def test_clock_skew_is_a_warning(gateway: RealGateway) -> None:
+    address = parse_address(gateway.url)
+    target = ClusterConfig("Test", (address,), ADMIN)
+    late_ns = 95 * 1_000_000_000
+    results = {
+        result.step: result
+        async for result in check(target, address, now_ns=lambda: time.time_ns() + late_ns, watch_s=0.0)
+    }
+    assert results[CheckStep.CLOCK].outcome is Outcome.NOTE
+    assert results[CheckStep.CLOCK].text.startswith("Clock skew -9")
+    assert results[CheckStep.KINDS].outcome is Outcome.SKIPPED
+
+
+async def test_gateway_that_stops_during_the_check_is_reported(gateway: RealGateway) -> None:
+    results = {}
+    async for result in checking(gateway, watch_s=20.0):
+        results[result.step] = result
+        if result.step is CheckStep.CLOCK:
+            stopping = asyncio.create_task(gateway.stop())
+    assert (results[CheckStep.KINDS].outcome, results[CheckStep.KINDS].cause) == (Outcome.NOTE, Cause.SERVER_CLOSED)
+    assert re.search(r"status(_update)? 1", results[CheckStep.KINDS].text), "either may come first"
+    await stopping
+
+
+async def test_websocket_closed_before_the_first_status_is_reported() -> None:
+    async with RealGateway(first_status_s=20.0) as gateway:
+        results = {}
+        async for result in checking(gateway, status_within_s=20.0):
+            results[result.step] = result
+            if result.step is CheckStep.SOCKET:
+                asyncio.get_running_loop().call_soon(gateway.drop)
+    assert (results[CheckStep.STATUS].outcome, results[CheckStep.STATUS].cause) == (Outcome.FAILED, Cause.SERVER_CLOSED)
+
+
+async def test_closing_the_check_closes_its_websocket_safely() -> None:
+    """The stub crashes if a socket is closed before its first message, which fails this test."""
+    async with RealGateway(first_status_s=20.0) as gateway:
+        async with aclosing(checking(gateway)) as results:
+            async for result in results:
+                if result.step is CheckStep.SOCKET:
+                    break
+        await gateway.until(lambda: not gateway.sockets)
+        assert gateway.calls[-1] == "GET /ws/cluster 101"
+
+
+@pytest.mark.parametrize("mode", [Mode.WELL, Mode.HUB_OFF])
+async def test_cancelled_check_leaves_no_connection_open(mode: Mode) -> None:
+    async with RealGateway(mode=mode, first_status_s=0.3) as gateway:
+        await checked(gateway.url, status_within_s=1.0)
+        for calls in range(1, 5):
+            gateway.calls.clear()
+            running = asyncio.create_task(checked(gateway.url, watch_s=20.0))
+            await gateway.until(lambda: len(gateway.calls) == calls)  # noqa: B023 - awaited at once
+            running.cancel()
+            with pytest.raises(asyncio.CancelledError):
+                await running
+            await gateway.until(lambda: not gateway.sockets)
+
+
+async def test_connection_refused_skips_the_other_steps() -> None:
+    with socket.socket() as unused:
+        unused.bind(("127.0.0.1", 0))
+        results = await checked(f"127.0.0.1:{unused.getsockname()[1]}")
+    assert outcomes(results) == "Fsssssssssss"
+    assert results[CheckStep.ADDRESS].cause is Cause.REFUSED
+    assert all(
+        "“Address” failed" in results[step].text for step in CheckStep if step not in {CheckStep.ADDRESS, *INDEPENDENT}
+    )
+
+
+async def test_unknown_host_is_reported() -> None:
+    results = await checked("http://no-such-host.invalid:80", allows_plain_text=True)
+    assert results[CheckStep.ADDRESS].cause is Cause.UNKNOWN_HOST
+
+
+async def test_password_is_not_sent_unencrypted(monkeypatch: pytest.MonkeyPatch, gateway: RealGateway) -> None:
+    monkeypatch.setattr("helios_desktop.core.sources.address.Address.is_loopback", False)
+    results = await checked(gateway.url)
+    assert outcomes(results) == ".s.Fsssssss."
+    assert results[CheckStep.LOGIN].cause is Cause.PLAIN_TEXT
+    assert gateway.calls == [f"GET {STATUS_PATH} 401"]
+
+
+@asynccontextmanager
+async def encrypted(*, days: int = 365) -> AsyncIterator[tuple[RealGateway, ssl.SSLContext]]:
+    """Yield a gateway with TLS, and a context that trusts its certificate."""
+    authority = trustme.CA()
+    serving, trusting = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), ssl.create_default_context()
+    expires = datetime.now(UTC) + timedelta(days=days, hours=1)
+    authority.issue_cert("127.0.0.1", common_name="gw-7", not_after=expires).configure_cert(serving)
+    authority.configure_trust(trusting)
+    async with RealGateway(tls=serving, cadence_s=0.05) as gateway:
+        yield gateway, trusting
+
+
+async def test_tls_step_describes_the_certificate() -> None:
+    async with encrypted() as (gateway, trusting):
+        results = await checked(gateway.url, tls=trusting)
+    assert outcomes(results) == "............"
+    text = results[CheckStep.TLS].text
+    assert "TLSv1.3 with a trusted certificate: gw-7, issued by " in text
+    assert "valid for 365 days" in text
+
+
+async def test_certificate_that_expires_soon_is_a_warning() -> None:
+    async with encrypted(days=3) as (gateway, trusting):
+        results = await checked(gateway.url, tls=trusting)
+    assert outcomes(results) == ".n.........."
+    assert "valid for 3 days" in results[CheckStep.TLS].text
+    assert "Renew" in results[CheckStep.TLS].advice
+
+
+async def test_certificate_of_unknown_authority_is_not_trusted() -> None:
+    async with encrypted() as (gateway, _trusting), encrypted() as (_other, trusting_another):
+        results = await checked(gateway.url, tls=trusting_another)
+        assert outcomes(results) == ".Fssssssssss"
+        assert results[CheckStep.TLS].cause is Cause.TLS
+        assert "certificate not trusted" in results[CheckStep.TLS].text
+        assert gateway.calls == []
+
+
+async def test_https_to_a_plain_http_port_fails_the_tls_step(gateway: RealGateway) -> None:
+    results = await checked(gateway.url.replace("http", "https"))
+    assert outcomes(results) == ".Fssssssssss"
+    assert "does not use TLS" in results[CheckStep.TLS].text
+
+
+async def test_http_to_a_tls_port_fails_the_http_step() -> None:
+    async with encrypted() as (gateway, _trusting):
+        results = await checked(gateway.url.replace("https", "http"))
+    assert outcomes(results) == ".sFsssssssss"
+    assert "https://" in results[CheckStep.HTTP].advice

@@ -1,0 +1,220 @@
+"""Real responses with odd values in them pass the session, the reader, the fold, the health and a checkpoint."""
+
+import json
+from collections.abc import Iterable, Iterator
+from itertools import count
+from typing import Any, Final
+from unittest.mock import patch
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from helios_desktop.core.cluster import checkpoint
+from helios_desktop.core.cluster.checkpoint import restore, store
+from helios_desktop.core.cluster.health import assess
+from helios_desktop.core.cluster.projection import blank_projection
+from helios_desktop.core.cluster.series import book_of, new_samples
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.event import summary
+from helios_desktop.core.model.messages import LAST_TIME_S, Certificate
+from helios_desktop.core.model.observation import Kind, Observation, tick
+from helios_desktop.core.model.timestamps import NS, format_timestamp
+from helios_desktop.core.monitor.clock import shifted
+from helios_desktop.core.sources.address import Address, parse_address
+from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.etcd import session as etcd_session
+from helios_desktop.core.sources.etcd.client import EtcdClient, Request
+from helios_desktop.core.sources.etcd.reader import CERTIFICATE, READERS
+from helios_gateway.recorder.overview import Overview
+from tests.core.cluster.test_checkpoint import CAPTURES, seen, without_completed
+from tests.core.sources.etcd.captures import START_NS
+from tests.examples import examples
+
+_DEEP: Final = "deep JSON"
+ODD_VALUES: Final[tuple[Any, ...]] = (
+    *("", " ", "-1", "1.5", "²", "٣", "1_0", "1\n", "a\r\nb", "\0", "\ud800", "x" * 1_001, _DEEP),
+    *("0", "2", str(2**63 - 1), str(2**63), str(2**64 - 1), "9" * 5_000, "alarm:" + "X" * 2_000),
+    *("http://[127.0.0.1]:1", "http://[", "http://a:99999", "http://a\u2100b", "unix://a:0", "http://" + "a" * 2_000),
+    *("9999-12-31T23:59:59Z", "0001-01-02T00:00:00Z", "2562047h", "999999h", "memberID:2 alarm:NOSPACE"),
+    *(0, -1, 2**63 - 1, -(2**63 - 1), 2**64, 10**400, 1.7e308, -1.7e308, 5e-324, None, True, [], {}),
+)
+ETCD: Final[dict[Request, Any]] = {
+    Request.STATUS: {
+        "header": {"member_id": "1", "cluster_id": "9", "revision": "3"},
+        "leader": "1",
+        "raftTerm": "2",
+        "raftIndex": "5",
+        "raftAppliedIndex": "5",
+        "dbSize": "9",
+        "errors": ["x"],
+    },
+    Request.MEMBER_LIST: {
+        "header": {"member_id": "1"},
+        "members": [
+            {"ID": str(n), "name": f"n{n}", "clientURLs": [f"http://127.0.0.1:{n}"], "peerURLs": ["http://a:1"]}
+            for n in (1, 2)
+        ],
+    },
+    Request.LOGIN: {"token": "abc.1"},
+}
+_BUCKET: Final = 'etcd_disk_wal_fsync_duration_seconds_bucket{{le="{}"}}'
+_LIMITS: Final = ("0.001", "0.256", "+Inf", "0", ".", "1.2.3", "9" * 400)
+_GAUGES: Final = ("etcd_server_quota_backend_bytes", "etcd_mvcc_db_total_size_in_bytes", "etcd_disk_defrag_inflight")
+metrics = st.dictionaries(
+    st.sampled_from([*map(_BUCKET.format, _LIMITS), *_GAUGES]),
+    st.sampled_from(["0", "1", "7", "1000", "9e18", "5e-324", "NaN", "-1", "٣"]),
+    max_size=4,
+).map(lambda values: "\n".join(f"{name} {value}" for name, value in values.items()))
+
+
+def places(value: Any) -> Iterator[tuple[Any, Any]]:
+    """Yield each container in a JSON value with each of its keys."""
+    for key in value if isinstance(value, dict) else range(len(value)) if isinstance(value, list) else ():
+        yield value, key
+        yield from places(value[key])
+
+
+@st.composite
+def odd(draw: st.DrawFn, text: str) -> str:
+    """Return the JSON text with up to two values replaced."""
+    value = json.loads(text)
+    for container, key in draw(st.lists(st.sampled_from(list(places(value))), max_size=2)):
+        container[key] = draw(st.sampled_from(ODD_VALUES))
+    return json.dumps(value).replace(f'"{_DEEP}"', "[" * 20_000 + "]" * 20_000)
+
+
+def check(observations: Iterable[Observation]) -> ClusterState:
+    """Assert that everything that follows from the observations can be shown and restored. Return the state."""
+    projection, overview = blank_projection(START_NS), Overview("orders", "")
+    for observation in observations:
+        events = projection.apply(observation).events
+        overview.add(events)
+        assert all(summary(event) is not None for event in events)
+        assert assess(projection.state).text
+    projection.apply(tick(projection.state.now_ns + NS))
+    state = projection.state
+    json.dumps(overview.describe(state, state.now_ns), allow_nan=False)
+    assert restore(store(state)) == without_completed(state)
+    book_of([new_samples(projection.series, {})])
+    return state
+
+
+async def observe(rounds: list[dict[Request, tuple[int, str]]]) -> tuple[list[Observation], dict[str, Address]]:
+    """Return what a session observes of a member with these responses, and the addresses that it finds."""
+    observations: list[Observation] = []
+    members: dict[str, Address] = {}
+    clock, waiting = count(START_NS, NS), list(rounds)
+
+    async def send(client: EtcdClient, request: Request, *_others: object, **_options: object) -> tuple[int, str]:
+        assert client._token.isprintable()
+        return waiting[0][request] if client._token or request is Request.LOGIN else (401, "user name is empty")
+
+    async def next_round() -> None:
+        del waiting[0]
+        if not waiting:
+            session.stop()
+
+    session = etcd_session.EtcdSession(
+        "127.0.0.1:1",
+        parse_address("etcd://127.0.0.1:1"),
+        Credentials("root", "secret"),
+        on_observation=observations.append,
+        on_members=members.update,
+        now_ns=lambda: next(clock),
+        tls=None,
+    )
+    with (
+        patch.object(EtcdClient, "_send", send),
+        patch.object(session, "_sleep", next_round),
+        patch.object(etcd_session, "CONFIRM_AFTER_S", 0),
+    ):
+        await session.run()
+    return observations[:-1], members  # without the disconnect
+
+
+USUAL: Final = {request: (200, json.dumps(body)) for request, body in ETCD.items()} | {Request.METRICS: (200, "")}
+responses = st.fixed_dictionaries(
+    {request: st.tuples(st.sampled_from([200] * 9 + [500]), odd(USUAL[request][1])) for request in ETCD}
+    | {Request.METRICS: st.tuples(st.just(200), metrics)}
+)
+
+
+@examples(50)
+@given(st.lists(responses, min_size=1, max_size=5), st.booleans())
+async def test_odd_responses_of_etcd_raise_no_exception(
+    rounds: list[dict[Request, tuple[int, str]]], has_worked: bool
+) -> None:
+    observations, _members = await observe([USUAL] * has_worked + rounds)
+    check(observations)
+
+
+async def test_each_odd_value_in_each_place_of_a_member_list_or_status_is_harmless() -> None:
+    (*usual, _status), _members = await observe([USUAL])
+    for request in (Request.STATUS, Request.MEMBER_LIST):
+        body = json.loads(USUAL[request][1])
+        for container, key in list(places(body)):
+            before = container[key]
+            for container[key] in ODD_VALUES:
+                texts = USUAL | {request: (200, json.dumps(body))}
+                check([*usual, *(rest(one.value[0], texts[one][1]) for one in (Request.MEMBER_LIST, Request.STATUS))])
+            container[key] = before
+
+
+def rest(source: str, text: str) -> Observation:
+    return Observation("127.0.0.1:1", 1, START_NS + 20 * NS, Kind.REST, text, source, 200)
+
+
+async def test_ipv4_address_in_brackets_is_watched() -> None:
+    listed = USUAL[Request.MEMBER_LIST][1].replace("127.0.0.1:2", "[127.0.0.1]:2")
+    observations, members = await observe([USUAL | {Request.MEMBER_LIST: (200, listed)}] * 2)
+    assert check(observations).nodes["n2"].address == members["n2"].name == "127.0.0.1:2"
+
+
+@pytest.mark.parametrize("source", READERS)
+async def test_reader_accepts_any_text(source: str) -> None:
+    usual, _members = await observe([USUAL])
+    for value in ODD_VALUES:
+        hashes = ({"hash": value}, {"hash": 1, "compact_revision": value}, {"hash": 1, "header": {"revision": value}})
+        for body in (value, *({"response": one, "revision": int("header" not in one)} for one in hashes)):
+            check([*usual, rest(source, json.dumps(body).strip('"'))])
+
+
+async def test_certificate_that_is_valid_until_9999_survives_a_checkpoint_and_a_clock_change() -> None:
+    usual, _members = await observe([USUAL])
+    state = restore(store(shifted(check([*usual, rest(CERTIFICATE, str(LAST_TIME_S))]), 3_600 * NS)))
+    certificate = state.observers["127.0.0.1:1"].report.certificate
+    assert certificate is not None
+    assert certificate.value == Certificate(LAST_TIME_S)
+    assert format_timestamp(LAST_TIME_S * NS, 0) == "9999-12-31T23:59:59Z"
+
+
+async def test_state_with_huge_responses_is_restored(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(checkpoint, "MAX_STATE_BYTES", 1_000_000)
+    observations, _members = await observe([USUAL | {Request.STATUS: (200, USUAL[Request.STATUS][1] + " " * 10**6)}])
+    projection = blank_projection(START_NS)
+    projection.apply_all(observations)
+    assert restore(store(projection.state)).leader == "n1"
+
+
+HELIOS: Final = [list(seen(capture))[:20] for capture in CAPTURES]
+
+
+@examples(40)
+@given(st.sampled_from(HELIOS), st.data())
+def test_odd_frames_of_helios_raise_no_exception(capture: list[Observation], data: st.DataObject) -> None:
+    check(
+        Observation(one.observer, one.epoch, one.received_ns, one.kind, data.draw(odd(one.text)))
+        if one.kind is Kind.FRAME
+        else one
+        for one in capture
+    )
+
+
+def test_gateway_with_a_wrong_clock_and_a_huge_uptime_survives_a_checkpoint() -> None:
+    uptime = {"type": "uptime", "data": {"node_id": "n1", "current_uptime": "2562047h"}}
+    status = {"type": "status", "data": {"node_id": "n1", "state": "Leader", "term": 1, "peers": []}}
+    pong = {"type": "pong", "timestamp": "9999-01-01T00:00:00Z"}
+    ping = Observation("n1", 1, START_NS, Kind.SENT, '{"type":"ping"}')
+    frames = (Observation("n1", 1, START_NS + 1, Kind.FRAME, json.dumps(one)) for one in (status, uptime, pong))
+    assert (check([ping, *frames]).observers["n1"].clock_offset_ns or 0) > 2**64

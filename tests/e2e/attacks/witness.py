@@ -1,0 +1,174 @@
+"""The other clients: they notice whatever an attack does to those who did nothing."""
+
+import asyncio
+import http.client
+import itertools
+import json
+import threading
+import time
+from collections.abc import AsyncIterator, Iterator
+from contextlib import asynccontextmanager, contextmanager, suppress
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+import websockets
+
+from tests.e2e.attacks.process import GatewayProcess, running
+from tests.e2e.attacks.wire import connected
+
+ASK_EVERY_S = 0.25
+CADENCE_S = 1.0
+"""Of `latency`."""
+PROBE_EVERY_S = 0.01
+NOISE_S = 0.2
+"""Of processor time. The system counts it in steps of 0.01 s, and a response may be read late."""
+AT_ONCE = 50
+
+
+@dataclass
+class Witness:
+    """What it got, with the time of each."""
+
+    messages: list[dict[str, Any]] = field(default_factory=list)
+    came_at: list[float] = field(default_factory=list)
+    ponged_at: list[float] = field(default_factory=list)
+    pongs: asyncio.Queue[None] = field(default_factory=asyncio.Queue)
+
+    async def listen(self, socket: websockets.ClientConnection) -> None:
+        """Keep all that comes."""
+        async for frame in socket:
+            message = json.loads(frame)
+            self.messages.append(message)
+            self.came_at.append(time.monotonic())
+            if message["type"] == "pong":
+                self.ponged_at.append(time.monotonic())
+                self.pongs.put_nowait(None)
+
+    async def ask(self, socket: websockets.ClientConnection) -> None:
+        """Send a ping again and again; each pong must come."""
+        while True:
+            await self.ask_once(socket)
+            await asyncio.sleep(ASK_EVERY_S)
+
+    async def ask_once(self, socket: websockets.ClientConnection) -> None:
+        """Send one ping, and see its pong."""
+        await socket.send('{"type":"ping"}')
+        async with asyncio.timeout(30):
+            await self.pongs.get()
+
+    def check(self) -> None:
+        """Nothing is missing and the cadence went on."""
+        for before, after in zip(self.messages, self.messages[1:], strict=False):
+            assert after["prev"] == before["seq"], f"the witness missed what was between {before} and {after}"
+        beats = [at for at, result in zip(self.came_at, self.messages, strict=True) if result["type"] == "latency"]
+        # On a busy machine, both come late.
+        longest = _longest_pause(beats)
+        assert longest < 2 * CADENCE_S + 3 * _longest_pause(self.ponged_at), f"no `latency` for {longest:.1f} s"
+
+
+def _longest_pause(times: list[float]) -> float:
+    return max((after - before for before, after in itertools.pairwise(times)), default=0.0)
+
+
+@asynccontextmanager
+async def witnessing(gateway: GatewayProcess) -> AsyncIterator[Witness]:
+    """Connect it, let the attack happen, and judge at the end."""
+    witness = Witness()
+    headers = {"Authorization": f"Bearer {gateway.token}"}
+    url = f"ws://127.0.0.1:{gateway.port}/ws/cluster"
+    async with websockets.connect(url, additional_headers=headers, compression=None) as socket:
+        listening = asyncio.create_task(witness.listen(socket))
+        asking = asyncio.create_task(witness.ask(socket))
+        try:
+            yield witness
+            assert not asking.done() or asking.exception() is None, asking.exception()
+            asking.cancel()
+            await asyncio.wait([asking])
+            while not witness.pongs.empty():
+                witness.pongs.get_nowait()
+            assert not listening.done(), "the witness's own connection ended"
+            async with asyncio.timeout(30):
+                await _last_word(witness, socket)
+        finally:
+            for task in (asking, listening):
+                task.cancel()
+            await asyncio.wait([asking, listening])
+    witness.check()
+
+
+async def _last_word(witness: Witness, socket: websockets.ClientConnection) -> None:
+    """Whatever was sent before its pong must have come before it."""
+    asked = sum(message["type"] == "pong" for message in witness.messages)
+    await socket.send('{"type":"ping"}')
+    while sum(message["type"] == "pong" for message in witness.messages) <= asked:
+        await witness.pongs.get()
+
+
+@asynccontextmanager
+async def comparing(gateway: GatewayProcess) -> AsyncIterator[None]:
+    """Measure how long another client waits during an attack, and repeat the attack with harmless bytes."""
+    gateway.sent.clear()
+    with _waits(gateway) as attacked:
+        yield
+    sizes = gateway.sent[:]
+    with _waits(gateway) as compared:
+        await _send_harmless(gateway, sizes)
+    limit_s = 3 * max(compared) + NOISE_S
+    assert max(attacked) <= limit_s, (
+        f"another client waited for {max(attacked):.2f} s of the gateway's processor time, "
+        f"and for {max(compared):.2f} s while the same number of harmless bytes came"
+    )
+
+
+@asynccontextmanager
+async def attacked(errors: Path, **environment: str) -> AsyncIterator[GatewayProcess]:
+    """Start a gateway for one attack, and measure the waits of another client."""
+    with running(errors, **environment) as gateway:
+        async with comparing(gateway):
+            yield gateway
+
+
+@contextmanager
+def _waits(gateway: GatewayProcess) -> Iterator[list[float]]:
+    """Give the processor time that the gateway used during each request of another client, in seconds.
+
+    Other load on the machine makes a client wait too, but does not count here. The client has a thread of its own,
+    because the attack keeps the event loop busy.
+    """
+    waits: list[float] = []
+    is_over = threading.Event()
+
+    def probe() -> None:
+        client = http.client.HTTPConnection("127.0.0.1", gateway.port, timeout=60)
+        is_last = False
+        while not is_last:
+            # The last one starts after the attack, and waits for what is left of it.
+            is_last = is_over.wait(PROBE_EVERY_S)
+            before_s = gateway.cpu_s()
+            client.request("GET", "/healthz")
+            client.getresponse().read()
+            waits.append(gateway.cpu_s() - before_s)
+        client.close()
+
+    thread = threading.Thread(target=probe)
+    thread.start()
+    try:
+        yield waits
+    finally:
+        is_over.set()
+        thread.join()
+
+
+async def _send_harmless(gateway: GatewayProcess, sizes: list[int]) -> None:
+    """Send as many bytes over as many connections, but only zeros that are not parsed."""
+    at_once = asyncio.Semaphore(AT_ONCE)
+
+    async def send(size: int) -> None:
+        async with at_once, connected(gateway) as wire:
+            head = f"POST /healthz HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nContent-Length: {size}\r\n\r\n"
+            wire.send(head.encode() + bytes(size))
+            with suppress(ConnectionError):
+                await wire.reader.read()
+
+    await asyncio.gather(*map(send, sizes))

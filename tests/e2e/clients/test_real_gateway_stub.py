@@ -1,0 +1,102 @@
+"""The stub responds like the real gateway (`fixtures/captures`; wire.md §1, §2, §5)."""
+
+import json
+from collections.abc import AsyncIterator
+from pathlib import Path
+from typing import Any
+
+import aiohttp
+import pytest
+
+from tests.tools.go_gateway.gateway import RealGateway
+
+UPGRADE = {
+    "Connection": "Upgrade",
+    "Upgrade": "websocket",
+    "Sec-WebSocket-Version": "13",
+    "Sec-WebSocket-Key": "dGhlIHNhbXBsZSBub25jZQ==",
+}
+UNKNOWN_TOKEN = "0" * 64
+
+
+def loaded(path: Path) -> Any:
+    return json.loads(path.read_text())
+
+
+@pytest.fixture
+async def gateway() -> AsyncIterator[RealGateway]:
+    async with RealGateway() as running:
+        yield running
+
+
+async def ask(gateway: RealGateway, method: str, path: str, token: str = "", body: str = "") -> tuple[int, str, str]:
+    """Return status, content type and body."""
+    headers = (UPGRADE if path.startswith("/ws/") else {}) | ({"Authorization": token} if token else {})
+    async with (
+        aiohttp.ClientSession(gateway.url) as http,
+        http.request(method, path, headers=headers, data=body or None) as response,
+    ):
+        return response.status, response.headers.get("Content-Type", ""), await response.text()
+
+
+async def test_handshake_failures_match_the_captures(gateway: RealGateway, captures: Path) -> None:
+    good, of_viewer = gateway.accounts.make_token("admin"), gateway.accounts.make_token("viewer")
+    foreign = RealGateway().accounts.make_token("admin")
+    there = {entry["case"]: entry for entry in loaded(captures / "handshake_failures.json")}
+    for case, query, token in (
+        ("no_token", "", ""),
+        ("bad_token_query", f"?token={UNKNOWN_TOKEN}", ""),
+        ("bad_token_header", "", f"Bearer {UNKNOWN_TOKEN}"),
+        ("token_from_other_node", f"?token={foreign}", ""),
+        ("readonly_role", f"?token={of_viewer}", ""),
+        ("bad_query_good_header", f"?token={UNKNOWN_TOKEN}", f"Bearer {good}"),
+        ("lowercase_bearer", "", f"bearer {good}"),
+    ):
+        status, _, body = await ask(gateway, "GET", f"/ws/cluster{query}", token)
+        assert (status, body) == (int(there[case]["status_line"].split()[1]), there[case]["body"]), case
+
+
+async def test_login_responses_match_the_captures(gateway: RealGateway, captures: Path) -> None:
+    there = loaded(captures / "rest_auth.json")
+    login = "/api/v1/auth/login"
+    for case, method, path, body in (
+        ("login ok", "POST", login, '{"username":"admin","password":"admin123"}'),
+        ("login bad password", "POST", login, '{"username":"admin","password":"nope"}'),
+        ("login no user", "POST", login, '{"username":"nobody","password":"nope"}'),
+        ("login invalid json", "POST", login, "{not json"),
+        ("login GET", "GET", login, ""),
+        ("POST /api/auth/login (path of examples/websocket)", "POST", "/api/auth/login", "{}"),
+    ):
+        status, _, text = await ask(gateway, method, path, body=body)
+        assert status == there[case]["status"], case
+        if status == 200:
+            lengths = {key: len(value) for key, value in json.loads(text).items()}
+            assert lengths == {key: len(value) for key, value in there[case]["body"].items()}
+        else:
+            assert text == there[case]["body"], case
+
+
+@pytest.mark.parametrize("name", ["rest_leader.json", "rest_follower.json"])
+async def test_rest_responses_match_the_captures(gateway: RealGateway, captures: Path, name: str) -> None:
+    gateway.script_rest(captures / name)
+    admin, viewer = (gateway.accounts.make_token(user) for user in ("admin", "viewer"))
+    for call, there in loaded(captures / name).items():
+        path, token = {
+            "status without auth": ("/admin/cluster/status", ""),
+            "status bad token": ("/admin/cluster/status", UNKNOWN_TOKEN),
+            "status as readonly": ("/admin/cluster/status", viewer),
+        }.get(call, (call, admin))
+        status, content_type, text = await ask(gateway, "GET", path, token)
+        assert (status, content_type) == (there["status"], there["content_type"]), call
+        assert text == there["body"] if isinstance(there["body"], str) else json.loads(text) == there["body"], call
+
+
+async def test_stub_crashes_if_a_client_disconnects_before_the_first_message() -> None:
+    gateway = RealGateway(first_status_s=60.0)
+    await gateway.start()
+    headers = {"Authorization": gateway.accounts.make_token("admin")}
+    async with aiohttp.ClientSession(gateway.url) as http, http.ws_connect("/ws/cluster", headers=headers):
+        pass
+    await gateway.until(lambda: not gateway.is_running)
+    with pytest.raises(AssertionError, match="before the first message"):
+        await gateway.__aexit__(None, None, None)

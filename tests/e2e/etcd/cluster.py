@@ -1,0 +1,382 @@
+"""A real etcd cluster on loopback, in which tests cause faults."""
+
+import asyncio
+import base64
+import json
+import os
+import random
+import shutil
+import signal
+import socket
+import ssl
+import subprocess
+import time
+from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from types import MappingProxyType
+from typing import IO, Any, Final
+
+import aiohttp
+
+from helios_desktop.core.model.timestamps import format_timestamp
+from tests.e2e.etcd.logs import LoggedTruth, parse_logs
+from tests.e2e.etcd.network import PeerNetwork
+
+ETCD: Final = shutil.which("etcd", path=os.environ.get("HELIOS_ETCD") or None) or ""
+"""The path of the program, from the folder `HELIOS_ETCD` or from PATH; empty if there is none."""
+
+_FIRST_PORT: Final = 10_000 + 1_000 * int(os.environ.get("PYTEST_XDIST_WORKER", "gw0")[2:])
+_ports: Final = iter(random.SystemRandom().sample(range(_FIRST_PORT, _FIRST_PORT + 1_000), 1_000))
+"""Each is used once, and only by this process. They are below those that systems give to outgoing connections, which
+could take that of a stopped member.
+"""
+_ENVIRONMENT: Final = {name: value for name, value in os.environ.items() if not name.startswith("ETCD_")}
+_EMPTY: Final[Mapping[str, Any]] = MappingProxyType({})
+
+
+class EtcdError(Exception):
+    """A member refused a request. The text is its own."""
+
+
+async def until(holds: Callable[[], bool | Awaitable[bool]]) -> None:
+    """Wait until the condition holds. Only the time limit of the test ends that."""
+    while True:
+        result = holds()
+        if result if isinstance(result, bool) else await result:
+            return
+        await asyncio.sleep(0.05)
+
+
+def free_port() -> int:
+    """Return a port that no process uses."""
+    for port in _ports:
+        with socket.socket() as probe:
+            try:
+                probe.bind(("127.0.0.1", port))
+            except OSError:
+                continue
+            return port
+    raise OSError("all ports are used")
+
+
+@dataclass(frozen=True)
+class Certificates:
+    """Paths of PEM files: the CA, the certificate of the members, and that of a client."""
+
+    ca: Path
+    server: Path
+    server_key: Path
+    client: Path
+    client_key: Path
+
+
+@dataclass
+class EtcdMember:
+    """One etcd process. Its log contains all its starts, and the signals that the test sent."""
+
+    name: str
+    folder: Path
+    certificates: Certificates | None = None
+    options: Sequence[str] = ()
+    port: int = field(default_factory=free_port)
+    peer_port: int = field(default_factory=free_port)
+    """The port of the proxy, which forwards to `own_peer_port` (see `PeerNetwork`)."""
+    own_peer_port: int = field(default_factory=free_port)
+    _process: subprocess.Popen[bytes] | None = None
+    _strace: subprocess.Popen[str] | None = None
+    _is_frozen: bool = False
+
+    @property
+    def url(self) -> str:
+        """The address for clients."""
+        return f"{'https' if self.certificates else 'http'}://127.0.0.1:{self.port}"
+
+    @property
+    def peer_url(self) -> str:
+        """The address for the other members."""
+        return f"http://127.0.0.1:{self.peer_port}"
+
+    @property
+    def log(self) -> Path:
+        """The file with the lines that the member wrote, in JSON."""
+        return self.folder / f"{self.name}.log"
+
+    @property
+    def is_running(self) -> bool:
+        """Whether the process exists. A frozen one does."""
+        return self._process is not None and self._process.poll() is None
+
+    def start(self, cluster: str, state: str = "existing") -> None:
+        """Start the process. `cluster` lists the members, as etcd's option `--initial-cluster` does."""
+        command = [ETCD, f"--name={self.name}", f"--data-dir={self._data}", *self.options]
+        command += [f"--listen-client-urls={self.url}", f"--advertise-client-urls={self.url}"]
+        command += [f"--listen-peer-urls=http://127.0.0.1:{self.own_peer_port}"]
+        command.append(f"--initial-advertise-peer-urls={self.peer_url}")
+        command += [f"--initial-cluster={cluster}", f"--initial-cluster-state={state}", "--log-outputs=stderr"]
+        # With this check, members can only be added once all have been connected for five seconds.
+        command.append("--strict-reconfig-check=false")
+        if self.certificates:
+            command += [f"--cert-file={self.certificates.server}", f"--key-file={self.certificates.server_key}"]
+            command += [f"--trusted-ca-file={self.certificates.ca}", "--client-cert-auth"]
+        with self._open_log() as log:
+            self._process = subprocess.Popen(command, env=_ENVIRONMENT, stdout=log, stderr=log)
+
+    def kill(self) -> None:
+        """End the process without a warning."""
+        self._send(signal.SIGKILL)
+        if self._process is not None:
+            self._process.wait()
+        self.repair()
+
+    def freeze(self) -> None:
+        """Stop the process from running until `repair`."""
+        self._send(signal.SIGSTOP)
+        self._is_frozen = True
+
+    async def slow_disk(self, delay_s: float) -> None:
+        """Delay each write of the log until `repair`. Raises `OSError` if strace is missing or not permitted."""
+        strace = self._strace = self._inject(f"fdatasync:delay_exit={delay_s * 1_000_000:.0f}")
+        await until(lambda: self._is_traced_by(strace) or strace.poll() is not None)
+        if strace.poll() is not None:
+            raise OSError(strace.communicate()[1].strip())
+
+    def repair(self) -> None:
+        """End `freeze` and `slow_disk`."""
+        if self._is_frozen:
+            self._send(signal.SIGCONT)
+            self._is_frozen = False
+        if self._strace is not None:
+            self._strace.terminate()
+            self._strace.communicate()
+            self._strace = None
+
+    def erase_disk(self) -> None:
+        """Delete the data of a member that does not run."""
+        shutil.rmtree(self._data)
+
+    def _inject(self, fault: str) -> subprocess.Popen[str]:
+        command = ["strace", "-f", "-qq", "-o/dev/null", "--trace=fdatasync", f"--inject={fault}"]
+        return subprocess.Popen([*command, f"--attach={self._pid}"], stderr=subprocess.PIPE, text=True)
+
+    def _is_traced_by(self, strace: subprocess.Popen[str]) -> bool:
+        return f"TracerPid:\t{strace.pid}\n" in Path(f"/proc/{self._pid}/status").read_text()
+
+    @property
+    def _pid(self) -> int:
+        return 0 if self._process is None else self._process.pid
+
+    @property
+    def _data(self) -> Path:
+        return self.folder / f"{self.name}.etcd"
+
+    def _open_log(self) -> IO[bytes]:
+        return self.log.open("ab", buffering=0)
+
+    def _send(self, number: signal.Signals) -> None:
+        if self._process is None or not self.is_running:
+            return
+        # The process cannot log these signals itself.
+        with self._open_log() as log:
+            entry = {"ts": format_timestamp(time.time_ns(), 6), "msg": "signal sent by the test", "signal": number.name}
+            log.write(json.dumps(entry).encode() + b"\n")
+        self._process.send_signal(number)
+
+
+class Cluster:
+    """The members by name, and what a test does to them. Start it with `start`, and end it with `close`.
+
+    token: what requests must contain once users are enabled
+    """
+
+    def __init__(
+        self, folder: Path, size: int = 3, *, certificates: Certificates | None = None, options: Sequence[str] = ()
+    ) -> None:
+        self.token = ""
+        self._ssl: ssl.SSLContext | bool = True
+        if certificates:
+            self._ssl = ssl.create_default_context(cafile=certificates.ca)
+            self._ssl.load_cert_chain(certificates.client, certificates.client_key)
+        self._folder = folder
+        self._network = PeerNetwork()
+        self.members: dict[str, EtcdMember] = {}
+        for number in range(1, size + 1):
+            member = EtcdMember(f"n{number}", folder, certificates, options)
+            self.members[member.name] = member
+
+    async def start(self) -> None:
+        """Start all members, and wait until they have a leader."""
+        for member in self.members.values():
+            await self._network.add(member.peer_port, member.own_peer_port)
+            member.start(self._initial_cluster, "new")
+        await self.wait_for_leader()
+
+    async def close(self) -> None:
+        """End all processes."""
+        for member in self.members.values():
+            member.kill()
+        await self._network.close()
+
+    async def repair(self) -> None:
+        """End all faults, start the members that do not run, and wait until all have a leader."""
+        self._network.repair()
+        for member in self.members.values():
+            member.repair()
+
+        async def is_repaired() -> bool:
+            for member in self.members.values():
+                if not member.is_running:
+                    self.restart(member)
+            statuses = await asyncio.gather(*map(self.status, self.members.values()))
+            return all(status is not None and "leader" in status for status in statuses)
+
+        await until(is_repaired)
+
+    def delay_sent(self, member: EtcdMember, delay_s: float) -> None:
+        """Delay what a member sends to the others, or drop it if the delay is `DROPPED`, until `repair`."""
+        self._network.delay([member.peer_port], self._peer_ports(member), delay_s)
+
+    def delay_received(self, member: EtcdMember, delay_s: float) -> None:
+        """Delay what a member receives from the others, or drop it if the delay is `DROPPED`, until `repair`."""
+        self._network.delay(self._peer_ports(member), [member.peer_port], delay_s)
+
+    def restart(self, member: EtcdMember) -> None:
+        """Start a member again, with the data that it has."""
+        member.start(self._initial_cluster)
+
+    async def call(self, path: str, body: Mapping[str, Any] = _EMPTY, member: EtcdMember | None = None) -> Any:
+        """Send a request of etcd's JSON API to a member, by default to a voter that has a leader; return the answer.
+
+        Raises `EtcdError` if the member refuses it, and `aiohttp.ClientError` or `TimeoutError` if none responds.
+        """
+        if member is None:
+            member = await self._wait_for_member(
+                lambda status: "leader" in status and not status.get("isLearner"), self.members
+            )
+        headers = {"Authorization": self.token} if self.token else {}
+        async with (
+            aiohttp.ClientSession(connector=aiohttp.TCPConnector(ssl=self._ssl)) as session,
+            session.post(f"{member.url}/v3/{path}", json=dict(body), headers=headers) as response,
+        ):
+            answer = await response.json()
+            if not response.ok:
+                raise EtcdError(answer["message"])
+            return answer
+
+    async def status(self, member: EtcdMember) -> Mapping[str, Any] | None:
+        """Return what the member says about itself; None if it does not respond."""
+        try:
+            async with asyncio.timeout(1):
+                status: Mapping[str, Any] = await self.call("maintenance/status", member=member)
+        except (TimeoutError, aiohttp.ClientError):
+            return None
+        return status
+
+    async def wait_for_leader(self, *others: EtcdMember) -> EtcdMember:
+        """Wait until a member is leader, except these, and return it."""
+        names = [name for name, member in self.members.items() if member not in others]
+        return await self._wait_for_member(lambda status: status.get("leader") == status["header"]["member_id"], names)
+
+    async def wait_until_ready(self, member: EtcdMember) -> None:
+        """Wait until the member serves clients and has a leader."""
+        await self._wait_for_member(lambda status: "leader" in status, [member.name])
+
+    async def transfer_leadership(self, leader: EtcdMember, target: EtcdMember) -> None:
+        """Make another member the leader."""
+        await self.call("maintenance/transfer-leadership", {"targetID": await self.member_id(target)}, leader)
+
+    async def member_id(self, member: EtcdMember) -> str:
+        """Return the id of a member, as the JSON API expects it."""
+        listed = (await self.call("cluster/member/list"))["members"]
+        return next(str(one["ID"]) for one in listed if member.peer_url in one["peerURLs"])
+
+    async def add_learner(self, name: str, replaced: EtcdMember) -> EtcdMember:
+        """Add a learner with the address of a removed member, and return it. `restart` starts it."""
+        learner = replace(replaced, name=name)
+        self.members[name] = learner
+        await self.call("cluster/member/add", {"peerURLs": [learner.peer_url], "isLearner": True})
+        return learner
+
+    async def promote(self, learner: EtcdMember) -> None:
+        """Make a learner a voter, as soon as it has caught up."""
+        learner_id = await self.member_id(learner)
+
+        async def is_promoted() -> bool:
+            try:
+                await self.call("cluster/member/promote", {"ID": learner_id})
+            except EtcdError as error:
+                if "in sync with leader" not in str(error):
+                    raise
+                return False
+            return True
+
+        await until(is_promoted)
+
+    async def remove_member(self, member: EtcdMember) -> None:
+        """Remove a member from the cluster. Its process exits by itself."""
+        # The member itself can stop before it responds.
+        other = next(one for one in self.members.values() if one is not member and one.is_running)
+        await self.call("cluster/member/remove", {"ID": await self.member_id(member)}, other)
+        await until(lambda: not member.is_running)
+        del self.members[member.name]
+
+    async def write(self, size: int = 1) -> None:
+        """Write a value of so many bytes."""
+        await self.call("kv/put", {"key": "Zm9v", "value": base64.b64encode(bytes(size)).decode()})
+
+    async def fill_quota(self) -> None:
+        """Write until the database is full (see `--quota-backend-bytes`), which raises the alarm NOSPACE."""
+        while True:
+            try:
+                await self.write(500_000)
+            except EtcdError as error:
+                if "space exceeded" in str(error):  # not an election
+                    return
+
+    async def defragment(self, member: EtcdMember) -> None:
+        """Shrink the database file of a member, which does not respond meanwhile."""
+        await self.call("maintenance/defragment", member=member)
+
+    async def free_quota(self) -> None:
+        """Make room after `fill_quota`, as etcd's documentation says: compact, defragment, disarm the alarm."""
+        revision = (await self.call("kv/range", {"key": "Zm9v", "limit": 1}))["header"]["revision"]
+        await self.call("kv/compaction", {"revision": revision, "physical": True})
+        for member in self.members.values():
+            await self.defragment(member)
+
+        async def has_no_alarm() -> bool:
+            # Each member can raise its own, also later.
+            alarms = (await self.call("maintenance/alarm")).get("alarms", ())
+            for alarm in alarms:
+                await self.call("maintenance/alarm", {"action": "DEACTIVATE", **alarm})
+            return not alarms
+
+        await until(has_no_alarm)
+
+    async def enable_users(self, password: str) -> None:
+        """Create the user `root`, and require a login from now on."""
+        await self.call("auth/user/add", {"name": "root", "password": password})
+        await self.call("auth/user/grant", {"user": "root", "role": "root"})
+        member = await self.wait_for_leader()
+        await self.call("auth/enable", member=member)
+        login = await self.call("auth/authenticate", {"name": "root", "password": password}, member)
+        self.token = login["token"]
+
+    def read_truth(self) -> list[LoggedTruth]:
+        """Return what was true when, from the logs of all members."""
+        return parse_logs({path.stem: path.read_text("utf-8").splitlines() for path in self._folder.glob("*.log")})
+
+    def _peer_ports(self, member: EtcdMember) -> list[int]:
+        return [other.peer_port for other in self.members.values() if other is not member]
+
+    @property
+    def _initial_cluster(self) -> str:
+        return ",".join(f"{member.name}={member.peer_url}" for member in self.members.values())
+
+    async def _wait_for_member(self, fits: Callable[[Mapping[str, Any]], bool], names: Collection[str]) -> EtcdMember:
+        while True:
+            for name in names:
+                status = await self.status(self.members[name])
+                if status is not None and fits(status):
+                    return self.members[name]
+            await asyncio.sleep(0.05)

@@ -1,0 +1,52 @@
+"""Real etcd clusters for tests, which are skipped if etcd is missing, except in CI."""
+
+import subprocess
+from collections.abc import AsyncIterator, Callable
+from pathlib import Path
+
+import pytest
+import trustme
+
+from tests.e2e.etcd.cluster import ETCD, Certificates, Cluster
+from tests.programs import skip_unless_ci
+
+
+@pytest.fixture(scope="session")
+def etcd_version() -> str:
+    """The version of etcd, for example `3.5.16`."""
+    if not ETCD:
+        skip_unless_ci("etcd is missing: run `make etcd`, or set HELIOS_ETCD to the folder that contains it")
+    version = subprocess.run([ETCD, "--version"], capture_output=True, check=True, text=True).stdout.split()[2]
+    if version.startswith("3.4."):
+        skip_unless_ci(f"etcd {version} is too old: run `make etcd`, or set HELIOS_ETCD to the folder of a newer one")
+    return version
+
+
+@pytest.fixture
+async def create_cluster(tmp_path: Path, etcd_version: str) -> AsyncIterator[Callable[..., Cluster]]:
+    """Create clusters with the arguments of `Cluster` after the folder. Their processes end with the test."""
+    clusters: list[Cluster] = []
+
+    def create(**arguments: object) -> Cluster:
+        folder = tmp_path / f"cluster{len(clusters)}"
+        folder.mkdir()
+        clusters.append(Cluster(folder, **arguments))  # type: ignore[arg-type]
+        return clusters[-1]
+
+    yield create
+    for cluster in clusters:
+        await cluster.close()
+
+
+@pytest.fixture
+def certificates(tmp_path: Path) -> Certificates:
+    """Certificates of a new CA."""
+    authority = trustme.CA()
+    paths = {name: tmp_path / f"{name}.pem" for name in ("ca", "server", "server_key", "client", "client_key")}
+    authority.cert_pem.write_to_path(paths["ca"])
+    for name in ("server", "client"):
+        # Without a common name, which etcd would take for the name of a user.
+        issued = authority.issue_cert("127.0.0.1")
+        issued.cert_chain_pems[0].write_to_path(paths[name])
+        issued.private_key_pem.write_to_path(paths[f"{name}_key"])
+    return Certificates(**paths)

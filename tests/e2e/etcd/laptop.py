@@ -1,0 +1,27 @@
+"""The desktop app without its window, as a process that can be killed: `laptop.py URL FOLDER`."""
+
+import asyncio
+import sys
+import time
+from pathlib import Path
+
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.monitor.recorded import journal_of, watch
+from helios_desktop.core.sources.address import parse_address
+from helios_desktop.core.sources.credentials import Credentials
+
+PASSWORD = "correct horse battery"
+
+
+def cluster_at(url: str) -> ClusterConfig:
+    """Return the cluster behind the gateway at this address."""
+    return ClusterConfig("orders", (parse_address(url),), Credentials("ada", PASSWORD))
+
+
+def journal_at(url: str, folder: Path) -> Path:
+    """Return the journal that this program writes."""
+    return journal_of(cluster_at(url), folder)
+
+
+if __name__ == "__main__":
+    asyncio.run(watch(cluster_at(sys.argv[1]), Path(sys.argv[2]), time.time_ns, lambda _monitor: None, print))

@@ -1,0 +1,299 @@
+"""The monitor says nothing false about a real etcd cluster during faults. The logs of the members are the truth."""
+
+import asyncio
+import random
+from collections.abc import AsyncIterator, Awaitable, Callable, Hashable, Mapping
+from contextlib import asynccontextmanager, suppress
+from typing import Final
+
+import pytest
+import pytest_asyncio
+
+from helios_desktop.core.cluster.health import assess
+from helios_desktop.core.config.cluster_config import CertificateFiles, ClusterConfig, trust
+from helios_desktop.core.model.observation import Kind, Observation
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.sources.address import parse_address
+from helios_desktop.core.sources.credentials import Credentials
+from tests.e2e.etcd.cluster import Certificates, Cluster, EtcdError, EtcdMember, until
+from tests.e2e.etcd.logs import was_right
+from tests.e2e.etcd.network import DROPPED
+from tests.tools.truth.actual import UNKNOWN
+from tests.tools.truth.run import statements as all_statements
+
+BOUND_TICKS: Final = 5
+"""How late the monitor may notice a change, in its own ticks: they take longer than a second on a busy machine."""
+QUESTIONS: Final = ("leader", "has_leader", "term", "tolerance", "reachability")
+
+
+class Watch:
+    """What the monitor said about a cluster since it connected."""
+
+    def __init__(self, cluster: Cluster, monitor: Monitor) -> None:
+        self._monitor = monitor
+        self._cluster = cluster
+        # The members themselves notice late what happened just before.
+        self._ticks_s = [monitor.now_ns() / NS - BOUND_TICKS]
+        self.not_logged: set[str] = set()
+        """The questions whose answer no member knows."""
+        self._said: list[tuple[float, float, Mapping[str, Hashable]]] = []
+        """Since when the statements may have been right, when they were made, and the statements by question."""
+        monitor.listen(self._on_observation)
+
+    def _on_observation(self, observation: Observation, _events: object) -> None:
+        now_s = self._monitor.now_ns() / NS
+        if observation.kind is Kind.TICK:
+            self._ticks_s.append(now_s)
+        self._said.append((self._ticks_s[-BOUND_TICKS:][0], now_s, self.statements()))
+
+    @property
+    def commit_index(self) -> int:
+        """The highest commit index that a member reported."""
+        return max(node.commit_index or 0 for node in self._monitor.state.nodes.values())
+
+    @property
+    def incidents(self) -> str:
+        """What the open incidents say."""
+        return "; ".join(incident.text() for incident in self._monitor.state.open_incidents.incidents)
+
+    def statements(self) -> dict[str, Hashable]:
+        """Return what the monitor says at present, by question."""
+        said = all_statements(assess(self._monitor.state))
+        return {question: answer for question, answer in said.items() if question.partition(" ")[0] in QUESTIONS}
+
+    async def until_right(self, *unknown: str) -> None:
+        """Wait until the answers to all questions are right. Those to `unknown` ones may be missing."""
+
+        def is_right() -> bool:
+            truth, said = self._cluster.read_truth()[-1], self.statements()
+            members = [question for question in said if question.startswith("reachability")]
+            return len(members) == len(self._cluster.members) and all(
+                truth.is_right(question, answer) or (answer == UNKNOWN and question in unknown)
+                for question, answer in said.items()
+            )
+
+        await until(is_right)
+
+    def false_statements(self) -> list[str]:
+        """Return one line for each statement that was not true at any time within the bound."""
+        truths = self._cluster.read_truth()
+        start_s = self._said[0][1]
+        return [
+            f"{at_s - start_s:.1f} s: {question} {answer}"
+            for since_s, at_s, said in self._said
+            for question, answer in said.items()
+            # The failure tolerance follows from a list of members that is up to five seconds old.
+            if answer != UNKNOWN
+            and question not in {"tolerance", *self.not_logged}
+            and not was_right(truths, question, answer, since_s, at_s)
+        ]
+
+
+@asynccontextmanager
+async def watched(
+    cluster: Cluster, credentials: Credentials | None = None, files: CertificateFiles | None = None
+) -> AsyncIterator[Watch]:
+    """Watch a cluster from one of its members, which reports the others. Fail if a statement was false.
+
+    The faults are repaired at the end, and the monitor must notice that.
+    """
+    member = next(iter(cluster.members.values()))
+    addresses = (parse_address(member.url.replace("http", "etcd")),)
+    tls = trust(addresses, files) if files else None
+    monitor = Monitor(
+        ClusterConfig("Test", addresses, credentials or Credentials(), tls=tls),
+        now_ns=make_clock(),
+        rng=random.Random(1),
+    )
+    watch = Watch(cluster, monitor)
+    try:
+        async with asyncio.TaskGroup() as group:
+            running = group.create_task(monitor.run())
+            await watch.until_right()
+            yield watch
+            await cluster.repair()
+            await watch.until_right()
+            running.cancel()
+    finally:
+        await cluster.repair()  # also after a failure, since the next test uses the same cluster
+        # pytest shows this if the test fails.
+        print("Last statements:", watch.statements(), "\nTruth:", cluster.read_truth()[-1])
+    assert watch.false_statements() == []
+
+
+async def kill_leader(cluster: Cluster, watch: Watch) -> None:
+    leader = await cluster.wait_for_leader()
+    leader.kill()
+    await cluster.wait_for_leader()
+    await watch.until_right()
+
+
+async def freeze_leader(cluster: Cluster, watch: Watch) -> None:
+    leader = await cluster.wait_for_leader()
+    leader.freeze()
+    new = await cluster.wait_for_leader(leader)
+    await watch.until_right()
+    await until(lambda: f"{leader.name} is probably frozen; {new.name} took over" in watch.incidents)
+
+
+async def freeze_leader_after_restart_of_follower(cluster: Cluster, watch: Watch) -> None:
+    follower = await find_follower(cluster)
+    follower.kill()
+    await until(lambda: f"{follower.name} is stopped" in watch.incidents)
+    await cluster.repair()
+    await until(lambda: not watch.incidents)
+    await freeze_leader(cluster, watch)
+
+
+async def transfer_leadership(cluster: Cluster, _watch: Watch) -> None:
+    await cluster.transfer_leadership(await cluster.wait_for_leader(), await find_follower(cluster))
+
+
+async def lose_quorum(cluster: Cluster, watch: Watch) -> None:
+    leader = await cluster.wait_for_leader()
+    for member in cluster.members.values():
+        if member is not leader:
+            member.kill()
+    await until(lambda: cluster.read_truth()[-1].leader is None)
+    await watch.until_right("leader", "term", f"reachability {leader.name}")
+
+
+async def fill_quota(cluster: Cluster, watch: Watch) -> None:
+    await cluster.fill_quota()
+    await watch.until_right()
+    await cluster.free_quota()
+
+
+async def replace_member_with_empty_disk(cluster: Cluster, watch: Watch) -> None:
+    removed = await find_follower(cluster)
+    removed.kill()
+    removed.erase_disk()
+    # It crashes if it gets a heartbeat before the first entries.
+    cluster.restart(removed)
+    await watch.until_right()
+    await cluster.remove_member(removed)
+    learner = await cluster.add_learner(f"{removed.name}new", removed)
+    cluster.restart(learner)
+    await cluster.wait_until_ready(learner)
+    await watch.until_right()
+    await cluster.promote(learner)
+
+
+async def drop_messages_of_follower(cluster: Cluster, watch: Watch) -> None:
+    follower = await find_follower(cluster)
+    cluster.delay_sent(follower, DROPPED)
+    cluster.delay_received(follower, DROPPED)
+    await until(lambda: follower.name not in cluster.read_truth()[-1].followers)
+    await watch.until_right()
+
+
+async def drop_responses_of_follower(cluster: Cluster, watch: Watch) -> None:
+    follower = await find_follower(cluster)
+    cluster.delay_sent(follower, DROPPED)
+    watch.not_logged.add(f"reachability {follower.name}")
+    await until(lambda: f"{follower.name} is unreachable" in watch.incidents)
+
+
+async def drop_messages_to_leader(cluster: Cluster, watch: Watch) -> None:
+    leader = await cluster.wait_for_leader()
+    cluster.delay_received(leader, DROPPED)
+    await cluster.wait_for_leader(leader)
+    await watch.until_right()
+
+
+async def delay_messages_of_leader(cluster: Cluster, watch: Watch) -> None:
+    leader = await cluster.wait_for_leader()
+    cluster.delay_sent(leader, 0.1)
+    cluster.delay_received(leader, 0.1)
+    await write_until_noticed(cluster, watch)
+
+
+async def slow_disk_of_leader(cluster: Cluster, watch: Watch) -> None:
+    leader = await cluster.wait_for_leader()
+    # Meanwhile, it sends no heartbeats.
+    await slow_disk(leader, 3)
+    await write(cluster)
+    await cluster.wait_for_leader(leader)
+    await watch.until_right()
+
+
+async def slow_disk_of_follower(cluster: Cluster, watch: Watch) -> None:
+    await slow_disk(await find_follower(cluster), 0.5)
+    await write_until_noticed(cluster, watch)
+
+
+async def find_follower(cluster: Cluster) -> EtcdMember:
+    leader = await cluster.wait_for_leader()
+    return next(member for member in cluster.members.values() if member is not leader)
+
+
+async def slow_disk(member: EtcdMember, delay_s: float) -> None:
+    """Make each write to the disk slower. Skip the test if this system does not allow that."""
+    try:
+        await member.slow_disk(delay_s)
+    except OSError as error:
+        pytest.skip(f"a slow disk needs strace, which must be allowed to attach to a process: {error}")
+
+
+async def write_until_noticed(cluster: Cluster, watch: Watch) -> None:
+    """Write until the monitor has seen five more entries in the log."""
+    before = watch.commit_index
+    while watch.commit_index < before + 5:
+        await write(cluster)
+
+
+async def write(cluster: Cluster) -> None:
+    """Write a value. The members refuse that if there is an election meanwhile, also because this machine is busy."""
+    with suppress(EtcdError):
+        await cluster.write()
+
+
+@pytest_asyncio.fixture(scope="module", loop_scope="module")
+async def cluster(tmp_path_factory: pytest.TempPathFactory, etcd_version: str) -> AsyncIterator[Cluster]:
+    """One cluster for all faults, since each of them is repaired."""
+    cluster = Cluster(tmp_path_factory.mktemp("cluster"), options=["--quota-backend-bytes=2000000"])
+    try:
+        await cluster.start()
+        yield cluster
+    finally:
+        await cluster.close()
+
+
+@pytest.mark.slow
+@pytest.mark.asyncio(loop_scope="module")
+@pytest.mark.parametrize(
+    "fault",
+    [
+        kill_leader,
+        freeze_leader,
+        freeze_leader_after_restart_of_follower,
+        transfer_leadership,
+        lose_quorum,
+        fill_quota,
+        replace_member_with_empty_disk,
+        drop_messages_of_follower,
+        drop_responses_of_follower,
+        drop_messages_to_leader,
+        delay_messages_of_leader,
+        slow_disk_of_leader,
+        slow_disk_of_follower,
+    ],
+)
+async def test_leader_term_and_reachability_are_never_false(
+    fault: Callable[[Cluster, Watch], Awaitable[None]], cluster: Cluster
+) -> None:
+    async with watched(cluster) as watch:
+        await fault(cluster, watch)
+
+
+async def test_client_certificate_and_login_are_accepted(
+    create_cluster: Callable[..., Cluster], certificates: Certificates
+) -> None:
+    cluster = create_cluster(size=1, certificates=certificates)
+    await cluster.start()
+    await cluster.enable_users("secret")
+    files = CertificateFiles(str(certificates.ca), str(certificates.client), str(certificates.client_key))
+    async with watched(cluster, Credentials("root", "secret"), files):
+        pass

@@ -1,0 +1,178 @@
+"""What needs attention although all members of a real etcd cluster run, and what the monitor says about it."""
+
+import asyncio
+import base64
+import datetime as dt
+import io
+import random
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager
+from pathlib import Path
+
+import pytest
+import trustme
+
+from helios_desktop.cli.check import check_all
+from helios_desktop.cli.options import CheckOptions
+from helios_desktop.cli.output import ExitCode
+from helios_desktop.core.cluster.health import Health, assess
+from helios_desktop.core.config.cluster_config import CertificateFiles, ClusterConfig, trust
+from helios_desktop.core.model.event import Event, Incident, IncidentCause
+from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.sources.address import parse_address
+from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.etcd.session import EtcdSession
+from tests.e2e.etcd.cluster import Certificates, Cluster, until
+
+
+@asynccontextmanager
+async def monitored(
+    *clusters: Cluster, files: CertificateFiles | None = None
+) -> AsyncIterator[tuple[Monitor, list[Incident]]]:
+    """Watch a cluster from its first member, and the first member of others with it. Yield the incidents, too."""
+    members = [next(iter(cluster.members.values())) for cluster in clusters]
+    addresses = tuple(parse_address(member.url.replace("http", "etcd")) for member in members)
+    target = ClusterConfig("Test", addresses, Credentials(), tls=trust(addresses, files) if files else None)
+    monitor = Monitor(target, now_ns=make_clock(), rng=random.Random(1))
+    incidents: list[Incident] = []
+
+    def on_events(_observation: Observation, events: tuple[Event, ...]) -> None:
+        incidents.extend(event.body for event in events if isinstance(event.body, Incident))
+
+    monitor.listen(on_events)
+    running = asyncio.create_task(monitor.run())
+    try:
+        yield monitor, incidents
+    finally:
+        running.cancel()
+        await asyncio.wait({running})
+        assert running.cancelled() or running.exception() is None
+        # pytest shows this if the test fails.
+        print(assess(monitor.state).text, *(incident.text() for incident in incidents), sep="\n")
+
+
+def causes(incidents: list[Incident]) -> list[tuple[IncidentCause, bool]]:
+    """Return the causes of incidents, and whether they are over."""
+    # A busy machine can have a slow disk at any time.
+    return [(one.cause, one.until_ns is not None) for one in incidents if one.cause is not IncidentCause.SLOW_DISK]
+
+
+def reporting(monitor: Monitor) -> list[str]:
+    """Return the addresses of the members that have sent a status."""
+    return [one.name for one in monitor.state.observers.values() if one.report.status is not None]
+
+
+async def test_full_database_is_critical_until_it_is_defragmented_and_the_alarm_disarmed(
+    create_cluster: Callable[..., Cluster],
+) -> None:
+    cluster = create_cluster(options=["--quota-backend-bytes=20000000"])
+    await cluster.start()
+    async with monitored(cluster) as (monitor, incidents):
+        await until(lambda: assess(monitor.state).level in (Health.HEALTHY, Health.DEGRADED))
+        await cluster.fill_quota()
+        await until(lambda: (IncidentCause.NO_SPACE, False) in causes(incidents))
+        assert assess(monitor.state).headline == "The database is full, writes are refused"
+        await cluster.free_quota()
+        await until(lambda: (IncidentCause.NO_SPACE, True) in causes(incidents))
+        await until(lambda: all(one.cause is IncidentCause.SLOW_DISK for one in assess(monitor.state).problems))
+
+
+async def test_member_that_was_added_and_never_started_has_an_incident(create_cluster: Callable[..., Cluster]) -> None:
+    cluster = create_cluster()
+    await cluster.start()
+    async with monitored(cluster) as (monitor, incidents):
+        await until(lambda: len(monitor.state.members) == 3)
+        added = await cluster.call("cluster/member/add", {"peerURLs": ["http://127.0.0.1:9"]})
+        await until(lambda: assess(monitor.state).headline.endswith(" was never started"))
+        assert assess(monitor.state).tolerance == 0
+        await until(lambda: causes(incidents) == [(IncidentCause.NOT_STARTED, False)])
+        await cluster.call("cluster/member/remove", {"ID": added["member"]["ID"]})
+        await until(lambda: causes(incidents)[1:] == [(IncidentCause.NOT_STARTED, True)])
+
+
+async def test_expiring_certificate_is_found_and_data_is_compared(
+    create_cluster: Callable[..., Cluster], tmp_path: Path
+) -> None:
+    authority = trustme.CA()
+    paths = {name: tmp_path / f"{name}.pem" for name in ("ca", "server", "server_key", "client", "client_key")}
+    authority.cert_pem.write_to_path(paths["ca"])
+    expires = dt.datetime.now(dt.UTC) + dt.timedelta(days=5, hours=1)
+    for name in ("server", "client"):
+        issued = authority.issue_cert("127.0.0.1", not_after=expires)
+        issued.cert_chain_pems[0].write_to_path(paths[name])
+        issued.private_key_pem.write_to_path(paths[f"{name}_key"])
+    cluster = create_cluster(certificates=Certificates(**paths))
+    await cluster.start()
+    files = CertificateFiles(str(paths["ca"]), str(paths["client"]), str(paths["client_key"]))
+    async with monitored(cluster, files=files) as (monitor, incidents):
+        await until(lambda: (IncidentCause.CERTIFICATE, False) in causes(incidents))
+        assert any("expires in 5 days" in problem.headline for problem in assess(monitor.state).problems)
+        await until(lambda: len(reporting(monitor)) == 3)
+        assert (await monitor.compare_data()).is_same
+    out = io.StringIO()
+    options = CheckOptions(compares_data=True)
+    assert await check_all(monitor.target, options, now_ns=make_clock(), out=out, err=out) == ExitCode.WELL
+    assert "The data of n1, n2 and n3 is the same at revision " in out.getvalue()
+
+
+async def test_damaged_data_of_one_member_is_found(create_cluster: Callable[..., Cluster], tmp_path: Path) -> None:
+    cluster = create_cluster()
+    await cluster.start()
+    await cluster.call("kv/put", {"key": "Zm9v", "value": base64.b64encode(b"the right value").decode()})
+    damaged = cluster.members["n3"]
+    await until(lambda: _database(tmp_path).read_bytes().count(b"the right value") > 0)
+    damaged.kill()
+    _database(tmp_path).write_bytes(_database(tmp_path).read_bytes().replace(b"the right value", b"the wrong value"))
+    cluster.restart(damaged)
+    await cluster.wait_until_ready(damaged)
+    async with monitored(cluster) as (monitor, incidents):
+        await until(lambda: len(reporting(monitor)) == 3)
+        assert "and replace n3:" in (await monitor.compare_data()).lines[-1]
+        await until(lambda: (IncidentCause.DATA_DIFFERS, False) in causes(incidents))
+        health = assess(monitor.state)
+        assert (health.level, health.headline) == (Health.CRITICAL, "Data differs between members")
+        assert health.reasons[0].text.startswith("The data of n3 differs from that of n1 and n2 at revision ")
+
+
+async def test_compaction_between_two_hashes_is_no_damage(
+    create_cluster: Callable[..., Cluster], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    cluster = create_cluster()
+    await cluster.start()
+    for _put in range(9):
+        await cluster.call("kv/put", {"key": "Zm9v", "value": "YmFy"})
+    compactions: list[int] = []
+    read_data_hash = EtcdSession.read_data_hash
+
+    async def read_and_compact(session: EtcdSession, revision: int, comparison: int) -> None:
+        await read_data_hash(session, revision, comparison)
+        if compactions:
+            await cluster.call("kv/compaction", {"revision": compactions.pop(), "physical": True})
+            for member in cluster.members.values():
+                await cluster.call("kv/range", {"key": "Zm9v"}, member)  # returns once it has applied that
+
+    monkeypatch.setattr(EtcdSession, "read_data_hash", read_and_compact)
+    async with monitored(cluster) as (monitor, incidents):
+        await until(lambda: len(reporting(monitor)) == 3)
+        for revision in (5, 10):  # an old one, and the one that is being compared
+            compactions.append(revision)
+            assert (await monitor.compare_data()).lines == ["The data of n1, n2 and n3 is the same at revision 10."]
+        assert causes(incidents) == []
+
+
+def _database(folder: Path) -> Path:
+    return folder / "cluster0/n3.etcd/member/snap/db"
+
+
+async def test_address_of_another_cluster_changes_nothing_about_the_first(
+    create_cluster: Callable[..., Cluster],
+) -> None:
+    first, other = create_cluster(), create_cluster(size=1)
+    await first.start()
+    await other.start()
+    async with monitored(first, other) as (monitor, incidents):
+        await until(lambda: (IncidentCause.OTHER_CLUSTER, False) in causes(incidents))
+        # Which of them is the first depends on which one responds first.
+        assert len(monitor.state.members) in (1, 3)

@@ -1,0 +1,26 @@
+"""Three gateways share what one of them observes of a real etcd cluster."""
+
+import random
+from collections.abc import Callable
+from pathlib import Path
+
+from tests.e2e.etcd.cluster import Cluster
+from tests.e2e.nats.chaos import run_round
+from tests.e2e.nats.gateways import running_fleet
+
+
+async def test_nothing_is_lost_when_the_observing_gateway_or_nats_fails(
+    tmp_path: Path, create_cluster: Callable[..., Cluster]
+) -> None:
+    cluster = create_cluster()
+    await cluster.start()
+    async with running_fleet(tmp_path, cluster, clients=30) as fleet:
+        before = await fleet.holder()
+        result = await run_round(fleet, cluster, "kill holder", random.Random(1))
+        assert (result.faults, result.lost) == ([], [])
+        assert await fleet.holder() is not before
+        assert all(client.connections for client in fleet.clients)
+        assert any(client.connections > 1 for client in fleet.clients), "these have resumed at another gateway"
+        # All clients learn why nothing arrives, and get what was observed meanwhile.
+        result = await run_round(fleet, cluster, "stop nats", random.Random(1))
+        assert (result.faults, result.lost) == ([], [])

@@ -1,0 +1,485 @@
+"""The gateway in front of a real cluster: simulated nodes with a gateway each, which only it connects to."""
+
+import asyncio
+import math
+import random
+import re
+import time
+from collections.abc import AsyncIterator
+from contextlib import AsyncExitStack, asynccontextmanager, closing
+from dataclasses import replace
+from io import StringIO
+from pathlib import Path
+from typing import Any
+
+import aiohttp
+import pytest
+
+from helios_desktop.cli.fetch import fetch
+from helios_desktop.cli.options import FetchOptions
+from helios_desktop.cli.overview import show_overview
+from helios_desktop.core.cluster import health
+from helios_desktop.core.cluster.health import Health, assess
+from helios_desktop.core.cluster.series import new_samples
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.config.settings_file import SettingsFile
+from helios_desktop.core.journal.database import open_journal
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.journal.writer import RecordingGap
+from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.monitor.recorded import journal_of, watch
+from helios_desktop.core.monitor.relay import PROTOCOL
+from helios_desktop.core.recordings.state_at import place_at
+from helios_desktop.core.sources.address import parse_address
+from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.failures import CallError
+from helios_desktop.core.sources.helios import connection, timers
+from helios_desktop.core.sources.helios.client import GatewayClient
+from helios_desktop.core.sources.helios.rest import LOGIN_PATHS
+from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
+from helios_gateway.admission.limits import Limits
+from helios_gateway.config import ClusterSettings
+from helios_gateway.demo.simulated import SimulatedCluster
+from helios_gateway.demo.simulation.faults import Start, Stop, Transfer
+from helios_gateway.demo.simulation.simulation import Simulation
+from helios_gateway.gateway import Gateway, GatewayOptions
+from helios_gateway.recorder import observed_cluster
+from helios_gateway.recorder.observed_cluster import ObservedCluster
+from helios_gateway.service import SourceError
+from helios_gateway.sockets.hub import WHOLE_CLUSTER
+from tests.core.journal.checks import check_whole
+from tests.e2e.attacks.test_attacks_on_tokens import forgeries
+from tests.gateway.served import until
+
+ADMIN = Credentials("admin", "admin123")
+
+
+class Observed:
+    """A cluster, and the gateway that watches it for others."""
+
+    def __init__(self, nodes: SimulatedCluster, cluster: ObservedCluster, journals: Path) -> None:
+        self.nodes = nodes
+        self.cluster = cluster
+        self.journals = journals
+        self.port = 0
+
+    @asynccontextmanager
+    async def serving(self) -> AsyncIterator[Gateway]:
+        """Run the gateway, always on the same port."""
+        options = GatewayOptions(DEMO_ACCOUNTS, port=self.port, limits=Limits(status_s=0.2, latency_s=0.2))
+        gateway = Gateway({"orders": self.cluster}, options)
+        async with gateway.serving():
+            self.port = gateway.ports[""].number
+            await until(
+                lambda: len(self.cluster.members()) == 3 and all(map(self.cluster.is_running, self.nodes.members()))
+            )
+            yield gateway
+
+    @property
+    def url(self) -> str:
+        """The address of the gateway."""
+        return f"http://127.0.0.1:{self.port}"
+
+
+@pytest.fixture
+async def observed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Observed]:
+    monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path))
+    nodes = SimulatedCluster(Simulation(seed=7, nodes=3, is_calm=True), now_ns=make_clock())
+    options = GatewayOptions(DEMO_ACCOUNTS, port=0, node=None, limits=Limits(status_s=0.2))
+    gateway = Gateway({"": nodes}, options)
+    async with gateway.serving():
+        addresses = tuple(parse_address(port.url) for port in gateway.ports.values())
+        cluster = ObservedCluster(ClusterConfig("orders", addresses, ADMIN), SettingsFile(tmp_path))
+        yield Observed(nodes, cluster, tmp_path / "helios-desktop" / "journals")
+
+
+def gaps_of(journal: Path) -> list[RecordingGap]:
+    with JournalReader(journal) as reader:
+        return reader.gaps()
+
+
+def types_of(reader: JournalReader) -> list[str]:
+    with reader.snapshot() as blocks:
+        return [event.facet.type for block in blocks for event in reader.events_of_block(block)]
+
+
+@asynccontextmanager
+async def watching(url: str) -> AsyncIterator[Monitor]:
+    monitor = Monitor(ClusterConfig("Test", (parse_address(url),), ADMIN), now_ns=make_clock(), rng=random.Random(1))
+    running = asyncio.create_task(monitor.run())
+    try:
+        yield monitor
+    finally:
+        running.cancel()
+        await asyncio.wait({running})
+
+
+async def log_in(http: aiohttp.ClientSession, url: str) -> str:
+    """Return the token."""
+    login = {"username": "admin", "password": "admin123"}
+    async with http.post(f"{url}/api/auth/login", json=login) as answer:
+        token: str = (await answer.json())["token"]
+        return token
+
+
+@asynccontextmanager
+async def connected(url: str, query: str = "") -> AsyncIterator[aiohttp.ClientWebSocketResponse[bool]]:
+    """Connect as the guide says."""
+    async with aiohttp.ClientSession() as http:
+        token = await log_in(http, url)
+        async with http.ws_connect(f"{url}/ws/cluster?token={token}{query}") as socket:
+            yield socket
+
+
+async def next_of(socket: aiohttp.ClientWebSocketResponse[bool], message_type: str, **data: object) -> dict[str, Any]:
+    """Return the next message of that type that contains `data`."""
+    async with asyncio.timeout(60):
+        while True:
+            message: dict[str, Any] = await socket.receive_json()
+            if message["type"] == message_type and data.items() <= message["data"].items():
+                return message
+
+
+async def test_clients_of_the_documented_api_get_status_and_inferred_changes(observed: Observed) -> None:
+    async with observed.serving():
+        leader = observed.cluster.main_node()
+        other = next(node for node in observed.nodes.members() if node != leader)
+        async with connected(observed.url) as socket, connected(observed.url, f"&node={other}") as other_socket:
+            status = await next_of(socket, "status")
+            assert status["data"]["node_id"] == status["data"]["leader"] == leader
+            assert (status["data"]["state"], status["simulated"], "inferred" in status) == ("Leader", False, False)
+            assert sorted([leader, *status["data"]["peers"]]) == list(observed.nodes.members())
+            await observed.nodes.apply(Transfer(other))
+            change = await next_of(other_socket, "state_change", new_state="Leader")
+            assert change["inferred"] is True
+            assert change["data"]["term"] > status["data"]["term"]
+
+
+async def test_status_of_a_stopped_node_is_not_invented(observed: Observed) -> None:
+    async with observed.serving():
+        leader = observed.cluster.main_node()
+        async with connected(observed.url) as socket, connected(observed.url, f"&node={leader}") as asked:
+            await observed.nodes.apply(Stop(leader))
+            error = await next_of(asked, "error")
+            assert error["data"]["error"].startswith(f"no status from {leader} since 20")
+            # The client that did not ask for this node can reconnect, and gets another one.
+            async with asyncio.timeout(60):
+                while (await socket.receive()).type is aiohttp.WSMsgType.TEXT:
+                    pass
+            assert socket.close_code == 1001
+            await observed.nodes.apply(Start(leader))
+            assert (await next_of(asked, "status"))["data"]["node_id"] == leader
+
+
+async def test_desktop_app_sees_what_the_gateway_sees(observed: Observed) -> None:
+    async with observed.serving():
+        leader = observed.cluster.main_node()
+        async with watching(observed.url) as monitor:
+            await until(lambda: assess(monitor.state).level is Health.HEALTHY)
+            assert monitor.state.leader == leader
+            assert len(monitor.state.observers) == 3, "the connections are those of the gateway"
+            await observed.nodes.apply(Stop(leader))
+            await until(lambda: any(one.node == leader for one in monitor.state.open_incidents.incidents))
+            assert monitor.state.leader != leader
+
+
+async def test_desktop_app_knows_nothing_without_the_gateway_and_everything_afterwards(observed: Observed) -> None:
+    async with AsyncExitStack() as stack:
+        async with observed.serving():
+            monitor = await stack.enter_async_context(watching(observed.url))
+            await until(lambda: assess(monitor.state).level is Health.HEALTHY)
+        await until(lambda: assess(monitor.state).level is Health.UNKNOWN)
+        await until(lambda: all("refused" in one.detail for one in monitor.state.observers.values()))
+        assert monitor.state.unreachable == {}, "only the gateway refuses connections"
+        assert not monitor.state.open_incidents.incidents, "nothing shows that a member is lost"
+        async with observed.serving():
+            monitor.reconnect_now()
+            await until(lambda: assess(monitor.state).level is Health.HEALTHY)
+
+
+async def test_no_client_says_healthy_while_the_gateways_monitor_is_stuck(
+    observed: Observed, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(timers, "_RECEIVE_TIMEOUT_NS", 2 * NS)
+    monkeypatch.setattr(connection, "PING_INTERVAL_S", 0.2)
+    monkeypatch.setattr(health, "STALE_AFTER_NS", 3 * NS)
+    terminal = StringIO()
+
+    def headline() -> str:
+        return ["", *re.findall("^(Healthy|Unknown)", terminal.getvalue(), re.MULTILINE)][-1]
+
+    async with observed.serving(), connected(observed.url) as socket:
+        target = ClusterConfig("Test", (parse_address(observed.url),), ADMIN)
+        monitor = Monitor(target, now_ns=make_clock(), rng=random.Random(1))
+        showing = asyncio.create_task(show_overview(monitor, out=terminal, err=StringIO(), colour=False))
+        try:
+            await until(lambda: headline() == "Healthy")
+            with monkeypatch.context() as stuck:
+                stuck.setattr(observed.cluster._monitor, "_on_observation", lambda _observation: None)
+                stuck.setattr(observed.cluster._monitor, "_apply", lambda: None)
+                await until(lambda: headline() == "Unknown")
+                assert (await next_of(socket, "error"))["data"]["error"].startswith("no status from ")
+                assert (observed.cluster.overview() or {})["health"] == "unknown"
+                assert assess(monitor.state).level is Health.UNKNOWN
+            await until(lambda: headline() == "Healthy")
+        finally:
+            showing.cancel()
+            await asyncio.wait({showing})
+
+
+async def test_desktop_app_that_connects_before_the_journal_is_open_gets_the_state(
+    observed: Observed, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    is_open = asyncio.Event()
+
+    async def watch_later(*arguments: Any, **options: Any) -> None:
+        await is_open.wait()
+        await watch(*arguments, **options)
+
+    monkeypatch.setattr(observed_cluster, "watch", watch_later)
+    gateway = Gateway({"orders": observed.cluster}, GatewayOptions(DEMO_ACCOUNTS, port=0))
+    async with gateway.serving(), watching(gateway.ports[""].url) as monitor:
+        await until(lambda: gateway.hub.audience(WHOLE_CLUSTER) == 1)
+        is_open.set()
+        await until(lambda: assess(monitor.state).level is Health.HEALTHY)
+
+
+async def test_history_can_be_read_while_the_gateway_has_no_data(observed: Observed, tmp_path: Path) -> None:
+    async with observed.serving():
+        target = ClusterConfig("behind", (parse_address(observed.url),), ADMIN)
+        behind = ObservedCluster(target, SettingsFile(tmp_path))
+        running = asyncio.create_task(behind.run())
+        await until(lambda: len(behind.members()) == 3 and behind.last_tick_s < math.inf)
+    try:
+        ticked_s = behind.last_tick_s
+        await until(lambda: behind.last_tick_s > ticked_s + 2)
+        now_ns = time.time_ns()
+        async with asyncio.timeout(60):
+            assert await behind.write_recording(tmp_path / "part.helios", now_ns - 60 * NS, now_ns + NS)
+    finally:
+        running.cancel()
+        await asyncio.wait({running})
+
+
+async def test_cluster_is_recorded_while_no_client_is_connected(observed: Observed) -> None:
+    async with observed.serving():
+        leader = observed.cluster.main_node()
+        await observed.nodes.apply(Stop(leader))
+        await until(lambda: not observed.cluster.is_running(leader))
+    (journal,) = observed.journals.glob("*.journal")
+    with JournalReader(journal) as reader:
+        types = {row.type for row in reader.rows(range(reader.first_event(), reader.end_event())).values()}
+    assert "leader_lost" in types or "leader_change" in types
+
+
+async def test_history_is_fetched_by_those_who_can_watch(observed: Observed, tmp_path: Path) -> None:
+    part, now_ns = tmp_path / "part.helios", time.time_ns()
+    async with observed.serving() as gateway:
+        target = ClusterConfig("Test", (parse_address(observed.url),), ADMIN)
+        out = tmp_path / "night.helios"
+        assert await fetch(target, FetchOptions(out), now_ns=time.time_ns, err=StringIO()) == 0
+        viewer = GatewayClient(target.address, Credentials("viewer", "viewer123"), node=None, tls=None)
+        try:
+            token = (await viewer.log_in(LOGIN_PATHS[0])).token
+            with pytest.raises(CallError) as refused:
+                await viewer.download_recording(token, now_ns - NS, now_ns, part)
+            assert refused.value.failure.cause is Cause.NOT_ADMIN
+            gateway.access.rules = replace(gateway.access.rules, readonly_may_watch=True)
+            assert not await viewer.download_recording(token, now_ns - 2 * NS, now_ns - NS, part)
+        finally:
+            await viewer.close()
+    assert not part.exists()
+    (journal,) = observed.journals.glob("*.journal")
+    with JournalReader(out) as fetched, JournalReader(journal) as recorded:
+        observations = [one for _seq, one in fetched.observations()]
+        assert observations
+        assert observations == [one for _seq, one in recorded.observations()][: len(observations)]
+
+
+async def test_interrupted_download_is_no_error_of_the_gateway(
+    observed: Observed, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    files: list[Path] = []
+
+    async def write_large_file(path: Path, _since_ns: int, _until_ns: int) -> bool:
+        files.append(path)
+        with path.open("wb") as file:
+            file.truncate(256 << 20)
+        return True
+
+    monkeypatch.setattr(observed.cluster, "write_recording", write_large_file)
+    async with observed.serving(), aiohttp.ClientSession() as http:
+        headers = {"Authorization": f"Bearer {await log_in(http, observed.url)}"}
+        response = await http.get(f"{observed.url}/api/recording?since=1&until=2", headers=headers)
+        await response.content.readany()
+        response.close()
+        await until(lambda: not files[0].exists())
+    assert [record.getMessage() for record in caplog.records if record.levelname == "ERROR"] == []
+
+
+@pytest.mark.parametrize("path", ["", "/clusters/orders"])
+async def test_nobody_else_reads_the_history(observed: Observed, path: str) -> None:
+    now_ns = time.time_ns()
+    recording = f"/api/recording?since={now_ns - NS}&until={now_ns}"
+    async with observed.serving(), aiohttp.ClientSession() as http:
+
+        async def answered(token: str, what: str) -> int:
+            headers = {"Authorization": f"Bearer {token}"} if token else {}
+            async with http.get(f"{observed.url}{path}{what}", headers=headers) as answer:
+                return answer.status
+
+        async def refusal(protocols: tuple[str, ...]) -> int | None:
+            """Return the status of the handshake if it failed, otherwise with which code the first message closes."""
+            try:
+                async with http.ws_connect(f"{observed.url}{path}/ws/cluster", protocols=protocols) as socket:
+                    assert (await socket.receive()).type is aiohttp.WSMsgType.CLOSE
+                    return socket.close_code
+            except aiohttp.WSServerHandshakeError as error:
+                return error.status
+
+        async def log_in(username: str) -> str:
+            login = {"username": username, "password": f"{username}123"}
+            async with http.post(f"{observed.url}/api/auth/login", json=login) as answer:
+                return str((await answer.json())["token"])
+
+        admin, viewer = await log_in("admin"), await log_in("viewer")
+        assert await answered(admin, recording) in {200, 204}
+        assert await answered(viewer, recording) == 403
+        for token in ("", *forgeries(admin).values()):
+            assert await answered(token, recording) == 401, token
+            assert await answered(token, f"{recording}&token={admin}") == 401, "tokens in addresses end in logs"
+        for protocol in (PROTOCOL, "helios-overview"):
+            for token in ("", viewer, *forgeries(admin).values()):
+                offered = (protocol, *([f"bearer.{token}"] if token else []))
+                assert await refusal(offered) in {401, 403, 4401, 4403}
+
+
+async def test_each_cluster_has_a_path_with_its_name(observed: Observed) -> None:
+    async with observed.serving():
+        async with connected(f"{observed.url}/clusters/orders") as socket:
+            await next_of(socket, "status")
+        async with aiohttp.ClientSession() as http, http.get(f"{observed.url}/clusters/billing/ws/cluster") as answer:
+            assert answer.status == 404
+
+
+async def test_page_says_why_a_cluster_was_never_reached(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path))
+    target = ClusterConfig("orders", (parse_address("etcd://127.0.0.1:9"),), Credentials())
+    cluster = ObservedCluster(target, SettingsFile(tmp_path))
+    running = asyncio.create_task(cluster.run())
+    try:
+        await until(lambda: "Connection refused" in (cluster.overview() or {"detail": ""})["detail"])
+    finally:
+        running.cancel()
+        await asyncio.wait({running})
+
+
+async def test_incomplete_login_does_not_name_options_of_another_program() -> None:
+    with pytest.raises(SourceError, match=r"http://127\.0\.0\.1:9 is incomplete: save the cluster with its username"):
+        async with observed_cluster.open_clusters(ClusterSettings(sources=("http://127.0.0.1:9",)), {}):
+            pass
+
+
+@pytest.mark.parametrize("path", ["", "/clusters/orders"])
+async def test_openapi_document_has_only_paths_that_exist(observed: Observed, path: str) -> None:
+    async with observed.serving(), aiohttp.ClientSession() as http:
+        async with http.get(f"{observed.url}{path}/openapi.json") as answer:
+            document = await answer.json()
+        (server,) = document["servers"]
+        assert server["url"] == (path or "/")
+        assert "/ws/cluster" in document["paths"]
+        for name, methods in document["paths"].items():
+            for method in methods:
+                async with http.request(method, f"{observed.url}{path}{name}") as answer:
+                    assert answer.status != 404, name
+        async with http.get(f"{observed.url}{path}/asyncapi.json") as answer:
+            assert (await answer.json())["servers"]["gateway"].get("pathname", "") == path
+
+
+async def test_path_of_a_cluster_works_whatever_its_name_contains() -> None:
+    names = ("orders", "10.0.0.1:2379", "EU / 100% {x}", "日本", "a?b#c%2Fd", "it's; a=b, c@d!")
+    clusters = {
+        name: SimulatedCluster(Simulation(seed=1, nodes=number, is_calm=True), now_ns=time.time_ns)
+        for number, name in enumerate(names, 1)
+    }
+    gateway = Gateway(clusters, GatewayOptions(DEMO_ACCOUNTS, port=0))
+    async with gateway.serving(), aiohttp.ClientSession() as http:
+        url = gateway.ports["node1"].url
+        headers = {"Authorization": f"Bearer {await log_in(http, url)}"}
+        async with http.get(f"{url}/api/clusters", headers=headers) as answer:
+            listed = (await answer.json())["clusters"]
+        assert [cluster["name"] for cluster in listed] == list(names)
+        for number, cluster in enumerate(listed, 1):
+            async with http.ws_connect(f"{url}{cluster['path']}/ws/cluster", headers=headers) as socket:
+                assert len((await next_of(socket, "status"))["data"]["peers"]) == number - 1
+
+
+async def test_desktop_app_fetches_what_it_lacks(
+    observed: Observed, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("helios_desktop.core.recordings.fetching.MAX_RECORDING_NS", 2 * NS)
+    monkeypatch.setattr("helios_desktop.core.monitor.monitor.HISTORY_NS", 60 * NS)
+    folder = tmp_path / "laptop"
+    target = ClusterConfig("orders", (), ADMIN)
+
+    async def restart_leader() -> None:
+        leader = observed.cluster.main_node()
+        await observed.nodes.apply(Stop(leader))
+        await until(lambda: not observed.cluster.is_running(leader))
+        await observed.nodes.apply(Start(leader))
+        await until(lambda: observed.cluster.is_running(leader))
+
+    async def work() -> None:
+        """Run the app until it has the whole history."""
+        jumps: list[None] = []
+
+        def show(monitor: Monitor) -> None:
+            monitor.listen_to_jumps(lambda: jumps.append(None))
+
+        running = asyncio.create_task(watch(target, folder, time.time_ns, show, pytest.fail))
+        try:
+            # The first jump is to the checkpoint of the gateway.
+            await until(lambda: len(jumps) > 1 and not gaps_of(journal))
+        finally:
+            running.cancel()
+            await asyncio.wait({running})
+
+    async with observed.serving():
+        target = replace(target, addresses=(parse_address(observed.url),))
+        journal = journal_of(target, folder)
+        for _day in range(3):
+            await restart_leader()
+            await work()
+    (recorded,) = observed.journals.glob("*.journal")
+    with JournalReader(recorded) as reader, JournalReader(journal) as fetched:
+        observations = [one for _seq, one in fetched.observations()]
+        assert observations == [one for _seq, one in reader.observations()][: len(observations)]
+        events = types_of(fetched)
+        assert events == types_of(reader)[: len(events)]
+        ends = [[seq for seq, _one in of.observations()][len(observations) - 1] for of in (fetched, reader)]
+        here, there = place_at(fetched, ends[0]).picture, place_at(reader, ends[1]).picture
+        assert here.state == there.state
+        assert new_samples(here.series, {}) == new_samples(there.series, {})
+    with closing(open_journal(journal)) as connection:
+        check_whole(connection)
+
+
+async def test_error_in_one_cluster_does_not_stop_the_gateway(observed: Observed) -> None:
+    cluster = observed.cluster
+    async with observed.serving() as gateway:
+        failed = cluster._monitor
+        assert failed is not None
+
+        def fail(*_arguments: object) -> None:
+            raise RuntimeError("broken on purpose")
+
+        failed.listen(fail)
+        await until(lambda: cluster._monitor is not failed)
+        assert not any(map(cluster.is_running, observed.nodes.members()))
+        assert "internal error" in str(cluster.overview())
+        assert gateway.health.is_alive()
+        await until(lambda: all(map(cluster.is_running, observed.nodes.members())))
+        assert not gateway.failed.is_set()

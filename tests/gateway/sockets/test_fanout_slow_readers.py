@@ -1,0 +1,136 @@
+"""A slow client gets the number of dropped messages, or is disconnected. Other clients are not affected."""
+
+import asyncio
+import itertools
+import ssl
+from dataclasses import replace
+from typing import Any
+
+import pytest
+import trustme
+
+from helios_desktop.core.model.messages import PeerChange
+from helios_gateway.admission.limits import Limits
+from helios_gateway.backend import NodeEvent, NodeRemoved
+from tests.gateway.raw_socket import RawSocket
+from tests.gateway.served import Serve, Served, Until
+
+LIMITS = Limits(status_s=3600, latency_s=3600, uptime_s=3600, sweep_s=0.02, unsent_bytes=50_000)
+HASTY = replace(LIMITS, lag_s=0.05)
+
+
+def publish_change(served: Served, text: str = "x" * 10_000) -> None:
+    served.gateway.hub.publish(NodeEvent("node1", PeerChange("node4", "added", text)))
+
+
+async def stall(served: Served) -> int:
+    """Publish until no more is written to the only client, which does not read. Return the number of messages."""
+    metrics = served.gateway.metrics
+    async with asyncio.timeout(60):
+        for result in itertools.count(1):
+            before = metrics.delivered
+            publish_change(served)
+            await asyncio.sleep(0)
+            if metrics.delivered == before:
+                return result
+    raise AssertionError
+
+
+def changes(messages: list[dict[str, Any]]) -> int:
+    return sum(message["type"] == "peer_change" for message in messages)
+
+
+async def check_that_it_goes_on(serve: Serve, trust: ssl.SSLContext | None = None, **options: Any) -> None:
+    """What one that reads again must see."""
+    async with serve(limits=LIMITS, is_logged_in=False, **options) as served:
+        body = {"username": "admin", "password": "admin123"}
+        async with served.http.post(f"{served.url}/api/auth/login", json=body, ssl=trust or True) as answer:
+            served.headers = {"Authorization": (await answer.json())["token"]}
+        with await RawSocket.open(served, receive_bytes=4096, trust=trust) as slow:
+            result = await stall(served)
+            for _ in range(100):
+                publish_change(served)
+            await asyncio.sleep(0)
+            result += 100
+            messages = [await slow.message()]
+            while messages[-1]["type"] != "error":
+                messages.append(await slow.message())
+            *whole, error = messages
+            assert all(after["prev"] == before["seq"] for before, after in itertools.pairwise(whole))
+            lost = result - changes(whole)
+            assert lost >= 100
+            assert error["data"] == {
+                "error": f"{lost} messages were dropped: the client reads too slowly",
+                "lost": lost,
+            }
+            # Whoever looks at `prev` alone sees the hole as well.
+            assert error["prev"] > whole[-1]["seq"]
+            status = await slow.message()
+            assert (status["type"], status["prev"]) == ("status", error["seq"])
+            publish_change(served)
+            after = await slow.message()
+            assert (after["type"], after["prev"]) == ("peer_change", status["seq"])
+            assert served.gateway.metrics.lost == lost
+            assert served.gateway.hub.audience("node1") == 1
+
+
+async def check_that_it_is_closed(serve: Serve, until: Until) -> None:
+    """What one that does not read again must find in the end."""
+    async with serve(limits=HASTY) as served, await served.open() as good:
+        await good.receive_json(timeout=60)
+        with await RawSocket.open(served, receive_bytes=4096) as stuck:
+            hub, result = served.gateway.hub, 0
+            async with asyncio.timeout(60):
+                while hub.audience("node1") > 1:
+                    publish_change(served)
+                    result += 1
+                    assert (await good.receive_json(timeout=60))["type"] == "peer_change"
+            messages, code, reason = await stuck.rest()
+            assert (code, reason) == (4408, "too slow")
+            *whole, error = messages
+            assert error["data"]["lost"] == result - changes(whole) > 0
+            assert served.gateway.metrics.closed == {4408: 1}
+        await until(lambda: hub.audience("node1") == 1)
+        publish_change(served)
+        assert (await good.receive_json(timeout=60))["type"] == "peer_change"
+
+
+async def test_recovered_client_gets_the_number_of_dropped_messages(serve: Serve) -> None:
+    await check_that_it_goes_on(serve)
+
+
+async def test_unsent_data_is_counted_with_tls(serve: Serve) -> None:
+    tls, trust = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH), ssl.create_default_context()
+    authority = trustme.CA()
+    authority.issue_cert("localhost", "127.0.0.1").configure_cert(tls)
+    authority.configure_trust(trust)
+    await check_that_it_goes_on(serve, trust, tls=tls)
+
+
+async def test_client_that_never_reads_is_closed_without_affecting_others(serve: Serve, until: Until) -> None:
+    await check_that_it_is_closed(serve, until)
+
+
+async def test_slow_client_is_closed_in_time_without_new_messages(serve: Serve, until: Until) -> None:
+    async with serve(limits=HASTY) as served:
+        with await RawSocket.open(served, receive_bytes=4096) as stuck:
+            result = await stall(served)
+            await until(lambda: served.gateway.hub.audience("node1") == 0)
+            messages, code, _ = await stuck.rest()
+            assert (code, changes(messages) + messages[-1]["data"]["lost"]) == (4408, result)
+
+
+async def test_dropped_messages_are_reported_before_any_close(serve: Serve) -> None:
+    async with serve(limits=LIMITS) as served:
+        with await RawSocket.open(served, receive_bytes=4096) as slow:
+            result = await stall(served)
+            served.gateway.hub.publish(NodeRemoved("node1"))
+            messages, code, _ = await slow.rest()
+            assert (code, changes(messages) + messages[-1]["data"]["lost"]) == (4404, result)
+
+
+def test_slow_clients_are_handled_with_uvloop(serve: Serve, until: Until) -> None:
+    uvloop = pytest.importorskip("uvloop")
+    with asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner:
+        runner.run(check_that_it_goes_on(serve))
+        runner.run(check_that_it_is_closed(serve, until))

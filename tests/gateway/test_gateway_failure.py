@@ -1,0 +1,25 @@
+"""A part of the gateway that breaks down must not leave sockets that look alive."""
+
+import asyncio
+
+import aiohttp
+import pytest
+
+from helios_gateway.backend import Notice
+from tests.gateway.served import Serve
+
+
+async def test_failed_task_is_logged_and_closes_all_sockets(serve: Serve, caplog: pytest.LogCaptureFixture) -> None:
+    async with serve(speed=50.0) as served, await served.open() as ws:
+        await ws.receive_json(timeout=60)
+
+        def break_down(_: Notice) -> None:
+            raise RuntimeError("broken on purpose")
+
+        served.gateway.cluster.listen(break_down)
+        async with asyncio.timeout(60):
+            await served.gateway.failed.wait()
+            while (frame := await ws.receive()).type is aiohttp.WSMsgType.TEXT:
+                pass
+        assert frame.type is aiohttp.WSMsgType.CLOSE
+    assert "a task of the gateway failed" in caplog.text

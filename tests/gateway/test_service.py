@@ -1,0 +1,348 @@
+"""The gateway as a service: the effect of signals on open sockets, and the notifications to systemd."""
+
+import asyncio
+import logging
+import os
+import signal
+import socket
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+import aiohttp
+import msgspec
+import pytest
+
+from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
+from helios_gateway.config import RELOADABLE_KEYS, Config, LogSettings, ServerSettings
+from helios_gateway.config_reading import ConfigError, changed_keys
+from helios_gateway.demo.simulated import SimulatedCluster
+from helios_gateway.demo.simulation.simulation import Simulation
+from helios_gateway.gateway import Gateway, GatewayOptions
+from helios_gateway.service import GatewayService, SystemdNotifier
+from tests.gateway.served import Until
+
+READONLY = {"username": "viewer", "password": "viewer123"}
+ADMIN = {"username": "admin", "password": "admin123"}
+
+
+class Manager:
+    """The service manager's end of the notification socket."""
+
+    def __init__(self, path: Path | str) -> None:
+        self.path = str(path)
+        self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+        self._socket.bind(self.path.replace("@", "\0", 1))
+        self._socket.setblocking(False)
+
+    async def result(self) -> list[str]:
+        """The lines of the next datagram."""
+        async with asyncio.timeout(60):
+            return (await asyncio.get_running_loop().sock_recv(self._socket, 4096)).decode().split("\n")
+
+    def said_more(self) -> bool:
+        """Whether a datagram waits; it is dropped."""
+        try:
+            self._socket.recv(4096)
+        except BlockingIOError:
+            return False
+        return True
+
+    def close(self) -> None:
+        """Listen no more."""
+        self._socket.close()
+
+
+@dataclass
+class Running:
+    """A service that runs, and a session with its gateway. `result` is what SIGHUP will read."""
+
+    service: GatewayService
+    gateway: Gateway
+    http: aiohttp.ClientSession
+    ending: asyncio.Task[bool]
+    result: list[Config | Exception] = field(default_factory=list)
+
+    @property
+    def url(self) -> str:
+        """Where node1 is."""
+        return self.gateway.ports["node1"].url
+
+    async def open(self, account: dict[str, str] = ADMIN) -> aiohttp.ClientWebSocketResponse[bool]:
+        """A socket that has had its first status."""
+        async with self.http.post(f"{self.url}/api/auth/login", json=account) as answer:
+            token = (await answer.json())["token"]
+        headers = {"Authorization": f"Bearer {token}"}
+        opened = await self.http.ws_connect(f"{self.url}/ws/cluster", headers=headers, autoclose=False)
+        assert (await opened.receive_json(timeout=60))["type"] == "status"
+        return opened
+
+    async def frame_that_ends(self, opened: aiohttp.ClientWebSocketResponse[bool]) -> Any:
+        """The first frame that is no message."""
+        async with asyncio.timeout(60):
+            while (frame := await opened.receive()).type is aiohttp.WSMsgType.TEXT:
+                pass
+        return frame
+
+
+@asynccontextmanager
+async def running(config: Config | None = None, environment: dict[str, str] | None = None) -> AsyncIterator[Running]:
+    config = Config() if config is None else config
+    cluster = SimulatedCluster(Simulation(seed=1, is_calm=True), now_ns=lambda: 1_800_000_000_000_000_000)
+    gateway = Gateway({"": cluster}, GatewayOptions(DEMO_ACCOUNTS, port=0))
+    result: list[Config | Exception] = [config]
+
+    def read_config() -> Config:
+        if isinstance(result[-1], Exception):
+            raise result[-1]
+        return result[-1]
+
+    service = GatewayService(
+        gateway, config, read_config=read_config, certificates=None, notifier=SystemdNotifier(environment or {})
+    )
+    is_open = asyncio.Event()
+    ending = asyncio.create_task(service.run(is_open.set))
+    async with aiohttp.ClientSession() as http:
+        async with asyncio.timeout(60):
+            await is_open.wait()
+        yield Running(service, gateway, http, ending, result)
+        if not ending.done():
+            service.stop()
+            service.stop()
+        await ending
+
+
+@pytest.fixture(autouse=True)
+def _logging_as_it_was() -> Any:
+    root = logging.getLogger()
+    handlers, level = root.handlers[:], root.level
+    yield
+    root.handlers[:] = handlers
+    root.setLevel(level)
+
+
+async def test_sigterm_closes_sockets_with_1001_and_exits_successfully() -> None:
+    async with running() as one:
+        sockets = [await one.open() for _ in range(3)]
+        os.kill(os.getpid(), signal.SIGTERM)
+        for opened in sockets:
+            frame = await one.frame_that_ends(opened)
+            assert (frame.type, frame.data, frame.extra) == (aiohttp.WSMsgType.CLOSE, 1001, "the gateway is stopping")
+            await opened.close()
+        assert await asyncio.wait_for(one.ending, 60) is True
+
+
+async def test_shutdown_disconnects_clients_after_the_drain_timeout() -> None:
+    config = Config(server=ServerSettings(drain_s=0.1))
+    async with running(config) as one:
+        # It never reads, so it never answers the close frame.
+        opened = await one.open()
+        one.service.stop()
+        assert await asyncio.wait_for(one.ending, 60) is True
+        assert not opened.closed
+
+
+async def test_shutdown_without_clients_is_immediate() -> None:
+    async with running(Config(server=ServerSettings(drain_s=3600))) as one:
+        one.service.stop()
+        assert await asyncio.wait_for(one.ending, 60) is True
+
+
+async def test_second_signal_stops_immediately(until: Until) -> None:
+    async with running(Config(server=ServerSettings(drain_s=3600))) as one:
+        opened = await one.open()
+        os.kill(os.getpid(), signal.SIGINT)
+        await until(lambda: one.gateway.health.is_draining)
+        assert not one.ending.done()
+        assert not opened.closed
+        os.kill(os.getpid(), signal.SIGINT)
+        assert await asyncio.wait_for(one.ending, 60) is True
+
+
+async def test_failed_task_stops_the_service_with_an_error() -> None:
+    async with running() as one:
+
+        def break_down(_elapsed_s: float) -> None:
+            raise RuntimeError("broken on purpose")
+
+        cluster = one.gateway.cluster
+        assert isinstance(cluster, SimulatedCluster)
+        cluster._advance = break_down  # type: ignore[method-assign, assignment]
+        assert await asyncio.wait_for(one.ending, 60) is False
+
+
+async def test_sighup_reloads_access_rules_and_keeps_sockets_open(
+    until: Until, caplog: pytest.LogCaptureFixture
+) -> None:
+    async with running() as one:
+        opened = await one.open()
+        page = {"Origin": "https://page.example"}
+        async with one.http.get(f"{one.url}/admin/cluster/status", headers=page) as answer:
+            assert answer.status == 403
+        with pytest.raises(aiohttp.WSServerHandshakeError):
+            await one.open(READONLY)
+        access = msgspec.structs.replace(Config().access, readonly_may_watch=True)
+        one.result.append(Config(server=ServerSettings(allowed_origins=("https://page.example",)), access=access))
+        os.kill(os.getpid(), signal.SIGHUP)
+        await until(lambda: one.gateway.access.is_allowed_origin("https://page.example"))
+        async with one.http.get(f"{one.url}/admin/cluster/status", headers=page) as answer:
+            assert answer.status == 401
+        await (await one.open(READONLY)).close()
+        await opened.send_json({"type": "ping"})
+        assert (await opened.receive_json(timeout=60))["type"] == "pong"
+        await opened.close()
+    assert "restart the gateway" not in caplog.text
+
+
+async def test_reload_that_revokes_read_access_closes_sockets_except_of_admins() -> None:
+    access = msgspec.structs.replace(Config().access, readonly_may_watch=True)
+    async with running() as one:
+        one.result.append(Config(access=access))
+        one.service.reload()
+        watching, opened = await one.open(READONLY), await one.open()
+        one.service.reload()
+        await watching.send_json({"type": "ping"})
+        assert (await watching.receive_json(timeout=60))["type"] == "pong"
+        one.result.append(Config())
+        one.service.reload()
+        assert (await one.frame_that_ends(watching)).data == 4403
+        await opened.send_json({"type": "ping"})
+        assert (await opened.receive_json(timeout=60))["type"] == "pong"
+        await watching.close()
+        await opened.close()
+
+
+async def test_reload_names_keys_that_need_a_restart(caplog: pytest.LogCaptureFixture) -> None:
+    async with running() as one:
+        one.result.append(Config(server=ServerSettings(port=9999, node="all"), log=LogSettings(level="error")))
+        one.service.reload()
+        assert logging.getLogger().level == logging.ERROR
+        one.result.append(Config(server=ServerSettings(port=9999, node="all")))
+        one.service.reload()
+        assert logging.getLogger().level == logging.WARNING
+        one.service.reload()
+    named = [record.message for record in caplog.records if "restart the gateway" in record.message]
+    # The first time only errors were to be logged.
+    assert named == ["restart the gateway to apply changes to server.port, server.node"] * 2
+
+
+@pytest.mark.parametrize("wrong", [ConfigError("gateway.toml, line 2: server.prot is unknown")])
+async def test_invalid_configuration_is_logged_and_changes_nothing(
+    wrong: Exception, caplog: pytest.LogCaptureFixture
+) -> None:
+    async with running() as one:
+        opened = await one.open()
+        rules = one.gateway.access.rules
+        one.result.append(wrong)
+        one.service.reload()
+        assert one.gateway.access.rules is rules
+        await opened.send_json({"type": "ping"})
+        assert (await opened.receive_json(timeout=60))["type"] == "pong"
+        await opened.close()
+    assert "previous configuration stays in use: gateway.toml, line 2: server.prot is unknown" in caplog.text
+
+
+def test_reload_applies_all_reloadable_keys() -> None:
+    """What `RELOADABLE_KEYS` promises must be read somewhere after a reload: a new promise has to be added here."""
+    promised = {
+        ("server", "allowed_origins"),
+        ("server", "allowed_hosts"),
+        ("server", "drain_s"),
+        ("access", "readonly_may_watch"),
+        ("tls", "certificate"),
+        ("tls", "key"),
+        ("log", "level"),
+        ("log", "format"),
+    }
+    assert promised == RELOADABLE_KEYS
+    assert changed_keys(Config(), Config()) == []
+
+
+@pytest.fixture(params=["path", "abstract"])
+def manager(request: pytest.FixtureRequest, tmp_path: Path) -> Any:
+    one = Manager(tmp_path / "notify" if request.param == "path" else f"@helios-{os.getpid()}")
+    yield one
+    one.close()
+
+
+async def test_systemd_is_notified_of_start_reload_and_stop(manager: Manager) -> None:
+    config = Config(server=ServerSettings(drain_s=60))
+    async with running(config, environment={"NOTIFY_SOCKET": manager.path}) as one:
+        assert await manager.result() == ["READY=1", "STATUS=serving"]
+        one.service.reload()
+        reloading, instant = await manager.result()
+        assert reloading == "RELOADING=1"
+        assert instant.startswith("MONOTONIC_USEC=")
+        assert int(instant.partition("=")[2]) > 0
+        assert await manager.result() == ["READY=1"]
+        one.result.append(ConfigError("wrong"))
+        one.service.reload()
+        assert (await manager.result())[0] == "RELOADING=1"
+        assert await manager.result() == ["READY=1"]
+        one.service.stop()
+        stopping, status, patience = await manager.result()
+        assert (stopping, status) == ("STOPPING=1", "STATUS=waiting for clients to disconnect")
+        # Else it would be killed by the unit's own timeout while clients may still leave.
+        assert int(patience.removeprefix("EXTEND_TIMEOUT_USEC=")) > 60_000_000
+        await one.ending
+
+
+async def test_watchdog_is_notified_only_while_the_cluster_advances(manager: Manager) -> None:
+    environment = {"NOTIFY_SOCKET": manager.path, "WATCHDOG_USEC": "20000", "WATCHDOG_PID": str(os.getpid())}
+    async with running(environment=environment) as one:
+        assert (await manager.result())[0] == "READY=1"
+        for _ in range(3):
+            assert await manager.result() == ["WATCHDOG=1"]
+        asked = asyncio.Event()
+        asked_times = 0
+
+        def stand_still() -> bool:
+            nonlocal asked_times
+            asked_times += 1
+            if asked_times == 1:
+                while manager.said_more():
+                    pass
+            if asked_times == 4:
+                asked.set()
+            return False
+
+        one.gateway.health.is_alive = stand_still  # type: ignore[method-assign]
+        async with asyncio.timeout(60):
+            await asked.wait()
+        assert not manager.said_more()
+
+
+@pytest.mark.parametrize(
+    ("environment", "watchdog_s"),
+    [
+        ({}, None),
+        ({"WATCHDOG_USEC": "3000000"}, 3.0),
+        ({"WATCHDOG_USEC": "3000000", "WATCHDOG_PID": "1"}, None),
+        ({"WATCHDOG_USEC": "0"}, None),
+        ({"WATCHDOG_USEC": "soon"}, None),
+    ],
+)
+def test_watchdog_interval_follows_sd_watchdog_enabled(environment: dict[str, str], watchdog_s: float | None) -> None:
+    assert SystemdNotifier(environment).watchdog_s == watchdog_s
+
+
+def test_missing_systemd_socket_is_ignored(tmp_path: Path) -> None:
+    SystemdNotifier({"NOTIFY_SOCKET": str(tmp_path / "gone")}).send(READY=1)
+    SystemdNotifier({}).send(READY=1)
+
+
+def test_signal_handlers_are_removed_at_the_end() -> None:
+    handlers: dict[signal.Signals, Callable[..., Any] | int | None] = {
+        number: signal.getsignal(number) for number in (signal.SIGTERM, signal.SIGHUP)
+    }
+
+    async def serve_once() -> None:
+        async with running() as one:
+            assert signal.getsignal(signal.SIGHUP) != handlers[signal.SIGHUP]
+            one.service.stop()
+            await one.ending
+
+    asyncio.run(serve_once())
+    assert {number: signal.getsignal(number) for number in handlers} == handlers

@@ -1,0 +1,295 @@
+"""Alerts come from all open clusters, shown or not, and notifications follow the settings."""
+
+import asyncio
+from collections.abc import AsyncIterator, Callable, Iterator
+from contextlib import AbstractAsyncContextManager
+from pathlib import Path
+from typing import Any
+
+import pytest
+from PySide6.QtWidgets import QApplication
+
+from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
+from helios_desktop.core.config.settings import AlertSettings, Settings
+from helios_desktop.core.config.settings_file import SettingsFile
+from helios_desktop.core.model.event import Condition
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.monitor.fleet import Fleet, OpenCluster, Say, Show
+from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.qt.alerts.alerting import Alerting, ClusterAlert
+from helios_desktop.qt.alerts.notifications import DesktopNotifications, NoServiceError, Notice
+from helios_desktop.qt.live_settings import LiveSettings
+from tests.qt.scene import START_S, Story
+
+STOPPED = {"error": "Failed to retrieve cluster status"}
+
+
+async def _watch(target: ClusterConfig, show: Show, say: Say) -> None:
+    raise AssertionError("nothing is opened here")
+
+
+def _serve() -> AbstractAsyncContextManager[tuple[ClusterConfig, DemoAccess]]:
+    raise AssertionError("no demo is served here")
+
+
+class World:
+    """Clusters whose messages the test sends, with their alerts."""
+
+    def __init__(self, folder: Path) -> None:
+        self.settings = LiveSettings(SettingsFile(folder))
+        self.limits: tuple[Condition, ...] = ()
+        self.fleet = Fleet(_watch, _serve)
+        self.alerting = Alerting(self.fleet, lambda watched: self.limits, self.settings)
+        self.notified: list[ClusterAlert] = []
+        self.alerting.notified.connect(self.notified.append)
+
+    def want(self, alerts: AlertSettings) -> None:
+        """Let the user have set this."""
+        self.settings.read = (Settings(alerts=alerts), ())
+
+    def open(self, story: Story) -> OpenCluster:
+        """Open one that somebody else watches."""
+        opened = OpenCluster(story.monitor.target)
+        opened.monitor = story.monitor
+        self.fleet.add(opened)
+        return opened
+
+    @property
+    def kinds(self) -> list[tuple[str, bool]]:
+        """The notifications: kind, and whether the alert was resolved."""
+        return [(one.alert.kind, one.alert.until_ns is not None) for one in self.notified]
+
+
+@pytest.fixture
+def world(qapp: QApplication, tmp_path: Path) -> Iterator[World]:
+    made = World(tmp_path)
+    yield made
+    made.alerting.stop()
+
+
+def wait(seconds: int, *stories: Story) -> None:
+    """Let time pass for these clusters. All nodes that are not stopped send their status."""
+    for _ in range(seconds):
+        for story in stories:
+            story.now_s += 1
+            story.tick()
+
+
+def lose_leader(story: Story) -> None:
+    story.frame("node1", "error", STOPPED)
+
+
+def recover(story: Story) -> None:
+    """Make node2 leader, with node1 as a follower that responds."""
+    story.frame("node2", "state_change", {"old_state": "Candidate", "new_state": "Leader", "term": 5})
+    for node in ("node1", "node2", "node3"):
+        story.status(node, leader="node2", term=5)
+    story.now_s += 1
+    contact = {"reachable": True, "last_contact_unix": START_S + 1}  # the clock of `Story.frame` does not advance
+    peers = {node: {"peer_id": node, **contact} for node in ("node1", "node3")}
+    story.frame("node2", "latency", {"aggregated": {}, "peers": peers})
+    story.tick()
+    story.status("node1", leader="node2", term=5)
+
+
+def test_a_cluster_is_looked_after_while_another_is_shown_and_its_alert_leads_to_the_event(
+    world: World, live: Story
+) -> None:
+    other = Story(name="Staging")
+    other.go_live()
+    world.open(live)
+    staging = world.open(other)
+    lose_leader(other)
+    wait(5, live, other)
+    assert world.kinds == [("incident", False)]
+    (alert,) = world.notified
+    assert alert.opened is staging
+    assert alert.event is not None
+    assert other.monitor.log[alert.event].type == "incident"
+    recover(other)
+    wait(4, live, other)
+    assert world.kinds[1:] == [("incident", True)]
+
+
+def test_an_alert_is_open_until_it_is_over_and_seen(world: World, live: Story) -> None:
+    world.open(live)
+    lose_leader(live)
+    wait(5, live)
+    world.alerting.mark_seen(world.alerting.all)
+    assert [(one.is_seen, one.is_open) for one in world.alerting.all] == [(True, True)]
+    recover(live)
+    wait(5, live)
+    assert [one.is_open for one in world.alerting.all] == [False]
+
+
+def test_a_crossed_threshold_is_shown_and_that_it_is_back(world: World, live: Story) -> None:
+    world.open(live)
+    world.limits = (Condition("threshold", "lag/node2", "Too much.", Severity.WARNING),)
+    wait(10, live)
+    assert world.notified == []
+    for node in ("node1", "node2", "node3"):
+        live.status(node)
+    wait(1, live)
+    world.limits = ()
+    wait(4, live)
+    assert world.kinds == [("threshold", False), ("threshold", True)]
+
+
+def test_alerts_go_on_when_something_else_watches_the_cluster_and_go_with_it(world: World, live: Story) -> None:
+    opened = world.open(live)
+    lose_leader(live)
+    wait(5, live)
+    reopened = Story(start_s=live.now_s + 1)
+    opened.monitor = reopened.monitor
+    world.fleet.add(opened)
+    wait(3, reopened)
+    assert world.kinds == [("incident", False)]
+    reopened.go_live()
+    wait(5, reopened, live)
+    assert world.kinds == [("incident", False), ("incident", True)]
+    closed: list[OpenCluster] = []
+    world.alerting.closed.connect(closed.append)
+    asyncio.run(world.fleet.close(opened))
+    assert (closed, world.alerting.all) == ([opened], ())
+
+
+def test_gateways_that_are_lost_together_are_shown_once(world: World, live: Story) -> None:
+    world.open(live)
+    for node in ("node1", "node2", "node3"):
+        live.phase(node, Phase.BACKOFF, Cause.UNREACHABLE)
+    wait(20, live)
+    assert world.kinds == [("observer_lost", False)]
+    assert world.notified[0].alert.text == "No data from any gateway: the state of the cluster is unknown."
+
+
+class Screen:
+    """Where notifications are written down; none can be shown while there is a `problem`."""
+
+    def __init__(self) -> None:
+        self.shown: list[tuple[Any, Notice]] = []
+        self.gone: list[Any] = []
+        self.problem = ""
+
+    async def connect(self) -> None:
+        """As a service does."""
+        if self.problem:
+            raise NoServiceError(self.problem)
+
+    async def show(self, key: Any, notice: Notice) -> None:
+        """Write it down."""
+        await self.connect()
+        self.shown.append((key, notice))
+
+    async def withdraw(self, key: Any) -> None:
+        """Write it down."""
+        self.gone.append(key)
+
+    async def close(self) -> None:
+        """Nothing is open."""
+
+    @property
+    def titles(self) -> list[str]:
+        """Of all that was shown."""
+        return [notice.title for _key, notice in self.shown]
+
+
+class NotificationBench:
+    """The user's desktop: its screen, its clock, and notifications on them."""
+
+    def __init__(self, world: World) -> None:
+        self.screen = Screen()
+        self.by_tray: list[Notice] = []
+        self.has_tray = True
+        self.failures: list[BaseException] = []
+        self.tasks = Tasks(self.failures.append)
+        self.notifying = DesktopNotifications(
+            world.alerting,
+            self.screen,
+            self._fall_back,
+            world.settings,
+            self.tasks,
+        )
+
+    def _fall_back(self, _key: object, notice: Notice) -> bool:
+        self.by_tray.append(notice)
+        return self.has_tray
+
+
+@pytest.fixture
+async def desk(world: World) -> AsyncIterator[NotificationBench]:
+    made = NotificationBench(world)
+    made.notifying.begin()
+    yield made
+    await made.tasks.close()
+    await made.notifying.close()
+    assert made.failures == []
+
+
+Until = Callable[[Callable[[], bool]], Any]
+
+
+async def test_a_lost_leader_pops_up_and_its_recovery_with_how_long_it_lasted_takes_its_place(
+    world: World, desk: NotificationBench, live: Story, until: Until
+) -> None:
+    world.want(AlertSettings(sound=True))
+    opened = world.open(live)
+    lose_leader(live)
+    wait(5, live)
+    await until(lambda: len(desk.screen.shown) == 1)
+    key, notice = desk.screen.shown[0]
+    assert notice == Notice(
+        "Demo: Incident",
+        "node1 is stopped. Whether writes work is unknown. Since 22:13:20.000 UTC.",
+        "normal",
+        "dialog-warning",
+    )
+    notified = desk.notifying.find(key)
+    assert notified is not None
+    assert notified.opened is opened
+    recover(live)
+    wait(4, live)
+    await until(lambda: len(desk.screen.shown) == 2)
+    assert desk.screen.shown[1] == (
+        key,
+        Notice(
+            "Resolved: Demo: Incident (6 s)",
+            "From 22:13:20.000 UTC to 22:13:26.000 UTC: “node1 was stopped; node2 took over after 5.0 s.”",
+        ),
+    )
+
+
+async def test_without_a_service_the_tray_shows_it_and_without_a_tray_a_sentence_says_why_nothing_does(
+    world: World, desk: NotificationBench, live: Story, until: Until
+) -> None:
+    desk.screen.problem = "No service."
+    world.open(live)
+    lose_leader(live)
+    wait(5, live)
+    await until(lambda: bool(desk.by_tray))
+    assert desk.notifying.problem == ""
+    desk.has_tray = False
+    recover(live)
+    wait(5, live)
+    await until(lambda: len(desk.by_tray) == 2)
+    assert desk.notifying.problem == "No service."
+
+
+async def test_that_nothing_can_pop_up_is_known_before_anything_should(world: World, until: Until) -> None:
+    desk = NotificationBench(world)
+    desk.screen.problem = "No service."
+    desk.notifying.begin()
+    await until(lambda: desk.notifying.problem == "No service.")
+    await desk.tasks.close()
+
+
+async def test_a_closed_cluster_takes_its_notifications_along(
+    world: World, desk: NotificationBench, live: Story, until: Until
+) -> None:
+    opened = world.open(live)
+    lose_leader(live)
+    wait(5, live)
+    await until(lambda: bool(desk.screen.shown))
+    await world.fleet.close(opened)
+    await until(lambda: bool(desk.screen.gone))
+    assert desk.screen.gone == [desk.screen.shown[0][0]]

@@ -1,0 +1,98 @@
+"""What the first instance of the app opens when another start asks for it."""
+
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+import pytest
+from PySide6.QtCore import QSettings
+from PySide6.QtWidgets import QApplication
+
+from helios_desktop.cli.arguments import parse
+from helios_desktop.cli.options import DemoOptions, SourceOptions
+from helios_desktop.core.config.saved_clusters import Profile, Profiles
+from helios_desktop.core.config.secrets import Secrets
+from helios_desktop.core.config.settings_file import SettingsFile
+from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.qt.app.desktop import _open_request
+from helios_desktop.qt.app.program import Program
+from helios_desktop.qt.app.session_restore import LastOpenFile, Reopening
+from helios_desktop.qt.app.single_instance import OpenRequest
+from helios_desktop.qt.app.windows import Windows
+from helios_desktop.qt.connect.connect_dialog import ConnectDialog
+from helios_desktop.qt.live_settings import LiveSettings
+from helios_desktop.qt.style.theme import DARK
+from tests.qt.recordings import Until
+
+pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", "does not support raise", extend=True)
+
+
+@pytest.fixture
+async def program(tmp_path: Path) -> AsyncIterator[Program]:
+    """Give a program with two saved clusters, without gateways. It has the password of one."""
+    profiles, secrets = Profiles(tmp_path), Secrets(lambda: None)
+    profiles.save(Profile(id="a", name="a", addresses=("http://127.0.0.1:9",), username="ops"))
+    profiles.save(Profile(id="b", name="b", addresses=("http://127.0.0.1:10",), username="ops"))
+    await secrets.set("a", "password", "pw")
+    made = Program(DemoOptions(), make_clock(), profiles, secrets, journals=tmp_path / "journals", scratch=tmp_path)
+    yield made
+    await made.fleet.end()
+
+
+@pytest.fixture
+async def windows(qapp: QApplication, program: Program, settings: QSettings, tmp_path: Path) -> AsyncIterator[Windows]:
+    """Give its windows; one is open, and empty."""
+    reopening = Reopening(program, LastOpenFile(tmp_path / "last_open.json"))
+    made = Windows(qapp, program, reopening, settings, LiveSettings(SettingsFile(tmp_path)), DARK)
+    made.open()
+    yield made
+    await made.close()
+
+
+def request_for(name: str) -> OpenRequest:
+    return OpenRequest(SourceOptions(name=name))
+
+
+async def test_a_requested_cluster_is_shown_once(windows: Windows, program: Program) -> None:
+    for _start in range(2):
+        await _open_request(request_for("a"), program, windows)
+        assert [window.windowTitle() for window in windows.windows] == ["a · Helios"]
+
+
+async def test_a_requested_cluster_does_not_replace_another_one(windows: Windows, program: Program) -> None:
+    await _open_request(request_for("a"), program, windows)
+    await program.secrets.set("b", "password", "pw")
+    await _open_request(request_for("b"), program, windows)
+    assert [window.windowTitle() for window in windows.windows] == ["a · Helios", "b · Helios"]
+
+
+async def test_missing_credentials_are_entered_in_the_window(windows: Windows, program: Program, until: Until) -> None:
+    await _open_request(request_for("b"), program, windows)
+    (window,) = windows.windows
+    await until(lambda: any(dialog.isVisible() for dialog in window.findChildren(ConnectDialog)))
+    (dialog,) = window.findChildren(ConnectDialog)
+    dialog.reject()
+    assert not program.fleet.opened
+
+
+async def test_an_unknown_name_is_reported_in_the_window(windows: Windows, program: Program) -> None:
+    await _open_request(request_for("nonsense"), program, windows)
+    assert "“nonsense”" in windows.windows[0].panels.banner.text
+
+
+async def test_a_missing_recording_is_reported_in_the_window(windows: Windows, program: Program) -> None:
+    await _open_request(OpenRequest(recording=Path("/nowhere/a.helios")), program, windows)
+    assert "/nowhere/a.helios" in windows.windows[0].panels.banner.text
+
+
+def test_a_request_has_no_secrets_and_absolute_paths(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    monkeypatch.chdir(tmp_path)
+    request = OpenRequest.of(parse(["prod", "--user", "ops", "--password-file", "pw.txt", "--ca-file", "ca.pem"]))
+    assert request.source == SourceOptions(name="prod", username="ops", ca_file=tmp_path / "ca.pem")
+    assert OpenRequest.of(parse(["replay", "a.helios"])).recording == tmp_path / "a.helios"
+
+
+def test_a_request_is_decoded_unchanged() -> None:
+    request = OpenRequest(
+        SourceOptions(ca_file=Path("/ca.pem")), DemoOptions(seed=4), Path("/a.helios"), "helios://a:1"
+    )
+    assert OpenRequest.decode(request.encode()) == request

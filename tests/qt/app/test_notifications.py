@@ -1,0 +1,111 @@
+"""Alerts in the real windows: the count in the title, the way to the event, and none in a replay."""
+
+import asyncio
+import json
+import shlex
+import sys
+from collections.abc import AsyncIterator
+from pathlib import Path
+from typing import NamedTuple
+
+import pytest
+from PySide6.QtCore import QSettings
+from PySide6.QtWidgets import QApplication
+
+from helios_desktop.cli.options import DemoOptions
+from helios_desktop.core.config.saved_clusters import Profiles
+from helios_desktop.core.config.secrets import Secrets
+from helios_desktop.core.config.settings_file import SettingsFile
+from helios_desktop.core.monitor.fleet import OpenCluster
+from helios_desktop.core.recordings.replay import open_replay
+from helios_desktop.qt.app.notifications import Notifications
+from helios_desktop.qt.app.program import Program
+from helios_desktop.qt.app.session_restore import LastOpenFile, Reopening
+from helios_desktop.qt.app.windows import Windows
+from helios_desktop.qt.live_settings import LiveSettings
+from helios_desktop.qt.style.theme import DARK
+from tests.qt.alerts.test_alerting import lose_leader, recover, wait
+from tests.qt.recordings import Until, journal, written
+from tests.qt.scene import NS, Story
+
+pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
+
+
+class Desk(NamedTuple):
+    """A program, its windows, and its alerts."""
+
+    program: Program
+    windows: Windows
+    telling: Notifications
+
+    def open(self, story: Story) -> OpenCluster:
+        """Open a cluster that somebody else watches."""
+        opened = OpenCluster(story.monitor.target)
+        opened.monitor = story.monitor
+        self.program.fleet.add(opened)
+        return opened
+
+
+@pytest.fixture
+async def desk(
+    qapp: QApplication, settings: QSettings, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> AsyncIterator[Desk]:
+    """Return the alerts of a program without windows yet, on a desktop without notifications."""
+    monkeypatch.setenv("DBUS_SESSION_BUS_ADDRESS", "unix:path=/nowhere")
+    profiles, secrets, live = Profiles(tmp_path), Secrets(lambda: None), LiveSettings(SettingsFile(tmp_path))
+    program = Program(DemoOptions(), lambda: 0, profiles, secrets, journals=tmp_path / "journals", scratch=tmp_path)
+    reopening = Reopening(program, LastOpenFile(tmp_path / "last_open.json"))
+    windows = Windows(qapp, program, reopening, settings, live, DARK)
+    made = Desk(program, windows, Notifications(qapp, program, windows, live))
+    made.telling.begin()
+    # Between a fixture and its test, Qt runs tasks without asyncio knowing the loop, so they must be waiting by then.
+    for _step in range(5):
+        await asyncio.sleep(0)
+    yield made
+    await made.telling.close()
+    await windows.close()
+    await program.fleet.end()
+
+
+async def test_a_click_on_a_notification_brings_a_window_to_the_event(desk: Desk, live: Story, until: Until) -> None:
+    first, host = desk.windows.open()
+    opened = desk.open(live)
+    other = desk.open(Story(name="Staging"))
+    host.show(other)
+    lose_leader(live)
+    wait(5, live)
+    assert first.windowTitle() == "(1) Staging [DEMO] · Helios"
+    assert first.panels.header.bell.accessibleName() == "1 open alert"
+    desk.telling.tray.message_clicked.emit((opened, "incident", "node1"))
+    assert first.live is live.monitor
+    assert first.panels.inspector.shown is not None
+    assert first.panels.inspector.shown.type == "incident"
+    recover(live)
+    wait(5, live)
+    assert first.windowTitle() == "Demo [DEMO] · Helios"
+
+
+async def test_a_replay_has_no_alerts(desk: Desk, tmp_path: Path, until: Until) -> None:
+    story = await journal(tmp_path / "demo.journal")
+    path = await written(story, until)
+    window, host = desk.windows.open()
+    host.show(desk.open(story))
+    replay = await open_replay(path, story.monitor.target, story.now_ns - 25 * NS)
+    window.show_replay(replay)
+    led = replay.state.leader
+    await replay.seek(story.now_ns - 18 * NS)
+    assert (led, replay.state.leader) == ("node1", "node2")
+    assert desk.telling.alerting.all == ()
+    await story.monitor.close_recording()
+
+
+async def test_alert_is_also_given_to_the_command(desk: Desk, live: Story, tmp_path: Path, until: Until) -> None:
+    code = "import pathlib, sys; pathlib.Path(sys.argv[1]).write_text(sys.stdin.read())"
+    path = tmp_path / "alert.json"
+    command = shlex.join([sys.executable, "-c", code, str(path)])
+    desk.telling._settings.put(("alerts", "command"), command)
+    desk.open(live)
+    lose_leader(live)
+    wait(5, live)
+    await until(lambda: path.exists() and bool(path.read_text()))
+    assert json.loads(path.read_text())["summary"].startswith("node1 is stopped")

@@ -1,0 +1,64 @@
+"""Several clusters by real gateways in one program: each live and recorded, whatever becomes of the others."""
+
+import asyncio
+from collections.abc import Callable
+from contextlib import AsyncExitStack
+from pathlib import Path
+
+from helios_desktop.cli.options import DemoOptions
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.config.saved_clusters import Profiles
+from helios_desktop.core.config.secrets import Secrets
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.model.observation import Phase
+from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.core.monitor.fleet import OpenCluster
+from helios_desktop.core.sources.address import parse_address
+from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.qt.app.program import Program
+from helios_gateway.gateway import Embedded, embedded_gateway
+
+
+def target_of(gateway: Embedded) -> ClusterConfig:
+    address = parse_address(gateway.url)
+    return ClusterConfig(address.name, (address,), Credentials(gateway.username, gateway.password))
+
+
+async def until(condition: Callable[[], bool]) -> None:
+    async with asyncio.timeout(180):
+        while not condition():  # noqa: ASYNC110 - what a gateway does has no event here
+            await asyncio.sleep(0.02)
+
+
+def phases(opened: OpenCluster) -> set[Phase]:
+    assert opened.monitor is not None
+    return {observer.phase for observer in opened.monitor.state.observers.values()}
+
+
+async def test_a_gateway_that_dies_is_lost_by_its_own_cluster_alone(tmp_path: Path) -> None:
+    program = Program(
+        DemoOptions(is_calm=True, speed=5),
+        make_clock(),
+        Profiles(tmp_path),
+        Secrets(lambda: None),
+        journals=tmp_path / "journals",
+        scratch=tmp_path,
+    )
+    async with embedded_gateway(seed=1, is_calm=True, speed=5) as steady, AsyncExitStack() as dying:
+        mortal = await dying.enter_async_context(embedded_gateway(seed=2, is_calm=True, speed=5))
+        demo = await program.fleet.open_demo()
+        kept, lost = [await program.fleet.open(target_of(gateway)) for gateway in (steady, mortal)]
+        clusters = (demo, kept, lost)
+        await until(lambda: all(one.monitor is not None and one.monitor.state.leader for one in clusters))
+        await dying.aclose()
+        await until(lambda: phases(lost) == {Phase.BACKOFF})
+        assert kept.monitor is not None
+        received = kept.monitor.log.end
+        await until(lambda: kept.monitor is not None and kept.monitor.log.end > received + 5)
+        assert phases(kept) == phases(demo) == {Phase.LIVE}
+        await program.fleet.end()
+    journals = sorted((tmp_path / "journals").glob("*.journal"))
+    assert len(journals) == 3
+    for journal in journals:
+        with JournalReader(journal) as reader:
+            assert [run.ended_ns is not None for run in reader.runs()] == [True]

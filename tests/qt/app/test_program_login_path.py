@@ -1,0 +1,115 @@
+"""The path of a successful login is saved, and the rest of the file stays."""
+
+import random
+from pathlib import Path
+
+import pytest
+
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.config.saved_clusters import Profiles
+from helios_desktop.core.model.observation import ConnectionChange, Phase, connection_observation, tick
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.sources.address import parse_addresses
+from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.qt.app.program import remember_login_path
+
+REAL, GUIDE = "/api/v1/auth/login", "/api/auth/login"
+BY_HAND = """\
+# The ones on call need these.
+[profiles.prod]   # the real one
+name = "Production"
+addresses = [
+    "https://a.example.com:8443",  # Ghent
+    "https://b.example.com:8443",
+]
+
+[profiles.dev]
+name = "Dev"
+addresses = ["localhost:8080"]
+"""
+
+
+class SavedClusterMonitor:
+    """A monitor whose sessions log in when the test calls `log_in`."""
+
+    def __init__(self, folder: Path, *, profile_id: str = "prod", login_path: str = "") -> None:
+        self.profiles = Profiles(folder)
+        self.profiles.path.write_text(BY_HAND)
+        target = ClusterConfig(
+            "Production",
+            parse_addresses("https://a.example.com:8443 https://b.example.com:8443"),
+            Credentials("ops", "hunter2"),
+            login_path=login_path,
+            profile_id=profile_id,
+        )
+        self._monitor = Monitor(target, now_ns=lambda: 1, rng=random.Random(1))
+        remember_login_path(self._monitor, self.profiles)
+
+    def log_in(self, path: str, gateway: str = "a.example.com:8443") -> None:
+        """Report a login at `path`."""
+        change = ConnectionChange(Phase.CONNECTING, login_path=path)
+        self._monitor._apply(connection_observation(gateway, 1, 1, change))  # as a session does
+
+    @property
+    def text(self) -> str:
+        """The text of the file."""
+        return self.profiles.path.read_text()
+
+
+@pytest.fixture
+def run(tmp_path: Path) -> SavedClusterMonitor:
+    return SavedClusterMonitor(tmp_path)
+
+
+def test_the_login_path_is_saved_and_the_rest_of_the_file_stays(run: SavedClusterMonitor) -> None:
+    run.log_in(REAL)
+    assert run.text == BY_HAND.replace("]\n\n[profiles.dev]", f']\nlogin_path = "{REAL}"\n\n[profiles.dev]')
+
+
+def test_a_known_login_path_is_not_saved_again(tmp_path: Path) -> None:
+    run = SavedClusterMonitor(tmp_path, login_path=REAL)
+    run.log_in(REAL)
+    assert run.text == BY_HAND
+
+
+def test_nothing_is_saved_without_a_login(run: SavedClusterMonitor) -> None:
+    run.log_in("")
+    run._monitor._apply(tick(2))
+    assert run.text == BY_HAND
+
+
+def test_a_changed_login_path_is_saved(run: SavedClusterMonitor) -> None:
+    run.log_in(REAL)
+    run.log_in(GUIDE)
+    prod = run.profiles.get("prod")
+    assert prod is not None
+    assert prod.login_path == GUIDE
+
+
+def test_gateways_with_different_login_paths_do_not_rewrite_the_file(run: SavedClusterMonitor) -> None:
+    run.log_in(REAL)
+    before = run.profiles.path.stat()
+    for _turn in range(3):
+        run.log_in(GUIDE, "b.example.com:8443")
+        run.log_in(REAL)
+    after = run.profiles.path.stat()
+    assert (after.st_ino, after.st_mtime_ns) == (before.st_ino, before.st_mtime_ns)
+
+
+@pytest.mark.parametrize("broken", ["[profiles.prod\n", ""])
+def test_an_invalid_file_is_not_changed(run: SavedClusterMonitor, broken: str) -> None:
+    run.profiles.path.write_text(broken)
+    run.log_in(REAL)
+    assert run.text == broken
+
+
+@pytest.mark.parametrize("path", ["/not a path", "no-slash", "/x?token=hunter2"])
+def test_an_invalid_login_path_is_not_saved(run: SavedClusterMonitor, path: str) -> None:
+    run.log_in(path)
+    assert run.text == BY_HAND
+
+
+def test_the_login_path_of_an_unsaved_cluster_is_not_saved(tmp_path: Path) -> None:
+    run = SavedClusterMonitor(tmp_path, profile_id="")
+    run.log_in(REAL)
+    assert run.text == BY_HAND

@@ -1,0 +1,158 @@
+"""A start opens what was open last, and no fault of one cluster, nor a crash, stands in the way of the others."""
+
+import asyncio
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager
+from pathlib import Path
+
+import pytest
+
+from helios_desktop.cli.options import DemoOptions
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.config.saved_clusters import Profile, Profiles
+from helios_desktop.core.config.secrets import Secrets
+from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.core.sources.address import parse_address
+from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.qt.app.program import Program
+from helios_desktop.qt.app.session_restore import MOST_ATTEMPTS, LastCluster, LastOpen, LastOpenFile, Reopening
+
+PROD = Profile(id="prod", name="prod-eu", addresses=("http://127.0.0.1:9",), username="ops")
+STAGE = Profile(id="stage", name="staging", addresses=("http://127.0.0.1:10",), username="ops")
+BARE = ClusterConfig("127.0.0.1:11", (parse_address("http://127.0.0.1:11"),), Credentials("ops", "drowssap"))
+
+
+class Home:
+    """What remains after a run: saved clusters, secrets, journals, and the last session."""
+
+    def __init__(self, folder: Path) -> None:
+        self.folder = folder
+        self.file = LastOpenFile(folder / "last_open.json")
+        self.profiles = Profiles(folder)
+        self.secrets = Secrets(lambda: None)
+        self.messages: list[str] = []
+        for profile in (PROD, STAGE):
+            self.profiles.save(profile)
+
+    @asynccontextmanager
+    async def run(self, *, reopens: bool = True) -> AsyncIterator[tuple[Program, Reopening]]:
+        """Start the program without windows, and stop it as closing the last window does."""
+        program = Program(
+            DemoOptions(is_calm=True),
+            make_clock(),
+            self.profiles,
+            self.secrets,
+            journals=self.folder / "journals",
+            scratch=self.folder,
+        )
+        reopening = Reopening(program, self.file)
+        running = asyncio.create_task(reopening.run(self.messages.append, reopens=reopens))
+        try:
+            yield program, reopening
+        finally:
+            running.cancel()
+            await asyncio.wait({running})
+            assert running.cancelled()
+            await program.fleet.end()
+
+
+@pytest.fixture
+def home(tmp_path: Path) -> Home:
+    return Home(tmp_path)
+
+
+async def until(condition: Callable[[], bool]) -> None:
+    async with asyncio.timeout(180):
+        while not condition():  # noqa: ASYNC110 - there is no event for what another task does
+            await asyncio.sleep(0.01)
+
+
+def names(program: Program) -> list[str]:
+    return [one.target.name for one in program.fleet.opened if one.monitor is not None]
+
+
+async def test_the_session_is_restored_with_the_shown_cluster_first(home: Home) -> None:
+    await home.secrets.set("prod", "password", "kept")
+    async with home.run() as (program, reopening):
+        await program.fleet.open_demo()
+        prod = ClusterConfig(
+            "prod-eu", (parse_address(PROD.addresses[0]),), Credentials("ops", "kept"), profile_id="prod"
+        )
+        reopening.shown = await program.fleet.open(prod)
+        await program.fleet.open(BARE)
+    assert "drowssap" not in home.file.path.read_text()
+    assert "kept" not in home.file.path.read_text()
+
+    async with home.run() as (program, reopening):
+        await until(lambda: len(names(program)) == 2 and bool(reopening.waiting))
+        assert names(program) == ["prod-eu", "Demo"]
+        assert [one.addresses for one in reopening.waiting] == [("http://127.0.0.1:11",)]
+        # Signing in removes it, whatever the name of the cluster.
+        await program.fleet.open(BARE)
+        assert reopening.waiting == ()
+    assert len(home.file.read().clusters) == 3
+    assert home.messages == []
+
+
+async def test_a_cluster_without_a_saved_password_waits_for_the_user(home: Home) -> None:
+    home.file.write(LastOpen((LastCluster(PROD, is_shown=True), LastCluster(STAGE))))
+    for _start in range(2):
+        async with home.run() as (program, reopening):
+            await until(lambda: len(reopening.waiting) == 2)
+            assert program.fleet.opened == ()
+    async with home.run() as (_program, reopening):
+        await until(lambda: len(reopening.waiting) == 2)
+        reopening.discard(PROD)
+    assert home.file.read().clusters == (LastCluster(STAGE),)
+
+
+async def test_an_error_in_one_cluster_does_not_affect_the_others(home: Home, monkeypatch: pytest.MonkeyPatch) -> None:
+    errors: list[object] = []
+    asyncio.get_running_loop().set_exception_handler(lambda _loop, about: errors.append(about["message"]))
+    for profile in (PROD, STAGE):
+        await home.secrets.set(profile.id, "password", "kept")
+    home.file.write(LastOpen((LastCluster(PROD, is_shown=True), LastCluster(), LastCluster(STAGE))))
+    by_id = Profiles.by_id
+
+    def find(profiles: Profiles, profile_id: str) -> Profile | None:
+        if profile_id == "prod":
+            raise ValueError("a bug")
+        return by_id(profiles, profile_id)
+
+    monkeypatch.setattr(Profiles, "by_id", find)
+    async with home.run() as (program, _reopening):
+        await until(lambda: len(names(program)) == 2)
+        assert sorted(names(program)) == ["Demo", "staging"]
+    assert errors == ["a cluster of the last session could not be opened"]
+
+
+async def test_the_session_is_not_restored_after_two_crashes(home: Home) -> None:
+    home.file.write(LastOpen((LastCluster(),), attempts=MOST_ATTEMPTS - 1))
+    async with home.run() as (program, _reopening):
+        await until(lambda: names(program) == ["Demo"])
+        # As a crash at this point leaves it.
+        assert home.file.read().attempts == MOST_ATTEMPTS
+        crashed = home.file.read()
+    assert home.file.read().attempts == 0
+    home.file.write(crashed)
+    async with home.run() as (program, _reopening):
+        await until(lambda: bool(home.messages))
+        assert program.fleet.opened == ()
+    assert home.messages[0].startswith("Session not restored")
+
+
+async def test_a_start_without_session_restore_opens_nothing(home: Home) -> None:
+    home.file.write(LastOpen((LastCluster(),)))
+    async with home.run(reopens=False) as (program, _reopening):
+        await asyncio.sleep(0)
+        assert program.fleet.opened == ()
+
+
+async def test_deleted_clusters_and_an_invalid_file_are_ignored(home: Home) -> None:
+    home.file.write(LastOpen((LastCluster(PROD),)))
+    home.profiles.bring([STAGE])
+    async with home.run() as (program, reopening):
+        await until(lambda: home.file.read().clusters == ())
+        assert (program.fleet.opened, reopening.waiting) == ((), ())
+    home.file.path.write_text('{"clusters": 7}')
+    assert home.file.read() == LastOpen()

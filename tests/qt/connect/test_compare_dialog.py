@@ -1,0 +1,31 @@
+"""The dialog that compares the data of all members, after saying what that costs."""
+
+from PySide6.QtWidgets import QApplication, QWidget
+
+from helios_desktop.core.monitor.data_comparison import ComparisonResult
+from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.qt.connect.compare_dialog import CompareDialog
+from tests.qt.recordings import Until
+
+
+class FakeMonitor:
+    """Only one member responds."""
+
+    async def compare_data(self) -> ComparisonResult:
+        """Return that nothing could be compared."""
+        return ComparisonResult(None, {"c": "timeout"})
+
+
+async def test_data_is_compared_only_after_the_user_has_read_what_it_costs(qapp: QApplication, until: Until) -> None:
+    failures: list[BaseException] = []
+    window = QWidget()
+    dialog = CompareDialog(window, FakeMonitor(), Tasks(failures.append))  # type: ignore[arg-type]
+    dialog.open()
+    assert "reads its whole database" in dialog.text.text()
+    dialog.compare.click()
+    await until(lambda: "c was not compared: timeout." in dialog.text.text())
+    assert dialog.text.text().startswith("No result: fewer than two members")
+    assert not dialog.compare.isEnabled()
+    dialog.close()
+    window.deleteLater()
+    assert failures == []

@@ -1,0 +1,38 @@
+"""From a choice to a cluster that is shown: what goes on beside the dialog may outlive it."""
+
+import asyncio
+
+import pytest
+from PySide6.QtWidgets import QApplication, QWidget
+
+from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.qt.connect.connect_controller import ConnectController
+from helios_desktop.qt.connect.connect_dialog import ConnectDialog
+from tests.qt.recordings import Until
+from tests.qt.scene import FakeHost
+
+pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
+
+
+async def test_a_keyring_may_answer_when_the_dialog_is_gone(
+    qapp: QApplication, host: FakeHost, until: Until, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    is_unlocked = asyncio.Event()
+
+    async def wait_for_the_user() -> None:
+        await is_unlocked.wait()
+
+    monkeypatch.setattr(host.secrets, "prepare", wait_for_the_user)
+    failures: list[BaseException] = []
+    window, tasks = QWidget(), Tasks(failures.append)
+    connecting = ConnectController(
+        host, window, tasks, say=lambda _said: None, show_busy=lambda _is_busy: None, list_profiles=lambda: None
+    )
+    connecting.ask()
+    await until(lambda: any(dialog.isVisible() for dialog in window.findChildren(ConnectDialog)))
+    window.findChildren(ConnectDialog)[0].reject()
+    await until(lambda: not window.findChildren(ConnectDialog))
+    is_unlocked.set()
+    await until(lambda: len(asyncio.all_tasks()) == 1)
+    window.deleteLater()
+    assert failures == []

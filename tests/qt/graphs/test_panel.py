@@ -1,0 +1,590 @@
+"""The graphs: current values, time range, lanes, and what the user can do with them."""
+
+import subprocess
+import sys
+from collections.abc import Callable
+from itertools import count
+from pathlib import Path
+
+import pytest
+from PySide6.QtCore import QPoint, QPointF, QSettings, Qt
+from PySide6.QtGui import QAction, QGuiApplication, QImage, QPainter, QWheelEvent
+from PySide6.QtTest import QSignalSpy, QTest
+from PySide6.QtWidgets import QApplication
+from pytestqt.qtbot import QtBot
+
+from helios_desktop.core.cluster.health import Health, assess
+from helios_desktop.core.cluster.series import SeriesBook
+from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan
+from helios_desktop.core.model.observation import Phase
+from helios_desktop.core.recordings.replay import open_replay
+from helios_desktop.core.sources.helios.subscription import Topic
+from helios_desktop.qt.graphs.actions import GraphActions, ThresholdDialog, ValuesDialog
+from helios_desktop.qt.graphs.graph import GraphRow, Reading
+from helios_desktop.qt.graphs.history import History, Outage, Period
+from helios_desktop.qt.graphs.lanes import Lanes
+from helios_desktop.qt.graphs.panel import GraphsPanel
+from helios_desktop.qt.graphs.time_axis import TimeScale
+from helios_desktop.qt.graphs.time_range import RangeDialog, RangeMenu
+from helios_desktop.qt.style.measures import measures_for
+from helios_desktop.qt.style.theme import DARK, LIGHT
+from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.flat_button import FlatButton
+from helios_desktop.qt.wording.times import TimeStyle
+from tests.qt.pictures import no_quorum
+from tests.qt.real_cluster import RealCluster
+from tests.qt.recordings import Until, begin, go_on, written
+from tests.qt.scene import NS, START_S, Story, view_of
+
+NBSP = "\N{NO-BREAK SPACE}"
+
+
+@pytest.fixture
+def view(qapp: QApplication) -> ViewContext:
+    return ViewContext(DARK, TimeStyle.UTC)
+
+
+@pytest.fixture
+def panel(qtbot: QtBot, view: ViewContext, settings: QSettings) -> GraphsPanel:
+    """Give a panel in a window of 1 000 pixels, which pauses the view as the main window does."""
+    made = GraphsPanel(view, settings)
+    qtbot.addWidget(made)
+    made.hold_requested.connect(lambda: view.pause(True))
+    made.resize(1_000, 300)
+    made.set_heights(2, 100)
+    made.show()
+    return made
+
+
+@pytest.fixture
+def actions(panel: GraphsPanel) -> GraphActions:
+    return GraphActions(panel)
+
+
+def latency_report(story: Story, p99_ms: float, rpc: str = "append_entries") -> None:
+    stats = {"count": 9, "avg_value_ms": p99_ms, "min_value_ms": 0.1, "max_value_ms": 900.0}
+    stats |= {"p50_value_ms": p99_ms / 4, "p90_value_ms": p99_ms / 2, "p99_value_ms": p99_ms}
+    story.frame("node1", "latency", {"aggregated": {rpc: stats}})
+
+
+def run(story: Story, seconds: int, p99_ms: float = 4.0) -> None:
+    """Let time pass with a status every 5 s, one commit per second, and a latency every second."""
+    for _second in range(seconds):
+        go_on(story, 1, nodes=("node1", "node2", "node3") if story.now_s % 5 == 0 else ())
+        latency_report(story, p99_ms)
+
+
+def graph(panel: GraphsPanel, key: str = "latency") -> GraphRow:
+    return panel.selection.graphs[key]
+
+
+def reading(panel: GraphsPanel, key: str = "latency") -> tuple[str, str]:
+    found = graph(panel, key).reading
+    return found.value.replace(NBSP, " "), found.detail.replace(NBSP, " ")
+
+
+def place(panel: GraphsPanel, at_s: float, y: int = 80) -> QPoint:
+    """Return the pixel of a time in the first graph."""
+    start_ns, end_ns = panel.visible_ns()
+    area = panel.area_of(panel.graphs[0])
+    return QPoint(round(area.left() + (at_s * NS - start_ns) / (end_ns - start_ns) * area.width()), y)
+
+
+def drag(panel: GraphsPanel, first_s: float, last_s: float) -> None:
+    QTest.mousePress(panel, Qt.MouseButton.LeftButton, pos=place(panel, first_s))
+    QTest.mouseRelease(panel, Qt.MouseButton.LeftButton, pos=place(panel, last_s))
+
+
+# --- Values -----------------------------------------------------------------------------------------------------------
+
+
+def test_gutter_shows_current_values(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
+    run(live, 30)
+    view.show(live.monitor)
+    assert reading(panel) == ("4.00 ms", "p50 1.00 ms")
+    assert reading(panel, "commit_rate") == ("1.00 /s", "")
+    assert "p99 latency 4" in panel.accessibleDescription()
+
+
+def test_old_value_is_dimmed_and_shows_its_age(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
+    run(live, 30)
+    live.now_s += 42
+    live.tick()
+    view.show(live.monitor)
+    assert reading(panel) == ("4.00 ms", "42 s ago")
+    assert graph(panel).reading.is_old
+
+
+def test_values_are_old_as_soon_as_no_gateway_reports(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
+    run(live, 30)
+    for _second in range(14):
+        live.now_s += 1
+        live.tick()
+    view.show(live.monitor)
+    assert view.health.level is Health.UNKNOWN
+    assert reading(panel) == ("4.00 ms", "14 s ago")
+
+
+def test_axis_does_not_fit_an_old_spike(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
+    run(live, 1, p99_ms=900.0)
+    run(live, 60)
+    view.show(live.monitor)
+    assert graph(panel).axis.top < 50
+
+
+async def test_without_leader_no_entries_are_committed(panel: GraphsPanel, view: ViewContext, tmp_path: Path) -> None:
+    story = await no_quorum(tmp_path)
+    view.show(story.monitor)
+    assert reading(panel, "commit_rate") == ("0 /s", "no leader")
+
+
+def test_empty_graph_explains_why_once(panel: GraphsPanel, view: ViewContext, story: Story) -> None:
+    story.phase("node1", Phase.LIVE)
+    view.show(story.monitor)
+    assert "Waiting for the first status" in graph(panel).absence
+    assert graph(panel, "commit_rate").absence == "No data"
+
+
+def test_disabled_topic_is_the_reason_for_an_empty_graph(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
+    for node in ("node1", "node2", "node3"):
+        live.sent_subscribe(node, frozenset(Topic) - {Topic.LATENCY})
+    view.show(live.monitor)
+    assert "turned off" in graph(panel).absence
+
+
+def test_latency_follows_the_leader(panel: GraphsPanel, view: ViewContext) -> None:
+    cluster = RealCluster()
+    cluster.open()
+    view.show(cluster.story.monitor)
+    cluster.run(20)
+    panel.refresh()
+    keys = cluster.story.monitor.series.keys()
+    shown = panel.latency.shown(keys)
+    assert shown is not None
+    assert shown.name == "node-1"
+    cluster.leaders, cluster.term = ("node-1",), 43
+    cluster.run(40)
+    panel.refresh()
+    shown = panel.latency.shown(cluster.story.monitor.series.keys())
+    assert shown is not None
+    assert shown.name == "node-2"
+
+
+def test_pointer_shows_the_values_of_its_time(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
+    run(live, 20)
+    run(live, 20, p99_ms=8.0)
+    view.show(live.monitor)
+    panel.point((START_S + 10) * NS)
+    assert reading(panel) == ("4.00 ms", "p50 1.00 ms")
+    panel.point((START_S - 15) * NS)
+    assert reading(panel) == ("", "no data")
+    panel.point(None)
+    assert reading(panel) == ("8.00 ms", "p50 2.00 ms")
+
+
+# --- Time range -------------------------------------------------------------------------------------------------------
+
+
+def test_range_follows_the_present_until_the_view_is_paused(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
+    run(live, 30)
+    view.show(live.monitor)
+    first = panel.visible_ns()
+    run(live, 5)
+    panel.refresh()
+    assert panel.visible_ns()[1] - first[1] == pytest.approx(5 * NS, abs=NS)
+    view.pause(True)
+    paused = panel.visible_ns()
+    run(live, 5)
+    panel.refresh()
+    assert panel.visible_ns() == paused
+
+
+def test_drag_selects_a_time_range_and_double_click_resets_it(
+    panel: GraphsPanel, view: ViewContext, live: Story, qtbot: QtBot
+) -> None:
+    run(live, 50)
+    view.show(live.monitor)
+    selected = QSignalSpy(panel.range_selected)
+    drag(panel, START_S + 10, START_S + 30)
+    assert [at_ns / NS - START_S for at_ns in panel.visible_ns()] == pytest.approx([10, 30], abs=0.2)
+    assert view.is_paused
+    qtbot.waitUntil(lambda: selected.count() == 1)
+    assert selected.at(0)[0][0] == panel.visible_ns()[0]
+    assert reading(panel) == ("4.00 ms", "4.00 to 4.00 ms")
+    QTest.mouseDClick(panel, Qt.MouseButton.LeftButton, pos=QPoint(500, 80))
+    assert panel.range.selected is None
+    qtbot.waitUntil(lambda: selected.count() == 2)
+    assert selected.at(1) == [None]
+
+
+def test_wheel_zooms_around_the_pointer(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
+    run(live, 50)
+    view.show(live.monitor)
+    at, length_ns = place(panel, START_S + 20), panel.visible_ns()[1] - panel.visible_ns()[0]
+    nothing = Qt.MouseButton.NoButton, Qt.KeyboardModifier.NoModifier, Qt.ScrollPhase.NoScrollPhase
+    wheel = QWheelEvent(QPointF(at), panel.mapToGlobal(QPointF(at)), QPoint(), QPoint(0, 120), *nothing, False)
+    QApplication.sendEvent(panel, wheel)
+    assert panel.visible_ns()[1] - panel.visible_ns()[0] == pytest.approx(0.8 * length_ns, rel=0.01)
+    assert abs(place(panel, START_S + 20).x() - at.x()) <= 1
+
+
+def test_keys_move_zoom_and_reset_the_range(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
+    run(live, 50)
+    view.show(live.monitor)
+    first = panel.visible_ns()
+    QTest.keyClick(panel, Qt.Key.Key_Left)
+    assert panel.visible_ns()[1] < first[1]
+    QTest.keyClick(panel, Qt.Key.Key_Plus)
+    assert panel.visible_ns()[1] - panel.visible_ns()[0] < first[1] - first[0]
+    QTest.keyClick(panel, Qt.Key.Key_Escape)
+    assert panel.range.selected is None
+
+
+def test_range_button_shows_and_changes_the_range(
+    panel: GraphsPanel, view: ViewContext, live: Story, settings: QSettings, qtbot: QtBot
+) -> None:
+    button = FlatButton(opens=True)
+    qtbot.addWidget(button)
+    menu = RangeMenu(button, panel.range, lambda: None)
+    panel.range.changed.connect(lambda: menu.show_range(view.times))
+    view.show(live.monitor)
+    menu.show_range(view.times)
+    assert button.text() == "5 min"
+    next(action for action in menu.actions() if action.text() == "1 hour").trigger()
+    assert button.text() == "1 hour"
+    assert GraphsPanel(view, settings).range.length_s == 3_600
+    panel.range.select(START_S, START_S + 90)
+    assert button.text() == "22:13:20 \N{EN DASH} 22:14:50"
+
+
+def test_range_can_be_typed(panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions) -> None:
+    run(live, 50)
+    view.show(live.monitor)
+    actions.ask_range()
+    dialog = panel.findChild(RangeDialog)
+    assert isinstance(dialog, RangeDialog)
+    dialog.start.setText("22:13:40")
+    dialog.end.setText("22:13:30")
+    dialog.accept()
+    assert "after the start" in dialog.problem.text()
+    dialog.end.setText("2023-11-14 22:13:50")
+    dialog.accept()
+    assert panel.range.selected == (START_S + 20, START_S + 30)
+
+
+# --- Lanes and incidents ----------------------------------------------------------------------------------------------
+
+
+async def test_lanes_and_graphs_show_earlier_sessions(
+    panel: GraphsPanel, view: ViewContext, recorded: Story, until: Until
+) -> None:
+    view.show(recorded.monitor)
+    # The first session ended a minute before this one began.
+    await until(lambda: min(graph(panel, "commit_rate").values())[0] < START_S + 30)
+    leaders = [lead.leader for lead in panel.lanes.leads if lead.leader is not None]
+    assert (leaders[0], leaders[-1]) == ("node1", "node2")
+    assert panel.lanes.leads[0].since_ns < (START_S + 30) * NS
+    panel.close_files()
+
+
+async def test_click_on_a_lane_selects_the_event_that_began_it(
+    panel: GraphsPanel, view: ViewContext, recorded: Story
+) -> None:
+    view.show(recorded.monitor)
+    activated = QSignalSpy(panel.event_activated)
+    QTest.mouseClick(panel, Qt.MouseButton.LeftButton, pos=place(panel, recorded.now_s - 3, y=10))
+    assert recorded.monitor.log[activated.at(0)[0]].at_ns == panel.lanes.leads[-1].since_ns
+    assert panel.tip_at(QPointF(place(panel, recorded.now_s - 3, y=10))).startswith("Leader node2")
+    panel.close_files()
+
+
+def test_leader_is_named_in_the_lane_although_its_first_time_was_too_short(
+    view: ViewContext, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    written: list[str] = []
+    monkeypatch.setattr(
+        "helios_desktop.qt.graphs.lanes.draw_text", lambda *arguments: written.append(str(arguments[3]))
+    )
+    times = [("node1", 0, 50), ("node2", 50, 52), (None, 52, 53), ("node2", 53, 100)]
+    spans = tuple(LeadershipSpan(leader, 1, since * NS, until * NS, since * NS) for leader, since, until in times)
+    state = ClusterState(leaderships=spans, now_ns=100 * NS)
+    lanes, scale = Lanes(), TimeScale(0, 100 * NS, 1_000)
+    lanes.update([Period(0, 100 * NS, state, SeriesBook(), ())], assess(state), scale)
+    picture = QImage(1_000, 40, QImage.Format.Format_RGB32)
+    painter = QPainter(picture)
+    lanes.paint_leader(painter, view.theme, measures_for(1_000), is_past=False)
+    painter.end()
+    assert written == ["node1", "node2"]
+
+
+def test_text_of_an_outage_does_not_reach_into_the_next_one(
+    panel: GraphsPanel, view: ViewContext, live: Story, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    run(live, 60)
+    view.show(live.monitor)
+    written: list[str] = []
+
+    def write(_painter: QPainter, _x: float, _middle: float, text: str, *_how: object, **_more: object) -> float:
+        written.append(text)
+        return 0.0
+
+    monkeypatch.setattr("helios_desktop.qt.graphs.graph.draw_text", write)
+    start_ns, end_ns = panel.visible_ns()
+    area = panel.area_of(panel.graphs[1])
+
+    def texts(*spans_px: tuple[int, int]) -> list[str]:
+        """Return what is written about times without a leader at these pixels."""
+        written.clear()
+        edges = [[start_ns + round(x / area.width() * (end_ns - start_ns)) for x in span] for span in spans_px]
+        picture = QImage(panel.size(), QImage.Format.Format_RGB32)
+        painter = QPainter(picture)
+        outages = [Outage(since_ns, since_ns, until_ns, until_ns) for since_ns, until_ns in edges]
+        graph(panel, "commit_rate").paint(painter, view.theme, measures_for(1_000), area, outages, ())
+        painter.end()
+        return [text for text in written if text.startswith("no leader for")]
+
+    first, second = texts((5, 25)), texts((40, 80))
+    assert texts((5, 25), (40, 80)) == second != first
+    assert texts((5, 25), (400, 440)) == first + second
+
+
+def test_wide_window_has_a_lane_per_node(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
+    run(live, 20)
+    view.show(live.monitor)
+    one = panel.lanes_px
+    panel.resize(1_500, panel.height())
+    assert panel.lanes_px == 3 * one
+    assert [lane.node for lane in panel.lanes.lanes] == ["node1", "node2", "node3"]
+
+
+def test_open_node_has_its_own_lane_and_graphs(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
+    run(live, 20)
+    view.show(live.monitor)
+    view.open_node("node2")
+    assert [lane.node for lane in panel.lane_rows if lane is not None] == ["node2"]
+    assert [one.definition.title for one in panel.graphs] == ["Entries behind", "Node latency"]
+    assert {name for _at_s, name, _value in graph(panel, "lag").values()} == {"node2"}
+    view.open_node("node1")  # the leader
+    assert [one.definition.key for one in panel.graphs] == ["latency", "commit_rate"]
+
+
+# --- Actions ----------------------------------------------------------------------------------------------------------
+
+
+def test_selected_graphs_are_remembered(
+    panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions, settings: QSettings, qtbot: QtBot
+) -> None:
+    view.show(live.monitor)
+    actions.toggle("term")
+    actions.toggle("latency")
+    menu = actions.menu(graph(panel, "term"), QPoint(500, 200))
+    next(action for action in menu.actions() if action.text() == "Move up").trigger()
+    other = GraphsPanel(view, settings)
+    qtbot.addWidget(other)
+    assert [one.definition.key for one in other.graphs] == ["term", "commit_rate"]
+    actions.toggle("term")
+    actions.toggle("commit_rate")
+    assert [one.definition.key for one in panel.graphs] == ["commit_rate"]
+
+
+def test_unreadable_selection_is_ignored(view: ViewContext, settings: QSettings, qtbot: QtBot) -> None:
+    settings.setValue("graphs", '{"shown": {"latency": true}}')
+    made = GraphsPanel(view, settings)
+    qtbot.addWidget(made)
+    assert [one.definition.key for one in made.graphs] == ["latency", "commit_rate"]
+
+
+def test_threshold_can_be_set_on_a_graph(
+    panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions
+) -> None:
+    run(live, 10)
+    view.show(live.monitor)
+    panel.thresholds_chosen.connect(panel.set_thresholds)
+    actions.ask_threshold(graph(panel), 3.0)
+    dialog = panel.findChild(ThresholdDialog)
+    assert isinstance(dialog, ThresholdDialog)
+    dialog.accept()
+    assert panel.selection.thresholds == {"latency": 3.0}
+    assert graph(panel).reading.is_high
+
+
+def test_custom_metric_has_a_graph(panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions) -> None:
+    for second in range(4):
+        go_on(live, 5)
+        metrics = {"queue": {"type": "gauge", "value": 50}, "requests": {"type": "counter", "value": second * 100}}
+        live.frame("node1", "custom_metrics", {"metrics": metrics})
+    view.show(live.monitor)
+    for key in ("metric:gauge:queue", "metric:counter:requests"):
+        actions.toggle(key)
+    actions.toggle("latency")
+    actions.toggle("commit_rate")
+    assert reading(panel, "metric:gauge:queue") == ("50", "")
+    assert reading(panel, "metric:counter:requests") == ("20 /s", "")
+    view.show(Story().monitor)
+    assert "metric:gauge:queue" not in panel.selection.titles
+
+
+def test_other_rpc_can_be_selected(panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions) -> None:
+    run(live, 5)
+    latency_report(live, 40.0, "request_vote")
+    view.show(live.monitor)
+    choices = actions.menu(graph(panel), QPoint(500, 80)).findChildren(QAction)
+    next(choice for choice in choices if choice.text() == "request_vote").trigger()
+    assert reading(panel)[0] == "40 ms"
+
+
+def test_menu_of_a_graph_selects_graphs_and_the_scale(
+    panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions
+) -> None:
+    run(live, 20)
+    view.show(live.monitor)
+    for title in ("Term", "Logarithmic scale"):
+        entries = actions.menu(graph(panel), QPoint(500, 80)).actions()
+        next(entry for entry in entries if entry.text() == title).trigger()
+    assert "term" in [one.definition.key for one in panel.selection.shown(2)]
+    assert graph(panel).is_log
+
+
+def test_graph_of_an_open_node_has_a_menu(
+    panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions
+) -> None:
+    run(live, 20)
+    view.show(live.monitor)
+    view.open_node("node2")
+    texts = [action.text() for action in actions.menu(graph(panel, "lag"), QPoint(500, 80)).actions()]
+    assert "Copy as data" in texts
+    assert "Move up" not in texts, "the graphs of a node are not selected"
+
+
+def test_values_are_a_table(panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions) -> None:
+    run(live, 10)
+    view.show(live.monitor)
+    actions.show_table()
+    dialog = panel.findChild(ValuesDialog)
+    assert isinstance(dialog, ValuesDialog)
+    model = dialog.table.model()
+    assert model is not None
+    columns = [str(model.headerData(at, Qt.Orientation.Horizontal)) for at in range(model.columnCount())]
+    assert {"Time (UTC)", "node1", "p99 latency", "p50 latency", "Commits"} <= set(columns)
+    assert model.index(0, 0).data() == "2023-11-14 22:13:30"
+    assert model.index(0, columns.index("p99 latency")).data() == f"4.00{NBSP}ms"
+
+
+def test_graph_is_copied_as_data_and_as_picture(
+    panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions
+) -> None:
+    run(live, 10)
+    view.show(live.monitor)
+    actions.copy_data(graph(panel))
+    lines = QGuiApplication.clipboard().text().splitlines()
+    assert lines[0] == "Time (UTC)\tp99 (ms)\tp50 (ms)"
+    assert lines[-1] == "2023-11-14 22:13:30.000\t4.0\t1.0"
+    actions.copy_picture(graph(panel))
+    assert QGuiApplication.clipboard().image().width() >= panel.width()
+
+
+# --- Drawing ----------------------------------------------------------------------------------------------------------
+
+
+def test_lines_are_drawn_after_the_first_paint(
+    panel: GraphsPanel, view: ViewContext, live: Story, qtbot: QtBot
+) -> None:
+    run(live, 50, p99_ms=4.0)
+    view.show(live.monitor)
+
+    def has_line() -> bool:
+        picture, x = panel.grab().toImage(), place(panel, START_S + 25).x()
+        area = panel.area_of(panel.graphs[0]).toRect()
+        # Brighter than the grid, which has the colour of hairlines.
+        return any(picture.pixelColor(x, y).lightness() > 150 for y in range(area.top() + 2, area.bottom() - 2))
+
+    qtbot.waitUntil(has_line)
+
+
+@pytest.mark.parametrize("theme", [DARK, LIGHT], ids=["dark", "light"])
+async def test_all_states_can_be_drawn(
+    panel: GraphsPanel, view: ViewContext, recorded: Story, until: Callable[..., object], theme: object
+) -> None:
+    view.set_look(theme, TimeStyle.LOCAL)  # type: ignore[arg-type]
+    view.show(recorded.monitor)
+    panel.range.follow(0)
+    panel.point((START_S + 20) * NS)
+    for width in (1_000, 1_500, 2_600):
+        panel.resize(width, panel.height())
+        assert not panel.grab().isNull()
+    panel.close_files()
+
+
+def test_pyqtgraph_is_not_imported_with_the_panel() -> None:
+    code = "import sys, helios_desktop.qt.graphs.panel; sys.exit('pyqtgraph' in sys.modules)"
+    assert subprocess.run([sys.executable, "-c", code], check=False).returncode == 0
+
+
+def test_empty_reading_without_a_cluster(panel: GraphsPanel) -> None:
+    assert graph(panel).reading == Reading()
+
+
+def test_time_that_is_being_loaded_does_not_look_like_time_without_data(live: Story) -> None:
+    history, now_ns = History(lambda: None), live.now_ns
+    history.first_ns = now_ns - 3_600 * NS
+    replayed = Period(history.first_ns, history.first_ns + NS, ClusterState(), SeriesBook(), ())
+    history.periods = (replayed,)
+    scale = TimeScale(now_ns - 300 * NS, now_ns, 1_000)
+    assert replayed not in history.known(view_of(live), live.monitor, scale)
+    history.is_loading = False
+    assert replayed in history.known(view_of(live), live.monitor, scale)
+
+
+async def test_replay_shows_what_was_recorded_after_the_live_graphs_had_read_the_file(
+    view: ViewContext, recorded: Story, until: Until
+) -> None:
+    path, begun_ns = await written(recorded, until), recorded.now_ns
+    scale = TimeScale(begun_ns - 300 * NS, begun_ns + 60 * NS, 1_000)
+    view.live = recorded.monitor
+    view.show(recorded.monitor)
+    history = History(lambda: None)
+    history.open(path)
+    await until(lambda: history.first_ns is not None)
+    history.known(view, recorded.monitor, scale)
+    await until(lambda: bool(history.periods) and not history.is_loading)
+    go_on(recorded, 50, leader="node2", term=5)
+    await written(recorded, until)
+    replay = await open_replay(path, recorded.monitor.target, begun_ns - 10 * NS)
+    view.show(replay)
+    await until(lambda: history.known(view, replay, scale)[-1].until_ns > begun_ns + 45 * NS)
+    history.close()
+    await replay.close()
+
+
+async def test_history_of_a_new_cluster_is_found_although_the_file_was_empty_at_first(
+    view: ViewContext, tmp_path: Path, until: Until
+) -> None:
+    story = await begin(tmp_path / "new.journal")
+    view.show(story.monitor)
+    history = History(lambda: None)
+    history.open(story.monitor.history)
+    scale = TimeScale(story.now_ns - 60 * NS, story.now_ns + 60 * NS, 1_000)
+    history.known(view, story.monitor, scale)
+    await until(lambda: not history._is_asking)
+    assert history.first_ns is None
+    story.go_live()
+    run(story, 20)
+    await written(story, until)
+
+    def is_known() -> bool:
+        history.known(view, story.monitor, scale)
+        return history.first_ns is not None
+
+    await until(is_known)
+    history.close()
+    await story.monitor.close_recording()
+
+
+async def test_incident_that_lasts_keeps_its_colour_while_the_clock_runs(
+    panel: GraphsPanel, view: ViewContext, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    story = await no_quorum(tmp_path)
+    clock = count(story.now_ns)
+    monkeypatch.setattr(story.monitor, "now_ns", lambda: next(clock))
+    view.show(story.monitor)
+    assert {marker.colour.name() for _mark, marker in panel.marks} == {DARK.critical.name()}

@@ -1,0 +1,226 @@
+"""What the graphs draw, as numbers: samples, gaps, the axes and their texts."""
+
+import math
+from itertools import pairwise
+
+import numpy as np
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from helios_desktop.core.cluster.series import Series, SeriesBook, SeriesKey
+from helios_desktop.qt.graphs.actions import table_of
+from helios_desktop.qt.graphs.history import start_of
+from helios_desktop.qt.graphs.samples import (
+    EMPTY,
+    growth,
+    joined,
+    part_of,
+    polyline,
+    stepped,
+    times_without_data,
+    value_at,
+)
+from helios_desktop.qt.graphs.time_axis import axis_range, tick_text, time_ticks
+from helios_desktop.qt.wording.quantities import bytes_text, count_text, latency_text, rate_text, tick_latency_text
+from helios_desktop.qt.wording.times import NS, TimeStyle, exact_text, full_text, row_text, span_text
+
+NBSP = "\N{NO-BREAK SPACE}"
+
+
+def series(values: list[float], *, start_s: float = 1000.0, gap_before: frozenset[int] = frozenset()) -> Series:
+    made = Series()
+    for number, value in enumerate(values):
+        made.append(start_s + number, value, teller="node1", is_after_gap=number in gap_before)
+    return made
+
+
+def test_line_has_the_visible_samples_and_one_on_either_side() -> None:
+    line = polyline(series([float(n) for n in range(100)]), 1010.5, 1020.5, 800)
+    assert line.x.tolist() == [float(at) for at in range(1010, 1022)]
+
+
+def test_no_line_crosses_a_gap() -> None:
+    line = polyline(series([1.0] * 10, gap_before=frozenset({4})), 1000, 1010, 800)
+    assert line.joins.tolist() == [True, True, True, False, True, True, True, True, True, False]
+
+
+def test_thinning_keeps_peaks_and_gaps() -> None:
+    values = [1.0] * 5000
+    values[1234], values[3456] = 99.0, -5.0
+    line = polyline(series(values, gap_before=frozenset({2500})), 1000, 6000, 100)
+    assert len(line.x) <= 2 * 103
+    assert line.y.max() == 99.0
+    assert line.y.min() == -5.0
+    assert line.joins.tolist().count(False) == 2  # the hole, and the end
+
+
+def test_thinned_samples_do_not_change_while_the_range_moves() -> None:
+    one = series([math.sin(n) for n in range(4000)])
+    first, later = polyline(one, 1000, 4000, 300), polyline(one, 1010, 4010, 300)
+    shared = set(first.x.tolist()) & set(later.x.tolist())
+    assert len(shared) > 0.9 * len(set(first.x.tolist()))
+
+
+@given(
+    st.lists(st.floats(0, 1e6), max_size=60),
+    st.floats(900, 1100),
+    st.floats(0, 200),
+    st.integers(1, 40),
+    st.sets(st.integers(1, 59)),
+)
+def test_a_polyline_is_always_well_formed(
+    values: list[float], start_s: float, span_s: float, columns: int, gaps: set[int]
+) -> None:
+    line = polyline(series(values, gap_before=frozenset(gaps)), start_s, start_s + span_s, columns)
+    assert len(line.x) == len(line.y) == len(line.joins)
+    assert np.all(np.diff(line.x) >= 0)
+    assert np.isfinite(line.y).all()
+    assert not len(line.x) or not line.joins[-1]
+
+
+def test_an_empty_series_draws_nothing() -> None:
+    line = polyline(Series(), 0, 10, 100)
+    assert not len(line.x)
+    assert value_at(Series(), 5, 100) is None
+
+
+def test_value_at_returns_nearest_sample_within_reach() -> None:
+    one = series([5.0, 6.0, 7.0])
+    assert value_at(one, 1001.4, 2) == (1001.0, 6.0)
+    assert value_at(one, 1001.6, 2) == (1002.0, 7.0)
+    assert value_at(one, 900, 2) is None
+    assert value_at(one, 1003.5, 2) == (1002.0, 7.0)
+
+
+@given(st.floats(1e8, 2e9), st.floats(0.5, 1e8), st.integers(50, 3000))
+def test_time_ticks_are_evenly_spaced_with_room_for_labels(start_s: float, span_s: float, width: int) -> None:
+    ticks = time_ticks(start_s, start_s + span_s, width, TimeStyle.UTC, 0)
+    assert all(start_s - 1e-6 <= at <= start_s + span_s + 1e-6 for at in ticks.at_s)
+    assert all(math.isclose(b - a, ticks.step_s, rel_tol=1e-6, abs_tol=1e-6) for a, b in pairwise(ticks.at_s))
+    assert ticks.step_s / span_s * max(width, 150) >= 149
+
+
+def test_time_ticks_are_at_round_times() -> None:
+    start_s = 1_700_000_000.0  # 22:13:20 UTC
+    minutes = time_ticks(start_s, start_s + 300, 800, TimeStyle.UTC, 0)
+    assert [tick_text(at, minutes.step_s, TimeStyle.UTC, 0) for at in minutes.at_s] == [
+        "22:14", "22:15", "22:16", "22:17", "22:18",
+    ]  # fmt: skip
+    seconds = time_ticks(start_s, start_s + 30, 600, TimeStyle.UTC, 0)
+    assert tick_text(seconds.at_s[0], seconds.step_s, TimeStyle.UTC, 0) == "22:13:20"
+    relative = time_ticks(start_s, start_s + 300, 800, TimeStyle.RELATIVE, start_s + 300)
+    assert tick_text(relative.at_s[-1], relative.step_s, TimeStyle.RELATIVE, start_s + 300) == "0 s"
+    assert tick_text(relative.at_s[-2], relative.step_s, TimeStyle.RELATIVE, start_s + 300) == "\N{MINUS SIGN}1 min"
+
+
+@pytest.mark.parametrize(
+    ("value", "text"),
+    [(None, "—"), (0, "0 ms"), (0.82, "820 µs"), (0.0004, "0.40 µs"), (1.25, "1.25 ms"), (12.34, "12.3 ms"),
+     (123.4, "123 ms"), (1200, "1.20 s"), (999.9, "1 000 ms")],
+)  # fmt: skip
+def test_latency_text_has_a_fitting_unit(value: float | None, text: str) -> None:
+    assert latency_text(value).replace(NBSP, " ") == text
+
+
+def test_texts_of_zero_and_unknown_values() -> None:
+    assert rate_text(0).replace(NBSP, " ") == "0 /s"
+    assert rate_text(None) == "—"
+    assert tick_latency_text(2.5).replace(NBSP, " ") == "2.5 ms"
+    assert tick_latency_text(100).replace(NBSP, " ") == "100 ms"
+    assert count_text(1234567).replace(NBSP, " ") == "1 234 567"
+    assert [bytes_text(n).replace(NBSP, " ") for n in (12, 1536, 12 << 20)] == ["12 B", "1.50 KiB", "12 MiB"]
+
+
+def test_full_times_have_nanoseconds_and_zone() -> None:
+    at_ns = 1_700_000_000_123_456_789
+    assert full_text(at_ns, TimeStyle.UTC) == "2023-11-14 22:13:20.123456789 UTC"
+    assert exact_text(at_ns, TimeStyle.LOCAL)[-9:-5] in ("UTC+", "UTC-")
+    assert row_text(at_ns, at_ns + 5 * NS, TimeStyle.RELATIVE) == "5 s"
+    assert [span_text(n * NS) for n in (0, 59, 61, 3661, 90_000)] == [
+        "0 s",
+        "59 s",
+        "1 min 1 s",
+        "1 h 1 min",
+        "1 d 1 h",
+    ]
+
+
+def test_steps_do_not_cross_a_gap() -> None:
+    line = stepped(polyline(series([4.0, 5.0, 7.0], gap_before=frozenset({2})), 1000, 1010, 800))
+    assert list(zip(line.x.tolist(), line.y.tolist(), strict=True)) == [
+        (1000, 4), (1001, 4), (1001, 5), (1001, 5), (1002, 7),
+    ]  # fmt: skip
+    assert line.joins.tolist() == [True, True, True, False, False]
+    assert stepped(EMPTY) is EMPTY
+
+
+def test_counter_increase_ignores_gaps_and_restarts() -> None:
+    counter = series([10.0, 12.0, 15.0, 1.0, 2.0, 4.0, 9.0], gap_before=frozenset({5}))
+    grown = growth(counter)
+    assert dict(zip(grown.times_s.tolist(), grown.values.tolist(), strict=True)) == {
+        1001: 2, 1002: 3, 1004: 1, 1006: 5,
+    }  # fmt: skip
+    assert grown.breaks_s.tolist() == [1004, 1006]
+    assert not len(growth(Series()).times_s)
+
+
+@given(st.lists(st.floats(0, 1e6), max_size=60), st.sets(st.integers(1, 59)))
+def test_counter_increase_is_never_negative(values: list[float], gaps: set[int]) -> None:
+    counter = series(values, gap_before=frozenset(gaps))
+    grown = growth(counter)
+    assert (grown.values >= 0).all()
+    assert not np.isin(grown.times_s, counter.breaks_s).any()
+    assert len(polyline(grown, 0, 2000, 800).x) == len(grown.times_s)
+
+
+def test_joined_periods_have_a_gap_if_they_are_far_apart() -> None:
+    first, near, far = series([1.0, 2.0]), series([3.0, 4.0], start_s=1003), series([5.0], start_s=1100)
+    whole = joined([first, near, far])
+    assert whole.values.tolist() == [1.0, 2.0, 3.0, 4.0, 5.0]
+    assert whole.breaks_s.tolist() == [1100.0]
+    assert part_of(whole, 1001, 1004).values.tolist() == [2.0, 3.0]
+
+
+def test_time_without_data_ends_at_the_next_sample_or_now() -> None:
+    one = joined([series([1.0, 2.0]), series([3.0, 4.0], start_s=1060)])
+    line = polyline(one, 990, 1100, 800)
+    assert times_without_data([line], 990, 1100, 800) == [(1001, 1060), (1061, 1100)]
+    other = polyline(series([0.0] * 100), 990, 1100, 800)
+    assert times_without_data([line, other], 990, 1110, 800) == []
+
+
+@given(st.floats(1e-6, 1e19), st.floats(1, 1e6), st.booleans(), st.booleans())
+def test_axis_has_room_for_all_values(lowest: float, factor: float, is_log: bool, is_level: bool) -> None:
+    highest = lowest * factor
+    axis = axis_range(lowest, highest, is_log=is_log, is_whole=False, is_level=is_level)
+    assert 0 <= axis.share(lowest) <= axis.share(highest) <= 1.000001
+    assert math.isclose(axis.value(axis.share(highest)), highest, rel_tol=1e-6)
+
+
+@given(st.integers(1, 10**30))
+def test_axis_of_counts_has_whole_figures(highest: int) -> None:
+    axis = axis_range(1, highest, is_log=False, is_whole=True, is_level=False)
+    assert axis.top >= highest
+    assert axis.value(0.5).is_integer()
+
+
+def test_axis_writes_the_unit_once() -> None:
+    axis = axis_range(1, 3.4, is_log=False, is_whole=False, is_level=False)
+    assert [text.replace(NBSP, " ") for text in axis.figures(tick_latency_text)] == ["4 ms", "2", "0"]
+    assert axis_range(0, 0, is_log=True, is_whole=False, is_level=False).top == 1
+
+
+def test_values_at_one_time_share_a_row() -> None:
+    table = table_of([(2.0, "b", "1"), (1.0, "a", "2"), (2.0, "a", "3")])
+    assert table.columns == ("b", "a")
+    assert table.rows == [(1.0, ("", "2")), (2.0, ("1", "3"))]
+
+
+def test_series_start_no_later_than_the_observation_of_their_first_sample() -> None:
+    # Otherwise the graphs ask for the same session again instead of the one before it.
+    for at_ns in range(1_700_000_000 * NS, 1_700_000_000 * NS + 1_000, 50):
+        book, series = SeriesBook(), Series()
+        series.append(at_ns / NS, 1.0, teller="", is_after_gap=False)
+        book.put(SeriesKey("term", "", "value"), series)
+        assert at_ns - 1_000 < start_of(book, 0) <= at_ns

@@ -1,0 +1,236 @@
+"""The history at the bottom: where times are, what hand and keys do to it, and the same in words."""
+
+from collections.abc import AsyncIterator, Callable
+
+import numpy as np
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+from PySide6.QtCore import QPoint, QPointF, Qt
+from PySide6.QtGui import QWheelEvent
+from PySide6.QtTest import QTest
+from PySide6.QtWidgets import QApplication
+from pytestqt.qtbot import QtBot
+
+from helios_desktop.core.cluster.role_history import LeadershipInterval
+from helios_desktop.core.journal.notes import Note
+from helios_desktop.core.recordings.overview import Blind, EventDensity, Missing, Survey
+from helios_desktop.qt.graphs.time_axis import LEAST_SPAN_NS, TimeScale
+from helios_desktop.qt.history.history_bar import TIMES_THE_GRAPHS, HistoryBar
+from helios_desktop.qt.history.history_table import HistoryColumn, HistoryTable, history_rows, time_words
+from helios_desktop.qt.style.theme import DARK
+from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.wording.times import NS, TimeStyle
+from tests.qt.recordings import Until
+from tests.qt.scene import Story
+
+FIRST = 1_700_000_000 * NS
+MINUTE = 60 * NS
+LAST = FIRST + 20 * MINUTE
+GRAPHS_NS = 10 * NS
+instants = st.integers(FIRST, LAST)
+
+
+@given(st.integers(1, 4_000), instants)
+def test_pixel_and_time_belong_together(width: int, at_ns: int) -> None:
+    scale = TimeScale(FIRST, LAST, width)
+    assert abs(scale.at(scale.x_of(at_ns)) - at_ns) <= 1_000
+    assert scale.at(-5) == FIRST
+    assert scale.at(width + 5) == LAST
+
+
+@given(instants, st.lists(st.floats(0.1, 10.0), max_size=12))
+def test_zooming_keeps_the_time_in_view_and_never_leaves_the_whole(at_ns: int, factors: list[float]) -> None:
+    scale, whole = TimeScale(FIRST, LAST, 1_000), (FIRST, LAST)
+    for factor in factors:
+        before = scale.x_of(at_ns)
+        scale = scale.zoomed(factor, at_ns, whole)
+        assert FIRST <= scale.since_ns <= at_ns <= scale.until_ns <= LAST
+        assert LEAST_SPAN_NS <= scale.span_ns <= LAST - FIRST
+        is_inside = scale.since_ns > FIRST and scale.until_ns < LAST
+        assert not is_inside or abs(scale.x_of(at_ns) - before) < 2
+
+
+@given(st.integers(-40, 40))
+def test_moving_stops_at_the_ends(minutes: int) -> None:
+    scale = TimeScale(FIRST + 5 * MINUTE, FIRST + 9 * MINUTE, 500).moved(minutes * MINUTE, (FIRST, LAST))
+    assert scale.span_ns == 4 * MINUTE
+    assert scale.since_ns >= FIRST
+    assert scale.until_ns <= LAST
+
+
+@pytest.fixture
+async def bar(qapp: QApplication, recorded: Story, until: Until) -> AsyncIterator[HistoryBar]:
+    """Give the history of a cluster that is being recorded."""
+    view = ViewContext(DARK, TimeStyle.UTC)
+    made = HistoryBar(view, lambda: (recorded.now_ns - GRAPHS_NS, recorded.now_ns))
+    made.resize(1_280, made.height())
+    view.show(recorded.monitor)
+    made.show_source(recorded.monitor)
+    made.refresh()
+    await until(lambda: made.survey is not None)
+    yield made
+    made.close_files()
+    made.deleteLater()
+
+
+def x_of(bar: HistoryBar, at_ns: int) -> int:
+    return 168 + round(bar.scale.x_of(at_ns))
+
+
+def sought_by(bar: HistoryBar) -> list[int]:
+    found: list[int] = []
+    bar.sought.connect(found.append)
+    return found
+
+
+async def test_it_shows_the_whole_of_a_short_recording_and_little_more(bar: HistoryBar) -> None:
+    first_ns, last_ns = bar.whole
+    assert bar.shown_range[1] == last_ns
+    assert last_ns - first_ns <= bar.scale.span_ns < last_ns - first_ns + GRAPHS_NS
+
+
+async def test_it_shows_many_times_the_range_of_the_graphs(bar: HistoryBar, recorded: Story) -> None:
+    recorded.now_s += 2 * TIMES_THE_GRAPHS * GRAPHS_NS // NS
+    since_ns, until_ns = bar.shown_range
+    assert until_ns - since_ns == TIMES_THE_GRAPHS * GRAPHS_NS
+
+
+async def test_it_moves_only_when_the_recording_was_read_again(bar: HistoryBar, recorded: Story, until: Until) -> None:
+    before = bar.scale
+    recorded.now_s += 1
+    bar.refresh()
+    assert bar.scale == before
+    bar.look_again()
+    await until(lambda: bar.scale.until_ns == recorded.now_ns)
+
+
+async def test_it_is_read_again_when_it_shows_more(
+    bar: HistoryBar, recorded: Story, until: Until, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(bar, "_graph_range", lambda: (recorded.now_ns - MINUTE, recorded.now_ns))
+    bar.refresh()
+    await until(lambda: bar.survey is not None and bar.survey.density.since_ns <= bar.shown_range[0])
+
+
+async def test_click_and_each_step_of_a_drag_seek(bar: HistoryBar) -> None:
+    sought, first_ns = sought_by(bar), bar.whole[0]
+    QTest.mousePress(bar, Qt.MouseButton.LeftButton, pos=QPoint(x_of(bar, first_ns + 2 * NS), 20))
+    for second in (3, 4):
+        QTest.mouseMove(bar, QPoint(x_of(bar, first_ns + second * NS), 20))
+    QTest.mouseMove(bar, QPoint(5_000, 20))
+    QTest.mouseRelease(bar, Qt.MouseButton.LeftButton)
+    pixel_ns = bar.scale.span_ns / bar.scale.width_px
+    expected = [first_ns + 2 * NS, first_ns + 3 * NS, first_ns + 4 * NS, bar.whole[1]]
+    assert all(abs(at_ns - wanted) <= pixel_ns for at_ns, wanted in zip(sought, expected, strict=True))
+
+
+KEYS: list[tuple[Qt.Key, Callable[[HistoryBar, int], int]]] = [
+    (Qt.Key.Key_Left, lambda bar, at: at - bar.scale.span_ns // 100),
+    (Qt.Key.Key_PageUp, lambda bar, at: at - bar.scale.span_ns // 10),
+    (Qt.Key.Key_Home, lambda bar, at: bar.whole[0]),
+    (Qt.Key.Key_End, lambda bar, at: bar.whole[1]),
+]
+
+
+@pytest.mark.parametrize(("key", "expected"), KEYS, ids=lambda value: str(getattr(value, "name", "")))
+async def test_keys_seek(bar: HistoryBar, recorded: Story, key: Qt.Key, expected: Callable[..., int]) -> None:
+    sought = sought_by(bar)
+    QTest.keyClick(bar, key)
+    assert sought == [max(bar.whole[0], expected(bar, recorded.now_ns))]
+
+
+async def test_wheel_zooms_around_the_pointer_and_0_shows_the_usual_range(bar: HistoryBar) -> None:
+    before = bar.scale.span_ns
+    x = x_of(bar, bar.whole[1] - NS)
+    turn = QWheelEvent(
+        QPointF(x, 20),
+        QPointF(x, 20),
+        QPoint(),
+        QPoint(0, 120),
+        Qt.MouseButton.NoButton,
+        Qt.KeyboardModifier.NoModifier,
+        Qt.ScrollPhase.NoScrollPhase,
+        False,
+    )
+    QApplication.sendEvent(bar, turn)
+    assert bar.scale.span_ns < before
+    QTest.keyClick(bar, Qt.Key.Key_0)
+    assert bar.scale.span_ns == before
+
+
+async def test_shift_selects_a_range_and_escape_clears_it(bar: HistoryBar, recorded: Story) -> None:
+    shift, sought, first_ns = Qt.KeyboardModifier.ShiftModifier, sought_by(bar), bar.whole[0]
+    QTest.mousePress(bar, Qt.MouseButton.LeftButton, shift, QPoint(x_of(bar, first_ns + 12 * NS), 20))
+    QTest.mouseMove(bar, QPoint(x_of(bar, first_ns + 4 * NS), 20))
+    QTest.mouseRelease(bar, Qt.MouseButton.LeftButton, shift)
+    chosen = bar.chosen_range
+    assert chosen is not None
+    assert [round((at_ns - first_ns) / NS) for at_ns in chosen] == [4, 12]
+    QTest.keyClick(bar, Qt.Key.Key_Escape)
+    assert (bar.chosen_range, sought) == (None, [])
+
+
+async def test_it_says_in_words_where_it_stands(bar: HistoryBar) -> None:
+    bar.refresh()
+    assert bar.accessibleName() == "History"
+    assert "Leader node2" in bar.accessibleDescription()
+
+
+# The same in words
+
+
+def survey() -> Survey:
+    """Twenty minutes: node1 leads for ten, no node for a second, node2 for five, then two are missing, then node1."""
+    lost = FIRST + 10 * MINUTE
+    counts, problems = np.full(20, 60, dtype=np.int64), np.zeros(20, dtype=np.int64)
+    counts[15:17] = 0
+    problems[10] = 2
+    return Survey(
+        FIRST,
+        LAST,
+        (
+            LeadershipInterval("node1", 4, FIRST, lost),
+            LeadershipInterval(None, 5, lost, lost + NS),
+            LeadershipInterval("node2", 5, lost + NS, FIRST + 15 * MINUTE),
+            LeadershipInterval("node1", 6, FIRST + 17 * MINUTE, LAST),
+        ),
+        (Blind(FIRST + 15 * MINUTE, FIRST + 17 * MINUTE, Missing.NOT_RUNNING),),
+        EventDensity(FIRST, MINUTE, counts, problems),
+        np.array([lost, lost + NS], dtype=np.int64),
+        is_whole=True,
+    )
+
+
+def test_words_for_a_time_have_the_leader_what_is_missing_and_notes() -> None:
+    scale, note = TimeScale(FIRST, LAST, 1_000), Note(1, FIRST + 10 * MINUTE, None, None, "It began here\nand so on", 1)
+    words = time_words(FIRST + 10 * MINUTE, survey(), (note,), scale, TimeStyle.UTC)
+    assert words.splitlines()[1:] == [
+        "No leader for 1\N{NO-BREAK SPACE}s",
+        "2 critical events here",
+        "Note: It began here",
+    ]
+    words = time_words(FIRST + 16 * MINUTE, survey(), (note,), scale, TimeStyle.UTC)
+    assert words.splitlines()[1:] == ["Not recorded: Helios Desktop was not running"]
+
+
+def test_table_has_leaders_and_gaps_newest_first(qtbot: QtBot) -> None:
+    assert [(row.what, row.problems) for row in history_rows(survey())] == [
+        ("Leader node1 · term 4", 0),
+        ("No leader for 1\N{NO-BREAK SPACE}s", 1),
+        ("Leader node2 · term 5", 1),
+        ("Not recorded: Helios Desktop was not running", None),
+        ("Leader node1 · term 6", 0),
+    ]
+    dialog = HistoryTable()
+    qtbot.addWidget(dialog)
+    dialog.show_survey(survey())
+    dialog.show()
+    model = dialog.model
+    newest = [model.data(model.index(0, column)) for column in HistoryColumn]
+    assert newest == ["2023-11-14 22:30:20", "2023-11-14 22:33:20", "3 min", "Leader node1 · term 6", "0"]
+    sought: list[int] = []
+    dialog.sought.connect(sought.append)
+    dialog.table.setCurrentIndex(model.index(1, 0))
+    QTest.keyClick(dialog.table, Qt.Key.Key_Return)
+    assert sought == [FIRST + 15 * MINUTE]

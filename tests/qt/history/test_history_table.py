@@ -1,0 +1,36 @@
+"""The table of a dialog: Enter is for its rows, and for nothing else."""
+
+import pytest
+from PySide6.QtCore import Qt
+from PySide6.QtTest import QSignalSpy, QTest
+from pytestqt.qtbot import QtBot
+
+from helios_desktop.core.journal.notes import new_note
+from helios_desktop.qt.history.history_table import HistoryRow, HistoryTable
+from helios_desktop.qt.history.notes_dialog import NotesDialog
+from helios_desktop.qt.wording.times import TimeStyle
+from tests.qt.scene import NS, START_S
+
+pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
+
+
+def test_enter_goes_to_the_row_and_does_not_close_the_dialog(qtbot: QtBot) -> None:
+    dialog = HistoryTable()
+    qtbot.addWidget(dialog)
+    dialog.show()
+    dialog.model.show([HistoryRow(START_S * NS, (START_S + 1) * NS, "Leader node1 · term 4", 0)], TimeStyle.UTC)
+    sought = QSignalSpy(dialog.sought)
+    dialog.table.selectRow(0)
+    QTest.keyClick(dialog.table, Qt.Key.Key_Return)
+    assert (sought.count(), dialog.isVisible()) == (1, True)
+
+
+def test_enter_goes_there_once_though_a_button_does_the_same(qtbot: QtBot) -> None:
+    dialog = NotesDialog()
+    qtbot.addWidget(dialog)
+    dialog.show()
+    dialog.show_notes([new_note("here", 1, START_S * NS)], {})
+    chosen = QSignalSpy(dialog.chosen)
+    dialog.table.selectRow(0)
+    QTest.keyClick(dialog.table, Qt.Key.Key_Return)
+    assert chosen.count() == 1

@@ -1,0 +1,192 @@
+"""From what is shown to a file: a recording and a report, of all or a part, with progress and Cancel."""
+
+import asyncio
+from collections.abc import AsyncIterator, Callable
+from pathlib import Path
+
+import pytest
+from PySide6.QtCore import QSettings, Qt
+from PySide6.QtTest import QTest
+from PySide6.QtWidgets import QApplication
+
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.journal.recording import CancelledError
+from helios_desktop.core.recordings.replay import open_replay
+from helios_desktop.core.system.atomic_file import ExportCancelled
+from helios_desktop.qt.clusters.saved_clusters import recent_recordings
+from helios_desktop.qt.history.saving_dialogs import SaveDialog, choices_of
+from helios_desktop.qt.style.theme import DARK
+from helios_desktop.qt.window.main_window import MainWindow
+from helios_desktop.qt.wording.times import TimeStyle
+from tests.qt.recordings import Until
+from tests.qt.scene import NS, FakeHost, Story
+
+pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
+
+
+@pytest.fixture
+def story(recorded: Story) -> Story:
+    """Let the cluster be one that is recorded, with an election behind it."""
+    return recorded
+
+
+@pytest.fixture
+async def window(qapp: QApplication, host: FakeHost, settings: QSettings, story: Story) -> AsyncIterator[MainWindow]:
+    """Give a window that watches it."""
+    made = MainWindow(host, qapp, settings, theme=DARK)
+    made.show()
+    made.show_monitor(story.monitor)
+    yield made
+    made.close()
+    await made.shut_down()
+    made.deleteLater()
+
+
+def chosen_in(dialog: SaveDialog) -> str:
+    return next(button.text() for button in dialog.spans.buttons() if button.isChecked())
+
+
+def dialog_of(window: MainWindow) -> SaveDialog:
+    return next(dialog for dialog in window.findChildren(SaveDialog) if dialog.isVisible())
+
+
+async def test_the_last_half_hour_is_saved_into_a_file_that_opens(
+    window: MainWindow, settings: QSettings, story: Story, tmp_path: Path, until: Until
+) -> None:
+    QTest.keyClick(window, Qt.Key.Key_S, Qt.KeyboardModifier.ControlModifier)
+    dialog = dialog_of(window)
+    assert chosen_in(dialog) == "Last 30 minutes"
+    assert dialog.path.text().endswith(".helios")
+    target = tmp_path / "saved.helios"
+    dialog.path.setText(str(target))
+    dialog.write.click()
+    assert dialog.is_writing
+    await until(lambda: not dialog.is_writing)
+    assert dialog.message.text().startswith("Saved ")
+    assert [one.path for one in recent_recordings(settings)] == [target]
+    replay = await open_replay(target, story.monitor.target)
+    window.show_replay(replay)
+    assert window.windowTitle().startswith("REPLAY")
+    dialog.reject()
+
+
+async def test_the_range_of_the_strip_is_what_is_meant_where_there_is_one(
+    window: MainWindow, story: Story, tmp_path: Path, until: Until
+) -> None:
+    strip = window.recorded.history
+    await until(lambda: strip.whole[0] < story.now_ns - 60 * NS)
+    for _press in range(10):
+        QTest.keyClick(strip, Qt.Key.Key_Left, Qt.KeyboardModifier.ShiftModifier)
+    window.commands["recording.save"].trigger()
+    dialog = dialog_of(window)
+    assert chosen_in(dialog) == "Selected range"
+    dialog.path.setText(str(tmp_path / "part.helios"))
+    dialog.start()
+    await until(lambda: not dialog.is_writing)
+    assert strip.chosen_range is not None
+    with JournalReader(tmp_path / "part.helios") as part, JournalReader(tmp_path / "demo.journal") as whole:
+        extent, all_there_is = part.extent(), whole.extent()
+    assert extent.first_ns is not None
+    assert extent.last_ns is not None
+    assert strip.chosen_range[0] <= extent.first_ns <= extent.last_ns < strip.chosen_range[1]
+    assert 0 < extent.observations < all_there_is.observations
+    dialog.reject()
+
+
+async def test_a_report_is_one_page(window: MainWindow, tmp_path: Path, until: Until) -> None:
+    window.commands["recording.report"].trigger()
+    dialog = dialog_of(window)
+    assert not dialog.disguise.isVisible()
+    dialog.path.setText(str(tmp_path / "report.html"))
+    dialog.start()
+    await until(lambda: not dialog.is_writing)
+    assert dialog.message.text().startswith("Report saved"), dialog.message.text()
+    assert (tmp_path / "report.html").read_bytes().lower().startswith(b"<!doctype html>")
+    dialog.reject()
+
+
+async def test_cancel_ends_the_writing_first_and_leaves_nothing(
+    window: MainWindow, tmp_path: Path, until: Until, monkeypatch: pytest.MonkeyPatch
+) -> None:
+
+    def slow_save(*_args: object, is_cancelled: Callable[[], bool], **_more: object) -> None:
+        while not is_cancelled():
+            pass
+        raise CancelledError
+
+    monkeypatch.setattr("helios_desktop.qt.history.saving_dialogs.save", slow_save)
+    window.commands["recording.save"].trigger()
+    dialog = dialog_of(window)
+    dialog.path.setText(str(tmp_path / "x.helios"))
+    dialog.start()
+    await asyncio.sleep(0)
+    assert dialog.cancel.text() == "Cancel"
+    assert not dialog.write.isEnabled()
+    assert dialog.progress.isVisible()
+    QTest.keyClick(dialog, Qt.Key.Key_Escape)
+    assert dialog.isVisible()
+    await until(lambda: not dialog.is_writing)
+    assert dialog.message.text() == "Cancelled; no file was written."
+    dialog.cancel.click()
+    assert not dialog.isVisible()
+
+
+async def test_a_window_that_closes_ends_its_export_first(
+    window: MainWindow, tmp_path: Path, until: Until, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    ended: list[Path] = []
+
+    def slow_export(
+        path: Path, *_more: object, progress: Callable[[float], None], is_cancelled: Callable[[], bool]
+    ) -> int:
+        while not is_cancelled():
+            progress(0.5)
+        ended.append(path)
+        raise ExportCancelled
+
+    monkeypatch.setattr("helios_desktop.qt.timeline.export_dialog.write_export", slow_export)
+    dialog = window.panels.timeline.open_export()
+    assert dialog is not None
+    dialog.path.setText(str(tmp_path / "x.jsonl"))
+    dialog.start()
+    await until(lambda: dialog.progress.value() > 0)
+    window.close()
+    await window.shut_down()
+    assert ended == [tmp_path / "x.jsonl"]
+
+
+async def test_the_journal_itself_is_no_target(window: MainWindow, story: Story, until: Until) -> None:
+    window.commands["recording.save"].trigger()
+    dialog = dialog_of(window)
+    dialog.path.setText(str(story.monitor.history))
+    assert dialog.message.text() == "This file already exists and will be replaced."
+    dialog.start()
+    await until(lambda: not dialog.is_writing)
+    assert dialog.message.text() == "This is the open recording. Choose another name."
+    dialog.path.setText("")
+    dialog.start()
+    assert dialog.message.text() == "Enter a file name."
+    dialog.reject()
+
+
+async def test_where_nothing_is_recorded_nothing_can_be_saved(window: MainWindow) -> None:
+    window.show_monitor(Story().monitor)
+    assert not any(window.commands[name].isEnabled() for name in ("recording.save", "recording.report", "notes.list"))
+    next(action for action in window.commands if action.id == "recording.save").run()
+    assert "Nothing to save" in window.panels.banner.text
+
+
+def test_what_can_be_chosen_says_until_when() -> None:
+    now_ns = 1_700_000_000 * NS
+    plain = choices_of(now_ns, None, None, TimeStyle.UTC)
+    assert [choice.text for choice in plain] == [
+        "Last 5 minutes",
+        "Last 30 minutes",
+        "Everything recorded",
+    ]
+    assert plain[0].span == (now_ns - 300 * NS, now_ns + 1)
+    assert plain[0].detail == "until 2023-11-14 22:13:20 UTC"
+    view, chosen = (now_ns - 60 * NS, now_ns), (now_ns - 30 * NS, now_ns - 10 * NS)
+    more = choices_of(now_ns, chosen, view, TimeStyle.RELATIVE)
+    assert [choice.span for choice in more if choice.is_first] == [chosen]
+    assert view in [choice.span for choice in more]

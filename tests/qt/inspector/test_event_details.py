@@ -1,0 +1,155 @@
+"""The side panel explains an event: what it means, what it changed, related events, and the raw messages."""
+
+from collections.abc import AsyncIterator
+
+import pytest
+from PySide6.QtCore import QUrl
+from PySide6.QtTest import QSignalSpy
+from PySide6.QtWidgets import QApplication
+from pytestqt.qtbot import QtBot
+
+from helios_desktop.core.model.event import Incident
+from helios_desktop.core.recordings.replay import open_replay
+from helios_desktop.qt.inspector.details_page import MAX_CHARACTERS, pretty
+from helios_desktop.qt.inspector.event_details import EventDetails
+from helios_desktop.qt.style.theme import DARK, LIGHT
+from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.wording.times import TimeStyle
+from helios_gateway.demo.simulation.faults import Start, Stop
+from tests.qt.recordings import Until, events_of
+from tests.qt.scene import Story, strict_tasks, view_of
+from tests.qt.simulated import SimulatedStory
+
+
+@pytest.fixture
+async def page(recorded: Story) -> AsyncIterator[EventDetails]:
+    """Give the page of a cluster that is recorded."""
+    tasks = strict_tasks()
+    made = EventDetails(view_of(recorded), tasks)
+    made.resize(440, 900)
+    made.show()
+    yield made
+    await tasks.close()
+    made.close()
+    made.deleteLater()
+
+
+def numbers_of(recorded: Story, event_type: str) -> list[int]:
+    assert recorded.monitor.history is not None
+    return events_of(recorded.monitor.history, event_type)
+
+
+def text_of(page: EventDetails) -> str:
+    return page.text.plain_text.replace("\N{NO-BREAK SPACE}", " ")
+
+
+def test_without_an_event_it_says_what_to_do(qtbot: QtBot, live: Story) -> None:
+    page = EventDetails(view_of(live), strict_tasks())
+    qtbot.addWidget(page)
+    page.show()
+    page.refresh()
+    assert page.shown is None
+    assert text_of(page).startswith("Select an event")
+
+
+async def test_name_of_the_new_leader_keeps_its_first_letter(qtbot: QtBot) -> None:
+    made = SimulatedStory()
+    await made.run(20)
+    stopped = made.leader
+    await made.fault(Stop(stopped))
+    await made.run(10)
+    await made.fault(Start(stopped))
+    await made.run(20)
+    page = EventDetails(view_of(made.story), strict_tasks())
+    qtbot.addWidget(page)
+    log = made.story.monitor.log
+    number = max(number for number in range(log.end) if isinstance(log[number].body, Incident))
+    page.show()
+    page.show_event(number)
+    assert text_of(page).startswith(f"{made.leader} took over")
+
+
+async def test_event_is_explained_with_where_to_look(page: EventDetails, recorded: Story, until: Until) -> None:
+    page.show_event(numbers_of(recorded, "leader_lost")[0])
+    await until(lambda: "Loading…" not in text_of(page))
+    assert page.title.startswith("node1 lost leadership")
+    assert "check the log of node1 around 22:15:10 UTC" in text_of(page)
+
+
+async def test_state_before_and_after_is_compared(page: EventDetails, recorded: Story, until: Until) -> None:
+    page.show_event(numbers_of(recorded, "leader_change")[-1])
+    await until(lambda: "no leader" in text_of(page))
+    rows = text_of(page).splitlines()
+    place = rows.index("no leader")
+    assert rows[place - 1 : place + 2] == ["Leader", "no leader", "node2"]
+
+
+async def test_related_event_is_one_click_away(page: EventDetails, recorded: Story, until: Until) -> None:
+    (lost,), elected = numbers_of(recorded, "leader_lost"), numbers_of(recorded, "leader_change")[-1]
+    page.show_event(lost)
+    await until(lambda: "Loading…" not in text_of(page))
+    assert "+1.9 s\nnode2 became leader, term 5 (end)" in text_of(page)
+    spy = QSignalSpy(page.event_activated)
+    page.text.anchorClicked.emit(QUrl(f"event:{elected}"))
+    assert spy.at(0) == [elected]
+
+
+async def test_event_that_is_not_written_yet_is_read_later(page: EventDetails, recorded: Story, until: Until) -> None:
+    recorded.frame("node2", "peer_change", {"peer_id": "node5", "event_type": "added"})
+    page.show_event(recorded.monitor.log.end - 1)
+    await until(lambda: "no member" in text_of(page))
+
+
+async def test_raw_message_is_shown_and_another_one_opens_instead(
+    page: EventDetails, recorded: Story, until: Until
+) -> None:
+    page.show_event(numbers_of(recorded, "leader_change")[-1])
+    await until(lambda: "Loading…" not in text_of(page))
+    assert '"term": 5' in text_of(page)
+    page.text.anchorClicked.emit(QUrl("raw:json"))
+    assert '"type": "leader_change"' in text_of(page)
+    assert "Inferred from" in text_of(page)
+
+
+async def test_replay_reads_later_events_from_the_file(recorded: Story, until: Until) -> None:
+    (lost,) = numbers_of(recorded, "leader_lost")
+    assert recorded.monitor.history is not None
+    replay = await open_replay(recorded.monitor.history, recorded.monitor.target)
+    await replay.seek_event(lost)
+    view = ViewContext(DARK, TimeStyle.UTC)
+    view.show(replay)
+    tasks = strict_tasks()
+    page = EventDetails(view, tasks, lambda number: replay.log[number])
+    page.show()
+    page.show_event(lost)
+    await until(lambda: "(end)" in text_of(page))
+    await tasks.close()
+    page.close()
+    page.deleteLater()
+    await replay.close()
+
+
+async def test_without_a_recording_the_state_before_is_unknown(qapp: QApplication) -> None:
+    live = Story()
+    live.go_live()
+    view = view_of(live)
+    page = EventDetails(view, strict_tasks())
+    page.show()
+    page.show_event(live.monitor.log.end - 1)
+    assert "Unknown: the state before this event is not recorded." in text_of(page)
+    view.set_look(LIGHT, TimeStyle.LOCAL)
+    page.refresh()
+    view.show(None)
+    assert page.shown is None
+    page.close()
+    page.deleteLater()
+
+
+def test_json_is_indented_with_its_digits_and_long_text_is_cut() -> None:
+    assert pretty('{"n":1.50}') == '{\n  "n": 1.50\n}'
+    assert pretty("{broken") == "{broken"
+    nested = "[" * 5_000 + "]" * 5_000
+    assert pretty(nested) == nested
+    cut = pretty("x" * (MAX_CHARACTERS + 5))
+    assert len(cut) < MAX_CHARACTERS + 100
+    assert "cut" in cut

@@ -1,0 +1,159 @@
+"""*Why?* explains the health of the cluster: the cause, what to do, which nodes are connected, and the evidence."""
+
+from pathlib import Path
+
+import pytest
+from PySide6.QtCore import QUrl
+from PySide6.QtGui import QGuiApplication
+from pytestqt.qtbot import QtBot
+
+from helios_desktop.core.cluster.health import ClusterHealth, Health
+from helios_desktop.core.cluster.state import ClusterState, NodeState, OpenIncidents
+from helios_desktop.core.model.event import Incident, IncidentCause
+from helios_desktop.core.model.observation import Cause
+from helios_desktop.qt.inspector.advice import cluster_steps, incident_steps
+from helios_desktop.qt.inspector.details_page import pretty
+from helios_desktop.qt.inspector.health_details import (
+    MAX_NODES,
+    MAX_REASONS,
+    HealthDetails,
+    connectivity_text,
+    draw_connectivity,
+)
+from helios_desktop.qt.style.theme import DARK
+from helios_desktop.qt.wording.times import TimeStyle
+from tests.qt.pictures import recorded
+from tests.qt.real_cluster import RealCluster
+from tests.qt.recordings import Until, written
+from tests.qt.rings import Ring
+from tests.qt.scene import Story, strict_tasks, view_of
+
+
+def page_of(qtbot: QtBot, story: Story) -> HealthDetails:
+    page = HealthDetails(view_of(story), strict_tasks())
+    qtbot.addWidget(page)
+    page.resize(440, 800)
+    page.show()
+    page.refresh()
+    return page
+
+
+@pytest.fixture
+def cluster() -> RealCluster:
+    """Give three real gateways, one node of which has stopped."""
+    made = RealCluster()
+    made.open()
+    made.run(20)
+    made.down = frozenset({"node-2"})
+    made.lose("node-2", Cause.REFUSED)
+    made.run(17)
+    return made
+
+
+def test_why_names_the_cause_and_the_consequence_for_writes(qtbot: QtBot, cluster: RealCluster) -> None:
+    page = page_of(qtbot, cluster.story)
+    assert page.title == "node-2 is unreachable"
+    assert page.text.plain_text.startswith("node-2 is stopped. Writes work. One more failure stops them.")
+
+
+def test_what_to_do_is_concrete(qtbot: QtBot, cluster: RealCluster) -> None:
+    page = page_of(qtbot, cluster.story)
+    text = page.text.plain_text
+    assert "Start node-2. Nothing is listening on 10.20.0.12:8443." in text
+    assert "Check the last lines of its log before 08:00:2" in text
+
+
+@pytest.mark.parametrize(
+    ("host", "expected"), [("10.0.0.1", "from 10.0.0.2 to 10.0.0.1"), ("10.0.0.2", "from node2 to node1")]
+)
+def test_nodes_are_called_by_their_hosts_only_if_these_differ(host: str, expected: str) -> None:
+    nodes = {"node1": NodeState("node1", address=f"{host}:8001"), "node2": NodeState("node2", address="10.0.0.2:8002")}
+    incident = Incident(IncidentCause.PARTITIONED, "node2", 1)
+    (what, _why), *_more = incident_steps(incident, ClusterState(nodes=nodes), TimeStyle.UTC)
+    assert what == f"Check the network {expected},"
+
+
+def test_members_on_one_side_of_a_partition_need_one_step() -> None:
+    five = {f"node{number}": NodeState(f"node{number}") for number in range(1, 6)}
+    incidents = tuple(Incident(IncidentCause.PARTITIONED, node, 1) for node in ("node2", "node4"))
+    state = ClusterState(nodes=five, members=frozenset(five), open_incidents=OpenIncidents(incidents))
+    steps = [what for what, _why in cluster_steps(state, ClusterHealth(Health.DEGRADED, ""), TimeStyle.UTC)]
+    assert steps == ["Check the network from node2 and node4 to node1, node3 and node5,"]
+
+
+def test_healthy_cluster_has_nothing_to_do(qtbot: QtBot, live: Story) -> None:
+    page = page_of(qtbot, live)
+    assert page.title == "Healthy"
+    assert "What to do" not in page.text.plain_text
+
+
+def test_evidence_opens_the_raw_message_and_copies_it(qtbot: QtBot, cluster: RealCluster) -> None:
+    page = page_of(qtbot, cluster.story)
+    message = view_of(cluster.story).health.reasons[0].evidence[0].text
+    assert "{" not in page.text.plain_text
+    page.text.anchorClicked.emit(QUrl("raw:0"))
+    assert pretty(message) in page.text.plain_text.replace("\N{NO-BREAK SPACE}", " ")
+    page.text.anchorClicked.emit(QUrl("copy:0"))
+    assert QGuiApplication.clipboard().text() == message
+    page.text.anchorClicked.emit(QUrl("raw:0"))
+    assert "{" not in page.text.plain_text
+
+
+def test_split_brain_lists_who_claims_leadership(qtbot: QtBot) -> None:
+    made = RealCluster()
+    made.open()
+    made.run(20)
+    made.leaders = ("node-1", "node-3")
+    made.run(17)
+    page = page_of(qtbot, made.story)
+    text = page.text.plain_text
+    assert "node-1 reports node-1 is leader in term 42; node-3 reports node-3 is leader in term 42." in text
+    assert "Stop all writes by clients." in text
+
+
+def test_large_cluster_lists_the_most_severe_reasons_and_has_no_drawing(qtbot: QtBot) -> None:
+    ring = Ring(25)
+    ring.down = frozenset({"node20"})
+    ring.beat(3)
+    page = page_of(qtbot, ring.story)
+    evidence = page.text.plain_text.partition("Evidence\n")[2]
+    assert "node20 is unreachable" in evidence.splitlines()[1]
+    assert evidence.count("responds to") < MAX_REASONS
+    assert "Connectivity" not in page.text.plain_text
+    assert len(ring.story.monitor.state.nodes) > MAX_NODES
+
+
+def test_connectivity_is_drawn_and_described_in_words(qtbot: QtBot, cluster: RealCluster) -> None:
+    page = page_of(qtbot, cluster.story)
+    assert "node-3 does not reach node-2." in page.text.accessibleDescription()
+    assert "node-3 reaches node-1." in page.text.accessibleDescription()
+    state = cluster.story.monitor.state
+    image = draw_connectivity(state, view_of(cluster.story).health, DARK, 392, 2.0)
+    assert image is not None
+    assert (image.width(), image.devicePixelRatio()) == (784, 2.0)
+    colours = {image.pixelColor(x, y).name() for x in range(image.width()) for y in range(image.height())}
+    assert DARK.critical.name() in colours
+    assert connectivity_text(Story().monitor.state) == ""
+
+
+def test_selected_text_stays_while_values_change(qtbot: QtBot, cluster: RealCluster) -> None:
+    page = page_of(qtbot, cluster.story)
+    page.text.selectAll()
+    before = page.text.plain_text
+    cluster.run(10)
+    page.refresh()
+    assert page.text.plain_text == before
+    assert page.text.textCursor().hasSelection()
+
+
+async def test_what_changed_compares_with_the_time_before_the_incident(
+    qtbot: QtBot, tmp_path: Path, until: Until
+) -> None:
+    story = await recorded(tmp_path)
+    await written(story, until)
+    page = page_of(qtbot, story)
+    await until(lambda: "What changed" in page.text.plain_text)
+    rows = page.text.plain_text.partition("What changed\n")[2].splitlines()
+    place = rows.index("Leader")
+    assert rows[place : place + 3] == ["Leader", "node2", "node3"]
+    await story.monitor.close_recording()

@@ -1,0 +1,142 @@
+"""An open node shows its state, what each gateway reports about it, and how it compares with the leader."""
+
+from collections.abc import AsyncIterator
+
+import pytest
+from PySide6.QtGui import QGuiApplication
+from pytestqt.qtbot import QtBot
+
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.sources.address import Address
+from helios_desktop.core.sources.check import CheckResult, CheckStep, Outcome
+from helios_desktop.core.sources.helios.rest import RestCall
+from helios_desktop.qt.inspector import node_details
+from helios_desktop.qt.inspector.node_details import NodeDetails
+from tests.core.sources.etcd.captures import START_NS, observations
+from tests.qt.real_cluster import RealCluster
+from tests.qt.recordings import Until
+from tests.qt.scene import Story, strict_tasks, view_of
+
+
+@pytest.fixture
+def cluster() -> RealCluster:
+    """Give three real gateways that have reported for a while; node-3 leads."""
+    made = RealCluster()
+    made.open()
+    made.run(20)
+    return made
+
+
+def page_of(qtbot: QtBot, story: Story, node: str) -> NodeDetails:
+    view = view_of(story)
+    page = NodeDetails(view, strict_tasks())
+    qtbot.addWidget(page)
+    page.resize(440, 900)
+    page.show()
+    view.open_node(node)
+    return page
+
+
+def row(page: NodeDetails, name: str, count: int = 2) -> list[str]:
+    """Return the cells after the last one with this text."""
+    cells = [line.strip().replace("\N{NO-BREAK SPACE}", " ") for line in page.text.plain_text.splitlines()]
+    place = len(cells) - 1 - cells[::-1].index(name)
+    return cells[place + 1 : place + 1 + count]
+
+
+def test_follower_is_compared_with_the_leader(qtbot: QtBot, cluster: RealCluster) -> None:
+    page = page_of(qtbot, cluster.story, "node-1")
+    assert page.title == "node-1"
+    assert page.text.plain_text.startswith("node-1 responds to node-3.")
+    assert row(page, "Compared with the leader", 3)[1:] == ["node-1", "node-3"]
+    assert "It follows" not in page.text.plain_text  # a Go gateway does not report that
+    assert row(page, "Role") == ["Follower", "Leader"]
+    assert row(page, "Term") == ["42", "42"]
+    assert row(page, "Entries behind") == ["1", "—"]
+    assert row(page, "Uptime")[0].startswith("1 d")
+    assert row(page, "Round trip")[0].endswith("µs")
+
+
+def test_unreachable_node_says_what_to_do_and_who_reports_it(qtbot: QtBot, cluster: RealCluster) -> None:
+    cluster.down = frozenset({"node-2"})
+    cluster.lose("node-2", Cause.REFUSED)
+    cluster.run(17)
+    page = page_of(qtbot, cluster.story, "node-2")
+    text = page.text.plain_text
+    assert text.startswith("node-2 is unreachable: it does not respond to node-3. Cause: stopped.")
+    assert "Start node-2. Nothing is listening on 10.20.0.12:8443." in text
+    assert "No response." in text
+    assert "Nothing: only a leader reports on other nodes." in text
+    assert any("ago" in head for head in row(page, "Compared with the leader", 3))
+
+
+def test_node_without_a_gateway_says_so(qtbot: QtBot) -> None:
+    cluster = RealCluster("node-3")
+    cluster.open()
+    cluster.run(8)
+    page = page_of(qtbot, cluster.story, "node-1")
+    assert "This connection has no gateway for node-1." in page.text.plain_text
+    assert page.test.isHidden()
+
+
+def test_restarts_and_crashes_are_listed(qtbot: QtBot, cluster: RealCluster) -> None:
+    cluster.answer("node-3", RestCall.UPTIME_HISTORY)
+    page = page_of(qtbot, cluster.story, "node-3")
+    assert "2 restarts, 1 crashes" in page.text.plain_text
+    assert row(page, "2026-11-23 08:17:41 UTC", 1) == ["election term 1"]
+
+
+def test_conflicting_reports_about_the_node_are_listed(qtbot: QtBot, cluster: RealCluster) -> None:
+    cluster.leaders = ("node-1", "node-3")
+    cluster.run(17)
+    page, other = page_of(qtbot, cluster.story, "node-1"), page_of(qtbot, cluster.story, "node-2")
+    assert "Conflicting reports" in page.text.plain_text
+    assert "Conflicting reports" not in other.text.plain_text
+
+
+def test_addresses_can_be_copied_and_the_last_status_opens_as_json(qtbot: QtBot, cluster: RealCluster) -> None:
+    page = page_of(qtbot, cluster.story, "node-1")
+    page.copy.click()
+    assert QGuiApplication.clipboard().text() == "http://10.20.0.11:8443\n10.20.0.11:7000"
+    page.json.click()
+    assert '"status_update"' in page.text.plain_text
+    page.json.click()
+    assert '"status_update"' not in page.text.plain_text
+
+
+async def test_connection_test_lists_its_steps(
+    qtbot: QtBot, live: Story, until: Until, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def check(_target: ClusterConfig, address: Address, **_more: object) -> AsyncIterator[CheckResult]:
+        yield CheckResult(address.name, CheckStep.ADDRESS, Outcome.OK, 0.1, "Found.")
+        yield CheckResult(address.name, CheckStep.HTTP, Outcome.FAILED, 0.1, "Refused.", "Start it.")
+
+    monkeypatch.setattr(node_details, "check", check)
+    page = page_of(qtbot, live, "node1")
+    page.test.click()
+    await until(lambda: "Refused. Start it." in page.text.plain_text)
+    assert "✓ Address" in page.text.plain_text
+
+
+def test_names_from_a_server_are_never_markup(qtbot: QtBot, story: Story) -> None:
+    name = "<b>node</b>"
+    story.go_live()
+    story.frame("node1", "peer_change", {"event_type": "added", "peer_id": name, "peer_address": "localhost:8004"})
+    page = page_of(qtbot, story, name)
+    assert page.title == name
+    assert f"Reports about {name}" in page.text.plain_text
+
+
+def test_etcd_member_has_the_address_and_the_id_for_etcdctl(qtbot: QtBot) -> None:
+    story = Story("etcd://127.0.0.1:12379", name="etcd", environment="", start_s=START_NS / NS)
+    for observation in observations("leader_killed"):
+        story.now_s = observation.received_ns / NS
+        if observation.received_ns > START_NS + 15 * NS:
+            break
+        story.see(observation)
+    page = page_of(qtbot, story, "n2")
+    assert page.text.plain_text.startswith("n2 is stopped: it refuses connections.")
+    assert row(page, "Client URL", 1) == ["127.0.0.1:22379"]
+    assert row(page, "ID for etcdctl", 1) == ["995e0239fb8cc3db"]

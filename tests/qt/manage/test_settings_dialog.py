@@ -1,0 +1,282 @@
+"""All settings in one dialog: searched, changed at once, and always the same as the file, whoever changes it."""
+
+import shlex
+import sys
+from pathlib import Path
+from typing import Any
+
+import pytest
+from msgspec import Struct
+from PySide6.QtCore import QPoint, QPointF, QSettings, Qt
+from PySide6.QtGui import QDesktopServices, QWheelEvent
+from PySide6.QtTest import QTest
+from PySide6.QtWidgets import QApplication, QCheckBox, QComboBox, QDoubleSpinBox, QLineEdit, QPushButton
+
+from helios_desktop.core.config.setting_schema import Setting, declared
+from helios_desktop.core.config.settings import ALL_KINDS, AlertSettings, Settings
+from helios_desktop.core.config.settings_file import SettingsFile
+from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.qt.live_settings import LiveSettings, take_over
+from helios_desktop.qt.manage.settings_controls import control_for
+from helios_desktop.qt.manage.settings_dialog import AlertTest, SettingsDialog
+from helios_desktop.qt.widgets.fields import Segments
+from tests.qt.recordings import Until
+
+pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
+THEME, DAYS, TIMES = ("window", "theme"), ("recording", "keep_days"), ("window", "times")
+
+
+@pytest.fixture
+def live(tmp_path: Path) -> LiveSettings:
+    """Give settings of which nothing is set."""
+    return LiveSettings(SettingsFile(tmp_path / "config"))
+
+
+@pytest.fixture
+def dialog(qapp: QApplication, live: LiveSettings) -> SettingsDialog:
+    """Give the dialog, open."""
+    dialog = SettingsDialog(live)
+    dialog.show()
+    return dialog
+
+
+def segments(dialog: SettingsDialog, path: tuple[str, ...]) -> Segments:
+    widget = dialog.rows[path].control.widget
+    assert isinstance(widget, Segments)
+    return widget
+
+
+def number(dialog: SettingsDialog, path: tuple[str, ...]) -> QDoubleSpinBox:
+    widget = dialog.rows[path].control.widget
+    assert isinstance(widget, QDoubleSpinBox)
+    return widget
+
+
+def test_every_setting_has_a_row_that_is_shown_to_screen_readers(dialog: SettingsDialog) -> None:
+    settings = [setting for section in declared(Settings) for setting in section.settings]
+    assert list(dialog.rows) == [setting.path for setting in settings]
+    for setting in settings:
+        widget = dialog.rows[setting.path].control.widget
+        assert (widget.accessibleName(), widget.accessibleDescription()) == (setting.title, setting.about)
+
+
+def test_what_is_chosen_holds_at_once_and_is_in_the_file(dialog: SettingsDialog, live: LiveSettings) -> None:
+    segments(dialog, THEME).buttons["light"].click()
+    assert live.now.window.theme == "light"
+    spin = number(dialog, DAYS)
+    spin.selectAll()
+    QTest.keyClicks(spin, "30")
+    assert live.now.recording.keep_days == 7  # half a number is not meant
+    QTest.keyClick(spin, Qt.Key.Key_Return)
+    assert live.now.recording.keep_days == 30
+    assert live.file.read() == (live.now, ())
+    assert dialog.isVisible()
+
+
+def test_what_is_half_typed_stays_while_another_setting_changes(dialog: SettingsDialog, live: LiveSettings) -> None:
+    spin, hours = number(dialog, DAYS), dialog.rows["alerts", "quiet_hours"].control.widget
+    assert isinstance(hours, QLineEdit)
+    spin.selectAll()
+    QTest.keyClicks(spin, "30")
+    QTest.keyClicks(hours, "22:00")
+    live.put(THEME, "light")
+    assert (spin.lineEdit().text(), hours.text()) == ("30", "22:00")
+
+
+def test_only_a_changed_setting_can_be_reset_and_the_button_names_the_default(
+    dialog: SettingsDialog, live: LiveSettings
+) -> None:
+    row = dialog.rows[THEME]
+    assert row.back.isHidden()
+    live.put(THEME, "dark")
+    assert not row.back.isHidden()
+    assert row.back.text() == "Reset to Use system setting"
+    assert dialog.rows[DAYS].back.text() == "Reset to 7 days"
+    row.back.click()
+    assert live.now == Settings()
+    assert row.back.isHidden()
+
+
+def test_the_search_finds_by_help_keys_and_other_words(dialog: SettingsDialog) -> None:
+    def found() -> list[tuple[str, ...]]:
+        return [path for path, row in dialog.rows.items() if not row.isHidden()]
+
+    QTest.keyClicks(dialog.search, "retention")
+    assert found() == [DAYS]
+    can_be_chosen = [bool(dialog.sections.item(row).flags() & Qt.ItemFlag.ItemIsEnabled) for row in range(3)]
+    assert can_be_chosen == [True, False, True]  # all results, window, recording
+    assert dialog.sections.currentItem().text() == "All results"
+    QTest.keyClicks(dialog.search, " xyzzy")
+    assert not found()
+    assert dialog.nothing.isVisible()
+    QTest.keyClick(dialog.search, Qt.Key.Key_Escape)
+    assert len(found()) == len(dialog.rows)
+    assert dialog.isVisible()
+    QTest.keyClick(dialog.search, Qt.Key.Key_Escape)
+    assert not dialog.isVisible()
+
+
+def test_a_section_is_gone_to(dialog: SettingsDialog) -> None:
+    dialog.resize(600, 300)
+    QApplication.processEvents()
+    dialog.sections.setCurrentRow(2)
+    row = dialog.rows[DAYS]
+    assert 0 <= row.mapTo(dialog, QPoint()).y() < dialog.height() - row.height()
+    assert dialog.rows[THEME].mapTo(dialog, QPoint()).y() < 0
+
+
+async def test_an_editor_changes_the_dialog_and_a_mistake_is_shown_by_line(
+    qapp: QApplication, dialog: SettingsDialog, live: LiveSettings, until: Until
+) -> None:
+    live.watch(live.file.path.with_name("profiles.toml"))
+    live.file.path.write_text('[window]\ntheme = "dark"\n', "utf-8")
+    await until(lambda: segments(dialog, THEME).value == "dark")
+    other = live.file.path.with_suffix(".new")
+    other.write_text('[window]\ntheme = "light"\n[recording]\nkeep_days = "many"\n', "utf-8")
+    other.replace(live.file.path)
+    await until(dialog.mistakes.isVisible)
+    assert segments(dialog, THEME).value == "light"
+    assert "Line 4: “keep_days” must be a whole number" in dialog.mistakes.text()
+    live.file.path.unlink()
+    await until(lambda: live.now == Settings())
+    assert not dialog.mistakes.isVisible()
+
+
+def test_what_cannot_be_written_is_said_beside_it_and_the_control_goes_back(
+    dialog: SettingsDialog, live: LiveSettings
+) -> None:
+    live.file.path.parent.mkdir()
+    live.file.path.write_text("[window", "utf-8")
+    segments(dialog, THEME).buttons["light"].click()
+    assert "line 1" in dialog.rows[THEME].error.text()
+    assert dialog.rows[THEME].error.isVisible()
+    assert segments(dialog, THEME).value == "system"
+    assert live.file.path.read_text("utf-8") == "[window"
+
+
+def test_the_file_is_written_before_it_is_opened(
+    dialog: SettingsDialog, live: LiveSettings, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for is_there in (True, False):
+        monkeypatch.setattr(QDesktopServices, "openUrl", lambda _url, is_there=is_there: is_there)
+        dialog.open_file.click()
+        assert dialog.mistakes.isVisible() is not is_there
+    assert str(live.file.path) in dialog.mistakes.text()
+    assert live.file.path.read_text("utf-8").startswith("# Changes take effect")
+
+
+def test_the_wheel_scrolls_the_page_and_changes_nothing(dialog: SettingsDialog, live: LiveSettings) -> None:
+    for widget in (segments(dialog, THEME), number(dialog, DAYS)):
+        centre = QPointF(widget.rect().center())
+        event = QWheelEvent(
+            centre,
+            centre,
+            QPoint(),
+            QPoint(0, -120),
+            Qt.MouseButton.NoButton,
+            Qt.KeyboardModifier.NoModifier,
+            Qt.ScrollPhase.NoScrollPhase,
+            False,
+        )
+        QApplication.sendEvent(widget, event)
+    assert live.now == Settings()
+
+
+def test_what_earlier_versions_kept_is_taken_over_once(live: LiveSettings, settings: QSettings) -> None:
+    settings.setValue("theme", "dark")
+    settings.setValue("times", "nonsense")
+    take_over(settings, live)
+    assert (live.now.window.theme, live.now.window.times) == ("dark", "utc")
+    assert not settings.contains("theme")
+    assert not settings.contains("times")
+    live.put(THEME, "system")
+    take_over(settings, live)
+    assert live.now == Settings()
+
+
+def test_what_the_file_says_comes_before_what_earlier_versions_kept(live: LiveSettings, settings: QSettings) -> None:
+    live.put(TIMES, "local")
+    settings.setValue("times", "relative")
+    take_over(settings, live)
+    assert live.now.window.times == "local"
+
+
+# The controls of types that the alerts have
+
+
+def made(path: str, chosen: list[Any]) -> tuple[Setting, Any]:
+    """Make the control of one of the alerts' settings."""
+    (section,) = declared(_Alerts)
+    setting = next(one for one in section.settings if one.path[-1] == path)
+    control = control_for(setting, chosen.append, {"prod": "Production", "dev": "Dev"})
+    control.show(setting.default)
+    return setting, control
+
+
+class _Alerts(Struct, frozen=True):
+    alerts: AlertSettings = AlertSettings()
+
+
+@pytest.mark.usefixtures("qapp")
+def test_several_of_a_few_are_ticked() -> None:
+    chosen: list[Any] = []
+    _setting, control = made("kinds", chosen)
+    first = control.widget.findChildren(QCheckBox)[0]
+    assert first.text() == "Incidents"
+    first.click()
+    assert chosen == [ALL_KINDS - {"incident"}]
+
+
+@pytest.mark.usefixtures("qapp")
+def test_a_text_is_shown_when_it_is_left_and_only_where_it_changed() -> None:
+    chosen: list[Any] = []
+    _setting, control = made("quiet_hours", chosen)
+    assert isinstance(control.widget, QLineEdit)
+    QTest.keyClick(control.widget, Qt.Key.Key_Return)
+    QTest.keyClicks(control.widget, "22:00-07:00")
+    assert not chosen
+    QTest.keyClick(control.widget, Qt.Key.Key_Return)
+    assert chosen == ["22:00-07:00"]
+
+
+@pytest.mark.usefixtures("qapp")
+def test_a_table_gets_names_with_a_value_each() -> None:
+    chosen: list[Any] = []
+    _setting, control = made("clusters", chosen)
+    (add,) = control.widget.findChildren(QComboBox)
+    assert [add.itemText(index) for index in range(add.count())] == ["Add…", "Production", "Dev"]
+    add.activated.emit(1)
+    assert chosen == [{"prod": frozenset()}]
+    control.show(chosen[-1])
+    control.widget.findChildren(QCheckBox)[1].click()
+    assert chosen[-1] == {"prod": frozenset({"observer_lost"})}
+    control.widget.findChildren(QPushButton)[0].click()
+    assert chosen[-1] == {}
+
+
+async def test_send_a_test_shows_a_result_per_target(qapp: QApplication, live: LiveSettings, until: Until) -> None:
+    failures: list[BaseException] = []
+    test = AlertTest(live, Tasks(failures.append))
+    dialog = SettingsDialog(live, footers={("alerts", "command"): test})
+    dialog.show()
+    test.button.click()
+    await until(test.button.isEnabled)
+    assert test.result.text() == "Nothing to test: set a webhook or a command."
+    live.put(("alerts", "webhook"), "http://127.0.0.1:1/hooks/KEY")
+    live.put(("alerts", "command"), shlex.join([sys.executable, "-c", ""]))
+    test.button.click()
+    await until(test.button.isEnabled)
+    webhook, command = test.result.text().splitlines()
+    assert webhook.startswith("Webhook: Connection refused")
+    assert command == f"Command: {sys.executable} exited with code 0."
+    assert failures == []
+    dialog.search.setText("theme")
+    assert not test.isVisible()
+
+
+def test_the_url_of_the_webhook_is_hidden(dialog: SettingsDialog) -> None:
+    webhook, command = (dialog.rows["alerts", name].control.widget for name in ("webhook", "command"))
+    assert isinstance(webhook, QLineEdit)
+    assert isinstance(command, QLineEdit)
+    assert webhook.echoMode() is QLineEdit.EchoMode.PasswordEchoOnEdit
+    assert command.echoMode() is QLineEdit.EchoMode.Normal

@@ -1,0 +1,36 @@
+"""Questions in a thread of their own: whatever waits there, Qt's objects die in that of the window."""
+
+import threading
+from pathlib import Path
+
+from pytestqt.qtbot import QtBot
+
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.qt.event_rows import JournalWorker, Priority
+from tests.qt.recorded import Recording
+
+
+def test_one_that_is_closed_in_the_midst_of_a_question_dies_in_the_thread_of_the_window(
+    qtbot: QtBot, tmp_path: Path
+) -> None:
+    Recording(tmp_path / "a.journal").close()
+    is_asked, may_answer = threading.Event(), threading.Event()
+    died_in: list[threading.Thread] = []
+
+    class Mortal(JournalWorker):
+        def __del__(self) -> None:
+            died_in.append(threading.current_thread())
+
+    def wait(_reader: JournalReader) -> bool:
+        is_asked.set()
+        return may_answer.wait(10)
+
+    answers: list[object] = []
+    searcher = Mortal(tmp_path / "a.journal", answers.append)
+    searcher.ask(Priority.ROWS, wait, answers.append)
+    assert is_asked.wait(10)
+    searcher.close()
+    del searcher
+    may_answer.set()
+    qtbot.waitUntil(lambda: bool(died_in))
+    assert (died_in, answers) == ([threading.main_thread()], [])

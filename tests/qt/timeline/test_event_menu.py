@@ -1,0 +1,179 @@
+"""Chosen rows leave the timeline: as text, as JSON, and as a command that finds the same events outside."""
+
+import asyncio
+import io
+import json
+import shlex
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from PySide6.QtCore import Qt
+from PySide6.QtGui import QGuiApplication
+from PySide6.QtTest import QAbstractItemModelTester, QSignalSpy, QTest
+from pytestqt.qtbot import QtBot
+
+from helios_desktop.cli.arguments import parse
+from helios_desktop.cli.recordings import tail_recording
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.journal.block import plain_event
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.observation import Kind, Observation
+from helios_desktop.core.sources.address import parse_address
+from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.qt.style.theme import DARK
+from helios_desktop.qt.timeline import event_menu
+from helios_desktop.qt.timeline.header import Tab
+from helios_desktop.qt.timeline.panel import TimelinePanel
+from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.wording.times import TimeStyle
+from tests.qt.recorded import START_NS, Recorded, Recording
+from tests.qt.scene import strict_tasks
+
+SHIFT, CTRL = Qt.KeyboardModifier.ShiftModifier, Qt.KeyboardModifier.ControlModifier
+STEP_NS = 1_000_000_007
+
+
+def error(number: int, text: str = "") -> Event:
+    """Of node0, node1 and node2 by turns."""
+    raw = json.dumps({"type": "error", "data": {"error": text or f"fault {number}"}})
+    node = f"node{number % 3}"
+    return plain_event(Observation(node, 1, START_NS + number * STEP_NS, Kind.FRAME, raw), node)
+
+
+@pytest.fixture
+def panel(qtbot: QtBot, tmp_path: Path) -> Iterator[TimelinePanel]:
+    """Give a replay of twelve errors, of which the last four are the same."""
+    recording = Recording(tmp_path / "it's mine.journal")
+    recording.add([error(number) for number in range(8)])
+    same = error(8, "again")
+    recording.add([same] * 4)
+    view = ViewContext(DARK, TimeStyle.UTC)
+    made = TimelinePanel(view, strict_tasks())
+    qtbot.addWidget(made)
+    made.resize(900, 400)
+    made.show()
+    view.show(Recorded(ClusterConfig("Demo", (parse_address("gw:80"),), Credentials()), recording.path))
+    made.show_source()
+    made.header.choose_tab(Tab.CHANGES)
+    qtbot.waitUntil(lambda: made.model.rowCount() == 9 and not made.events.feed.is_searching)
+    yield made
+    searcher = made.events.feed.searcher
+    made.close_files()
+    if searcher is not None:
+        searcher.join(10)
+    recording.close()
+
+
+def click(panel: TimelinePanel, row: int, modifier: Qt.KeyboardModifier = Qt.KeyboardModifier.NoModifier) -> None:
+    place = panel.events.table.visualRect(panel.model.index(row)).center()
+    QTest.mouseClick(panel.events.table.viewport(), Qt.MouseButton.LeftButton, modifier, place)
+
+
+def copied(panel: TimelinePanel, title: str) -> list[str]:
+    """What the menu puts on the clipboard, line by line."""
+    menu = panel.event_menu(1)
+    next(action for action in menu.actions() if action.text().partition("\t")[0] == title).trigger()
+    return QGuiApplication.clipboard().text().splitlines()
+
+
+def test_several_rows_are_chosen_and_the_inspector_shows_the_one_clicked_last(panel: TimelinePanel) -> None:
+    activated = QSignalSpy(panel.event_activated)
+    click(panel, 1)
+    click(panel, 3, SHIFT)
+    click(panel, 6, CTRL)
+    assert [activated.at(place)[0] for place in range(activated.count())] == [2, 4, 7]
+    QTest.keyClick(panel.events.table, Qt.Key.Key_C, CTRL)
+    lines = QGuiApplication.clipboard().text().splitlines()
+    assert [line.rpartition("fault ")[2] for line in lines] == ["1", "2", "3", "6"]
+    assert lines[0].startswith("2023-11-14 22:13:21.000000007 UTC")
+
+
+def test_the_choice_stays_while_rows_come_and_go_elsewhere(panel: TimelinePanel) -> None:
+    click(panel, 1)
+    click(panel, 3, SHIFT)
+    panel.model.unfold(8)
+    panel.set_instant(START_NS)
+    assert len(copied(panel, "Copy as text")) == 3
+
+
+def test_json_is_all_that_is_known_of_each_event_also_of_those_folded_into_one_row(panel: TimelinePanel) -> None:
+    click(panel, 7)
+    click(panel, 8, SHIFT)
+    assert "×4" in copied(panel, "Copy as text")[1]
+    records = [json.loads(line) for line in copied(panel, "Copy as JSON")]
+    assert [record["data"]["error"] for record in records] == ["fault 7", *["again"] * 4]
+    assert [json.loads(line)["type"] for line in copied(panel, "Copy raw message")] == ["error"] * 5
+
+
+def test_the_command_finds_the_same_events_outside(panel: TimelinePanel) -> None:
+    click(panel, 1)
+    click(panel, 4, CTRL)
+    panel._copying.json()
+    chosen = [json.loads(line) for line in QGuiApplication.clipboard().text().splitlines()]
+    (command,) = copied(panel, "Copy as command")
+    program, *arguments = shlex.split(command)
+    options = parse([*arguments, "--json"])
+    assert (program, options.recording) == ("helios-desktop", panel._history())
+    assert options.recording is not None
+    out = io.StringIO()
+    written = tail_recording(options.recording, options.tail, out=out, err=io.StringIO(), colour=False)
+    assert asyncio.run(written) == 0
+    assert [json.loads(line) for line in out.getvalue().splitlines()] == chosen
+
+
+def test_without_a_chosen_row_it_says_so(panel: TimelinePanel) -> None:
+    actions = [action for action in panel.offers() if "Copy" in action.title]
+    assert actions
+    for action in actions:
+        panel.header.show_message("")
+        action.run()
+        assert panel.header.message.text() == "Nothing to copy: select a row first."
+
+
+def test_too_many_events_for_the_clipboard_are_not_copied(
+    panel: TimelinePanel, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(event_menu, "MOST", 9)
+    QGuiApplication.clipboard().setText("before")
+    panel.events.table.selectAll()
+    assert copied(panel, "Copy as JSON") == ["before"]
+    assert "12 events are too many" in panel.header.message.accessibleName()
+    assert len(copied(panel, "Copy as text")) == 9
+
+
+# The crosshair
+
+
+def test_the_row_under_the_pointer_says_its_instant(panel: TimelinePanel) -> None:
+    activated = QSignalSpy(panel.pointed)
+    row = panel.events.table.visualRect(panel.model.index(2)).center()
+    QTest.mouseMove(panel.events.table.viewport(), row)
+    assert activated.at(0) == [START_NS + 2 * STEP_NS]
+
+
+def test_the_row_nearest_to_an_instant_elsewhere_is_marked_and_nothing_scrolls(panel: TimelinePanel) -> None:
+    def marked() -> list[int]:
+        rows = [panel.model.painted(panel.model.index(row)) for row in range(panel.model.rowCount())]
+        return [at for at, row in enumerate(rows) if row is not None and row.is_pointed]
+
+    panel.point(START_NS + 3 * STEP_NS + STEP_NS // 3)
+    assert marked() == [3]
+    panel.resize(900, 120)
+    panel.events.table.scrollToBottom()
+    panel.point(START_NS)  # above what is in view
+    assert marked() == []
+    assert panel.events.table.is_at_end
+    panel.point(START_NS + 100 * STEP_NS)  # after the last of all
+    assert marked() == [8]
+    panel.point(None)
+    assert marked() == []
+
+
+def test_the_model_keeps_to_the_rules_of_qt_while_rows_are_marked(panel: TimelinePanel) -> None:
+    tester = QAbstractItemModelTester(panel.model, QAbstractItemModelTester.FailureReportingMode.Fatal)
+    panel.point(START_NS)
+    panel.model.unfold(8)
+    panel.model.fold(8)
+    panel.point(None)
+    assert tester.model() is panel.model

@@ -1,0 +1,276 @@
+"""The export dialog: what it counts, shows, writes, and says when it cannot."""
+
+import asyncio
+import json
+import os
+import random
+import sys
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+import pytest
+import pytest_asyncio
+from PySide6.QtGui import QGuiApplication
+from PySide6.QtTest import QSignalSpy
+from pytestqt.qtbot import QtBot
+
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.export.events_file import Format
+from helios_desktop.core.export.source import EVERYTHING
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.messages import PeerChange
+from helios_desktop.core.model.observation import Kind, Observation
+from helios_desktop.core.monitor.cluster_source import ClusterSource
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.recordings.replay import Replay, open_replay
+from helios_desktop.core.sources.address import parse_address
+from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.qt.style.theme import DARK
+from helios_desktop.qt.timeline.export_dialog import ExportDialog, Scope
+from helios_desktop.qt.timeline.incidents import CHANGES
+from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.wording.times import TimeStyle
+from tests.core.export.story import NS, START_NS, story, write_journal
+from tests.qt.recordings import Until
+from tests.qt.scene import strict_tasks
+
+AT_NS = 1_700_000_000_000_000_000
+NBSP = "\N{NO-BREAK SPACE}"
+
+
+def event(number: int, event_type: str = "peer_change") -> Event:
+    at_ns = AT_NS + number * 1_000_000_000
+    observation = Observation("node1", 1, at_ns, Kind.FRAME, json.dumps({"type": event_type, "data": {}}))
+    return Event(event_type, at_ns, "2023-11-14T22:13:20Z", "node1", "", PeerChange(f"p{number}", "added"), observation)
+
+
+@pytest.fixture
+def monitor() -> Monitor:
+    target = ClusterConfig("Demo / one", (parse_address("http://127.0.0.1:8080"),), Credentials())
+    made = Monitor(target, now_ns=lambda: AT_NS, rng=random.Random(1))
+    made.log.extend([event(0), event(1, "pong"), event(2), event(3, "pong")])
+    return made
+
+
+def dialog_of(qtbot: QtBot, source: ClusterSource, *chosen: EventFilter) -> ExportDialog:
+    scopes = [Scope(f"scope {number}", one) for number, one in enumerate(chosen or (CHANGES, EVERYTHING))]
+    dialog = ExportDialog(source, ViewContext(DARK, TimeStyle.UTC), strict_tasks(), scopes)
+    qtbot.addWidget(dialog, before_close_func=ExportDialog.reject)
+    dialog.open()
+    return dialog
+
+
+@pytest_asyncio.fixture
+async def replay(qapp: object, tmp_path: Path) -> AsyncIterator[Replay]:
+    """A minute with an election, from its first second."""
+    path = tmp_path / "a.helios"
+    write_journal(path, story(60, elections=(30,)))
+    made = await open_replay(path, ClusterConfig("Test", (), Credentials()), START_NS + NS)
+    yield made
+    await made.close()
+
+
+def preview_of(dialog: ExportDialog) -> str:
+    return dialog.preview.toPlainText()
+
+
+async def settled() -> None:
+    """Wait until nothing is written, counted or looked up any more, as whoever leaves the loop must."""
+    while others := asyncio.all_tasks() - {asyncio.current_task()}:
+        await asyncio.wait(others)
+
+
+async def test_each_choice_has_its_count(qtbot: QtBot, monitor: Monitor, until: Until) -> None:
+    dialog = dialog_of(qtbot, monitor)
+    assert dialog.scopes[0].isChecked()
+    await until(lambda: [label.text() for label in dialog.counts] == ["2 events", "4 events"])
+    await settled()
+
+
+async def test_preview_follows_every_choice(qtbot: QtBot, monitor: Monitor, until: Until) -> None:
+    dialog = dialog_of(qtbot, monitor)
+    await until(lambda: len(preview_of(dialog).splitlines()) == 3)
+    head, first, _second = preview_of(dialog).splitlines()
+    assert head.split() == ["received_at", "severity", "node", "type", "summary"]
+    assert first.split()[1:] == ["notice", "peer_change", "p0", "added"]
+    await settled()
+    assert dialog.preview_note.text() == "first 2 of 2 rows, 5 of 11 columns"
+    assert dialog.size_note.text().startswith("2 events, about ")
+    dialog.scopes[1].click()
+    await until(lambda: len(preview_of(dialog).splitlines()) == 5)
+    dialog.formats.buttons[Format.EVENTS].click()
+    await until(lambda: preview_of(dialog).startswith('{"type":"peer_change"') or '"p0 added"' in preview_of(dialog))
+    dialog.formats.buttons[Format.LOG].click()
+    await until(lambda: preview_of(dialog).startswith("2023/11/14 22:13:20 {"))
+    dialog.formats.buttons[Format.FRAMES].click()
+    await until(lambda: preview_of(dialog).startswith('{"received_at":"2023-11-14T22:13:20'))
+    assert not dialog.is_utc.isEnabled()
+    await settled()
+
+
+async def test_file_has_the_name_of_the_cluster_and_the_ending_of_the_format(qtbot: QtBot, monitor: Monitor) -> None:
+    dialog = dialog_of(qtbot, monitor)
+    for file_format in (Format.EVENTS, Format.CSV):
+        dialog.formats.buttons[file_format].click()
+        assert Path(dialog.path.text()).name.startswith("Demo-one-2023-11-1")
+        assert dialog.path.text().endswith(file_format.suffix)
+    await settled()
+
+
+async def test_events_are_copied(qtbot: QtBot, monitor: Monitor, until: Until) -> None:
+    dialog = dialog_of(qtbot, monitor)
+    await until(dialog.copy.isEnabled)
+    dialog.copy.click()
+    await settled()
+    assert len(QGuiApplication.clipboard().text().splitlines()) == 3
+    assert dialog.message.text() == "Copied."
+
+
+async def test_it_writes_what_was_chosen_and_says_how_much(
+    qtbot: QtBot, monitor: Monitor, tmp_path: Path, until: Until
+) -> None:
+    dialog = dialog_of(qtbot, monitor)
+    dialog.formats.buttons[Format.EVENTS].click()
+    path = tmp_path / "out.jsonl"
+    dialog.path.setText(str(path))
+    await until(dialog.write.isEnabled)
+    dialog.start()
+    assert dialog.cancel.text() == "Cancel"
+    await settled()
+    lines = [json.loads(line) for line in path.read_text().splitlines()]
+    assert lines[0]["type"] == "meta"
+    assert lines[0]["filter"]["hidden_types"] == sorted(CHANGES.hidden_types)
+    assert [line["summary"] for line in lines[1:]] == ["p0 added", "p2 added"]
+    assert dialog.message.text() == f"Exported 2 events to {path}"
+    assert dialog.isVisible()
+
+
+async def test_all_is_all(qtbot: QtBot, monitor: Monitor, tmp_path: Path) -> None:
+    dialog = dialog_of(qtbot, monitor)
+    dialog.scopes[1].click()
+    dialog.path.setText(str(tmp_path / "out.csv"))
+    dialog.start()
+    await settled()
+    assert len((tmp_path / "out.csv").read_text().splitlines()) == 5
+    assert json.loads((tmp_path / "out.csv.meta.json").read_text())["filter"] is None
+
+
+async def test_of_a_replay_the_whole_recording_is_there_whatever_instant_is_shown(
+    qtbot: QtBot, replay: Replay, tmp_path: Path, until: Until
+) -> None:
+    dialog = dialog_of(qtbot, replay, EventFilter(types=frozenset({"leader_change"})))
+    dialog.formats.buttons[Format.EVENTS].click()
+    await until(lambda: dialog.counts[0].text() == "2 events")
+    path = tmp_path / "out.jsonl"
+    dialog.path.setText(str(path))
+    dialog.start()
+    await settled()
+    meta, *records = [json.loads(line) for line in path.read_text().splitlines()]
+    assert [record["data"]["new_leader"] for record in records] == ["node1", "node2"]
+    assert meta["cluster"] == "Test"
+
+
+async def test_frames_are_written_as_they_were_received(qtbot: QtBot, replay: Replay, tmp_path: Path) -> None:
+    dialog = dialog_of(qtbot, replay, EVERYTHING)
+    dialog.formats.buttons[Format.FRAMES].click()
+    path = tmp_path / "out.jsonl"
+    dialog.path.setText(str(path))
+    dialog.start()
+    await settled()
+    assert dialog.message.text() == f"Exported 121 raw messages to {path}"
+
+
+async def test_a_format_whose_package_is_missing_says_so(
+    qtbot: QtBot, monitor: Monitor, monkeypatch: pytest.MonkeyPatch, until: Until
+) -> None:
+    monkeypatch.setitem(sys.modules, "pyarrow", None)
+    dialog = dialog_of(qtbot, monitor)
+    dialog.formats.buttons[Format.PARQUET].click()
+    await until(lambda: ".[parquet]" in preview_of(dialog))
+    assert not dialog.write.isEnabled()
+    await settled()
+
+
+async def test_a_folder_that_is_not_there_is_said_inline_and_another_try_is_possible(
+    qtbot: QtBot, monitor: Monitor, tmp_path: Path
+) -> None:
+    dialog = dialog_of(qtbot, monitor)
+    path = tmp_path / "absent" / "out.jsonl"
+    dialog.path.setText(str(path))
+    dialog.start()
+    await settled()
+    assert str(path.parent) in dialog.message.text()
+    assert dialog.message.property("kind") == "problem"
+    assert dialog.write.isEnabled()
+    dialog.path.setText(str(tmp_path / "out.jsonl"))
+    dialog.start()
+    await settled()
+    assert (tmp_path / "out.jsonl").is_file()
+
+
+@pytest.mark.parametrize("typed", ["~nobody-of-that-name/out.jsonl", "x" * 300])
+async def test_a_file_that_cannot_be_is_said_inline_and_another_try_is_possible(
+    qtbot: QtBot, monitor: Monitor, tmp_path: Path, typed: str
+) -> None:
+    dialog = dialog_of(qtbot, monitor)
+    dialog.path.setText(typed)
+    dialog.start()
+    await settled()
+    assert typed in dialog.message.text()
+    dialog.path.setText(str(tmp_path / "out.jsonl"))
+    dialog.start()
+    await settled()
+    assert (tmp_path / "out.jsonl").is_file()
+
+
+async def test_cancel_ends_the_writing_first_and_leaves_the_old_file(
+    qtbot: QtBot, monitor: Monitor, tmp_path: Path
+) -> None:
+    monitor.log.extend([event(n) for n in range(40_000)])
+    path = tmp_path / "out.jsonl"
+    path.write_text("old")
+    dialog = dialog_of(qtbot, monitor)
+    dialog.path.setText(str(path))
+    dialog.start()
+    await asyncio.sleep(0)
+    dialog.cancel.click()
+    assert dialog.isVisible()
+    await settled()
+    assert path.read_text() == "old"
+    assert os.listdir(tmp_path) == ["out.jsonl"]  # noqa: PTH208 - a listing of one folder, in a test
+    assert "cancelled" in dialog.message.text()
+    assert dialog.message.property("kind") == "dim"
+    dialog.cancel.click()
+    assert not dialog.isVisible()
+
+
+async def test_the_window_goes_on_while_it_writes(qtbot: QtBot, monitor: Monitor, tmp_path: Path) -> None:
+    monitor.log.extend([event(n) for n in range(20_000)])
+    dialog = dialog_of(qtbot, monitor, EVERYTHING)
+    dialog.path.setText(str(tmp_path / "out.jsonl"))
+    values = QSignalSpy(dialog.progress.valueChanged)
+    dialog.start()
+    turns = 0
+    while dialog.is_writing:
+        turns += 1
+        await asyncio.sleep(0)
+    assert turns > 100
+    assert values.count() > 2
+
+
+async def test_with_nothing_to_export_the_button_is_off_and_says_why(
+    qtbot: QtBot, monitor: Monitor, until: Until
+) -> None:
+    dialog = dialog_of(qtbot, monitor, EventFilter(types=frozenset({"absent"})))
+    await until(lambda: "Nothing to export" in preview_of(dialog))
+    assert not dialog.write.isEnabled()
+    await settled()
+
+
+async def test_closed_early_it_ends_what_it_began(qtbot: QtBot, replay: Replay, tmp_path: Path) -> None:
+    dialog = dialog_of(qtbot, replay)
+    dialog.reject()
+    assert not dialog.isVisible()
+    await settled()
+    assert preview_of(dialog) == ""

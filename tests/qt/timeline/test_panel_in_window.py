@@ -1,0 +1,74 @@
+"""The timeline together with the rest of the window: keys, and the time under the pointer."""
+
+from collections.abc import AsyncIterator
+
+import pytest
+from PySide6.QtCore import QSettings, Qt
+from PySide6.QtTest import QTest
+from PySide6.QtWidgets import QApplication
+
+from helios_desktop.qt.style.theme import DARK
+from helios_desktop.qt.timeline.export_dialog import ExportDialog
+from helios_desktop.qt.timeline.header import Tab
+from helios_desktop.qt.window.main_window import MainWindow
+from tests.qt.recordings import Until
+from tests.qt.scene import FakeHost, Story
+from tests.qt.timeline.test_incidents import incident
+
+pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
+
+
+@pytest.fixture
+async def window(
+    qapp: QApplication, host: FakeHost, settings: QSettings, live: Story, until: Until
+) -> AsyncIterator[MainWindow]:
+    """Give a window that shows a healthy cluster."""
+    made = MainWindow(host, qapp, settings, theme=DARK)
+    made.resize(1_280, 800)
+    made.show()
+    made.show_monitor(live.monitor)
+    await until(made.panels.timeline.isVisible)
+    yield made
+    made.close()
+    await made.shut_down()
+    made.deleteLater()
+
+
+async def test_keys_lead_to_incidents_and_to_the_filter(window: MainWindow, live: Story) -> None:
+    incident_list = window.panels.timeline.incident_list
+    assert incident_list.accessibleDescription() == "No incidents since 22:13:20."
+    first = live.monitor.log.end
+    live.monitor.log.extend([incident(10), incident(10, until_s=12), incident(60), incident(60, until_s=61)])
+    window.pacer.refresh()
+    QTest.keyClick(window, Qt.Key.Key_E)
+    assert window.panels.selected == first + 2
+    QTest.keyClick(window, Qt.Key.Key_E, Qt.KeyboardModifier.ShiftModifier)
+    assert window.panels.selected == first
+    assert window.view.is_paused
+    QTest.keyClick(window, Qt.Key.Key_F, Qt.KeyboardModifier.ControlModifier)
+    assert window.panels.timeline.header.search.isVisible()
+
+
+async def test_export_is_found_by_its_name(window: MainWindow, until: Until) -> None:
+    QTest.keyClick(window, Qt.Key.Key_K, Qt.KeyboardModifier.ControlModifier)
+    QTest.keyClicks(window.commanding.palette.field, "export")
+    QTest.keyClick(window.commanding.palette.field, Qt.Key.Key_Return)
+    await until(lambda: bool(window.findChildren(ExportDialog)))
+    window.findChildren(ExportDialog)[0].close()
+
+
+async def test_time_under_the_pointer_is_marked_in_graphs_and_list(window: MainWindow, live: Story) -> None:
+    live.now_s += 60
+    live.status("node2", commit=400_000)
+    window.pacer.refresh()
+    timeline, charts = window.panels.timeline, window.panels.charts
+    timeline.header.choose_tab(Tab.ALL)
+    table, model = timeline.events.table, timeline.model
+    last = model.rowCount() - 1
+    QTest.mouseMove(table.viewport(), table.visualRect(model.index(last)).center())
+    row = model.row_at(last)
+    assert row is not None
+    assert charts.pointed_ns == row.at_ns
+    charts.pointed.emit(row.at_ns)
+    rows = [model.painted(model.index(row)) for row in range(model.rowCount())]
+    assert sum(row is not None and row.is_pointed for row in rows) == 1

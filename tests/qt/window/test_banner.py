@@ -1,0 +1,180 @@
+"""The banner below the header shows what needs the user, and nothing that the header says already."""
+
+from pathlib import Path
+
+import pytest
+from PySide6.QtGui import QGuiApplication
+from pytestqt.qtbot import QtBot
+
+from helios_desktop.core.cluster.state import ClusterState, NodeState
+from helios_desktop.core.journal.writer_thread import RecordingStatus
+from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.sources.address import parse_address
+from helios_desktop.core.sources.failures import explain
+from helios_desktop.qt.connect.targets import guess_gateways
+from helios_desktop.qt.window.banner import Banner
+from helios_desktop.qt.wording.connection_text import set_aside_words
+from tests.qt.pictures import follower
+from tests.qt.real_cluster import GATEWAYS, RealCluster
+from tests.qt.scene import NS, SpyMonitor, Story, view_of
+
+
+def banner_of(qtbot: QtBot, story: Story) -> Banner:
+    banner = Banner(view_of(story))
+    qtbot.addWidget(banner)
+    banner.refresh()
+    return banner
+
+
+@pytest.fixture
+def cluster() -> RealCluster:
+    """Give three real gateways; node-3 leads."""
+    made = RealCluster()
+    made.open()
+    made.run(20)
+    return made
+
+
+def test_healthy_cluster_has_no_banner(qtbot: QtBot, live: Story) -> None:
+    assert banner_of(qtbot, live).isHidden()
+
+
+def test_lost_gateway_of_a_reachable_node_is_explained(qtbot: QtBot, cluster: RealCluster) -> None:
+    cluster.lose("node-1", Cause.TIMEOUT)
+    cluster.run(2)
+    banner = banner_of(qtbot, cluster.story)
+    assert banner.text.startswith("10.20.0.11:8443 (node-1): Connection timed out.")
+    with qtbot.waitSignal(banner.reconnect_requested):
+        banner.reconnect.click()
+    cluster.open("node-1")
+    cluster.run(6)
+    banner.refresh()
+    assert banner.isHidden()
+
+
+def test_unreachable_node_is_not_repeated_below_the_header(qtbot: QtBot, cluster: RealCluster) -> None:
+    cluster.down = frozenset({"node-2"})
+    cluster.lose("node-2", Cause.REFUSED)
+    cluster.run(17)
+    cluster.lose("node-2", Cause.REFUSED)
+    assert banner_of(qtbot, cluster.story).isHidden()
+
+
+def test_unknown_health_without_any_connection_is_left_to_the_header(qtbot: QtBot, live: Story) -> None:
+    for node in ("node1", "node2", "node3"):
+        live.phase(node, Phase.BACKOFF, Cause.REFUSED, attempt=1, retry_at_ns=live.now_ns + NS)
+    live.now_s += 20
+    live.tick()
+    assert banner_of(qtbot, live).isHidden()
+
+
+def test_rejected_credentials_ask_to_sign_in_and_not_to_retry(qtbot: QtBot, cluster: RealCluster) -> None:
+    cluster.story.phase(GATEWAYS["node-1"], Phase.REJECTED, Cause.BAD_CREDENTIALS)
+    banner = banner_of(qtbot, cluster.story)
+    assert (banner.sign_in.isHidden(), banner.reconnect.isHidden()) == (False, True)
+    assert "sign in again" in banner.text.lower()
+
+
+def test_details_can_be_copied(qtbot: QtBot, cluster: RealCluster) -> None:
+    cluster.lose("node-1", Cause.UNREACHABLE, detail="No route to host")
+    banner = banner_of(qtbot, cluster.story)
+    banner.copy.click()
+    assert "No route to host" in QGuiApplication.clipboard().text()
+    assert "2027-01-15 08:00:2" in QGuiApplication.clipboard().text()
+
+
+def test_blocked_websocket_is_explained_while_it_polls(qtbot: QtBot) -> None:
+    cluster = RealCluster("node-3")
+    cluster.polled = frozenset({"node-3"})
+    cluster.story.phase(GATEWAYS["node-3"], Phase.CONNECTING)
+    detail = "HTTP 426: Upgrade Required"
+    cluster.story.phase(GATEWAYS["node-3"], Phase.POLLING, Cause.SOCKET_BLOCKED, detail=detail)
+    cluster.run(12)
+    banner = banner_of(qtbot, cluster.story)
+    assert banner.text == str(explain(Cause.SOCKET_BLOCKED, ""))
+    banner.copy.click()
+    assert detail in QGuiApplication.clipboard().text()
+
+
+def test_text_does_not_change_from_one_attempt_to_the_next(qtbot: QtBot, cluster: RealCluster) -> None:
+    cluster.lose("node-1", Cause.TIMEOUT)
+    banner = banner_of(qtbot, cluster.story)
+    text = banner.text
+    assert text
+    for phase in (Phase.AUTHENTICATING, Phase.CONNECTING, Phase.SYNCING):
+        cluster.story.phase(GATEWAYS["node-1"], phase, attempt=3)
+        banner.refresh()
+        assert banner.text == text
+
+
+def test_failure_of_the_program_stays_until_it_is_dismissed(qtbot: QtBot, live: Story) -> None:
+    banner = banner_of(qtbot, live)
+    banner.say("The demo cannot start: <b>no free port</b>.")
+    live.status("node1")
+    banner.refresh()
+    assert banner.text == "The demo cannot start: <b>no free port</b>."
+    assert "&lt;b&gt;" in banner.label.text()
+    banner.dismiss.click()
+    assert banner.isHidden()
+
+
+class _Recorded(SpyMonitor):
+    """A monitor with a recording whose status the test sets."""
+
+    status = RecordingStatus()
+
+    @property
+    def recording(self) -> RecordingStatus | None:
+        return self.status
+
+    @property
+    def history(self) -> Path | None:
+        return Path("/recordings/demo.journal")
+
+
+def test_full_disk_is_shown_with_what_to_do(qtbot: QtBot, story: Story) -> None:
+    story.monitor = monitor = _Recorded(story.monitor.target, lambda: story.now_ns)
+    story.go_live()
+    monitor.status = RecordingStatus(False, "disk full")
+    banner = banner_of(qtbot, story)
+    assert banner.text.startswith("Nothing is being recorded: disk full. Monitoring continues.")
+    assert "/recordings" in banner.text
+
+
+def test_damaged_journal_is_reported_once(qtbot: QtBot, story: Story) -> None:
+    story.monitor = monitor = _Recorded(story.monitor.target, lambda: story.now_ns)
+    story.go_live()
+    aside = Path("/recordings/demo-damaged-1.journal")
+    monitor.status = RecordingStatus(True, set_aside=aside)
+    banner = banner_of(qtbot, story)
+    assert banner.text == set_aside_words(aside)
+    banner.dismiss.click()
+    banner.refresh()
+    assert banner.isHidden()
+
+
+@pytest.mark.parametrize(
+    ("gateway", "raft", "guessed"),
+    [
+        ("https://node-1.example.com", "10.0.0.2:7000", "https://node-2.example.com:443"),
+        ("http://10.0.0.1:8080", "10.0.0.2:7000", "http://10.0.0.2:8080"),
+        ("http://[fd00::1]:8080", "[fd00::2]:7000", "http://[fd00::2]:8080"),
+        ("http://localhost:8081", "127.0.0.1:7002", "http://localhost:8082"),
+    ],
+)
+def test_gateways_are_guessed_from_what_is_known(gateway: str, raft: str, guessed: str) -> None:
+    state = ClusterState(
+        nodes={"node-1": NodeState("node-1", is_direct=True), "node-2": NodeState("node-2", address=raft)}
+    )
+    assert [str(one) for one in guess_gateways(parse_address(gateway), "node-1", state)] == [guessed]
+
+
+def test_missing_gateways_are_named_and_asked_for(qtbot: QtBot) -> None:
+    banner = banner_of(qtbot, follower())
+    assert banner.text == "You see only node-1. Add the gateways of node-2 and node-3:"
+    assert banner.addresses.text() == "http://10.20.0.11:8444, http://10.20.0.11:8445"
+    with qtbot.waitSignal(banner.gateways_added) as added:
+        banner.add.click()
+    assert added.args == [banner.addresses.text()]
+    banner.dismiss.click()
+    assert banner.isHidden()

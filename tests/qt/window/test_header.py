@@ -1,0 +1,218 @@
+"""The headline: what is wrong, at which node, since when, and what it means for writes."""
+
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+from PySide6.QtCore import QEvent, QObject, QPoint, Qt
+from PySide6.QtGui import QPaintEvent, QRegion
+from PySide6.QtTest import QSignalSpy, QTest
+from PySide6.QtWidgets import QApplication
+from pytestqt.qtbot import QtBot
+
+from helios_desktop.core.cluster.health import ClusterHealth, Health, MemberHealth, Reachability
+from helios_desktop.core.cluster.state import ClusterState, OpenIncidents
+from helios_desktop.core.model.event import Incident, IncidentCause
+from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.recordings.replay import open_replay
+from helios_desktop.qt.style.theme import DARK, LIGHT
+from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.flat_button import FlatButton
+from helios_desktop.qt.window.header import Header, headline_of, lasting_text
+from helios_desktop.qt.wording.times import NS, TimeStyle
+from helios_gateway.demo.simulation.faults import Add, Start, Stop
+from tests.core.cluster.scene import latency, peer
+from tests.qt.recordings import Until, begin, written
+from tests.qt.scene import Story
+from tests.qt.simulated import SimulatedStory
+
+DAY_NS = 86_400 * NS
+
+
+@pytest.fixture
+def view(qtbot: QtBot) -> ViewContext:
+    """Give a context that shows nothing."""
+    return ViewContext(DARK, TimeStyle.UTC)
+
+
+@pytest.fixture
+def header(qtbot: QtBot, view: ViewContext) -> Header:
+    """Give a header that is shown."""
+    made = Header(view)
+    qtbot.addWidget(made)
+    made.resize(1280, made.height())
+    made.show()
+    return made
+
+
+def go_on(story: Story, seconds: int, *lost: str) -> None:
+    """Let time go by, with statuses of all nodes but these."""
+    for second in range(seconds):
+        story.now_s += 1
+        story.tick()
+        if second % 5 == 4:
+            for node in {"node1", "node2", "node3"} - set(lost):
+                story.status(node, commit=104_221 + round(story.now_s))
+
+
+async def test_headline_is_never_unknown_while_a_member_joins_or_restarts(header: Header, view: ViewContext) -> None:
+    made = SimulatedStory()
+    await made.run(20)
+    view.show(made.story.monitor)
+    follower = next(node for node in made.cluster.members() if node != made.leader)
+    found = []
+    for fault in (Add(), Stop(follower), Start(follower)):
+        await made.fault(fault)
+        for _second in range(15):
+            await made.run(1)
+            header.refresh()
+            found.append(header.headline.text)
+    assert set(found) == {"Healthy", f"{follower} is unreachable"}
+
+
+def test_a_healthy_cluster_has_a_calm_headline(header: Header, view: ViewContext, live: Story) -> None:
+    view.show(live.monitor)
+    go_on(live, 60)
+    header.refresh()
+    assert header.headline.text == "Healthy"
+    assert header.headline.duration.startswith("for ")
+    assert header.headline.sentence.startswith("node1 is leader. Writes work")
+    assert header.accessibleName().startswith("Healthy")
+    assert not header.why.isVisible()
+    assert header.badge.text == "DEMO"
+
+
+def test_duration_is_that_of_the_incident_in_the_headline() -> None:
+    unstable = Incident(IncidentCause.FLAPPING, "", 10 * NS)
+    stopped = Incident(IncidentCause.STOPPED, "node3", 50 * NS)
+    state = ClusterState(open_incidents=OpenIncidents((unstable, stopped)))
+    lost = {"node3": MemberHealth("node3", reachability=Reachability.UNREACHABLE)}
+    health = ClusterHealth(Health.DEGRADED, "node3 is unreachable", has_leader=True, members=lost)
+    assert headline_of(health, state, None, 60 * NS).duration == "10 s"
+    assert headline_of(replace(health, members={}), state, None, 60 * NS).duration == "50 s"
+
+
+def test_slow_round_trip_to_a_majority_is_in_the_sentence_of_a_healthy_cluster(
+    header: Header, view: ViewContext, live: Story
+) -> None:
+    view.show(live.monitor)
+    for node3_ms, is_slow in ((300, True), (1.2, False)):
+        live.frame("node1", "latency", latency(peer("node2", p50=310), peer("node3", p50=node3_ms)))
+        header.refresh()
+        assert header.headline.sentence.startswith("Each write takes about 300\N{NO-BREAK SPACE}ms. ") is is_slow
+
+
+def test_unknown_is_a_headline_with_its_cause_and_the_next_attempt(
+    header: Header, view: ViewContext, live: Story, qtbot: QtBot
+) -> None:
+    view.show(live.monitor)
+    for node in ("node1", "node2", "node3"):
+        retry_ns = live.now_ns + 90 * NS
+        live.phase(node, Phase.BACKOFF, Cause.TIMEOUT, attempt=4, retry_at_ns=retry_ns)
+    for _second in range(42):
+        live.now_s += 1
+        live.tick()
+    header.refresh()
+    assert (header.headline.text, header.headline.duration) == ("Unknown", "for 42 s")
+    assert "Writes may still work" in header.headline.sentence
+    assert header.reconnect.isVisible()
+    assert header.wait.text() == "Attempt 5 in 48 s"
+    with qtbot.waitSignal(header.reconnect_requested):
+        QTest.mouseClick(header.reconnect, Qt.MouseButton.LeftButton)
+
+
+def test_wrong_password_offers_to_sign_in_instead(header: Header, view: ViewContext, story: Story) -> None:
+    for node in ("node1", "node2"):
+        story.phase(node, Phase.REJECTED, Cause.BAD_CREDENTIALS)
+    view.show(story.monitor)
+    header.refresh()
+    assert header.sign_in.isVisible()
+    assert not header.reconnect.isVisible()
+    assert not header.wait.isVisible()
+
+
+def test_height_does_not_depend_on_the_state(header: Header, view: ViewContext, live: Story) -> None:
+    heights = {header.height()}
+    for theme in (DARK, LIGHT):
+        view.set_look(theme, TimeStyle.LOCAL)
+        view.show(live.monitor)
+        header.refresh()
+        heights.add(header.height())
+    live.phase("node1", Phase.BACKOFF, Cause.REFUSED)
+    header.refresh()
+    assert heights | {header.height()} == {124}
+
+
+@pytest.mark.parametrize("width", [640, 700, 800])
+def test_time_of_a_pause_is_not_cut_in_a_small_window(
+    header: Header, view: ViewContext, live: Story, width: int
+) -> None:
+    header.tools.addWidget(FlatButton("Faults"))
+    view.show(live.monitor)
+    view.pause(True)
+    header.resize(width, header.height())
+    QApplication.processEvents()
+    assert ":" in header.live.text()
+    assert header.live.width() == header.live.sizeHint().width()
+
+
+def test_pausing_freezes_the_headline(header: Header, view: ViewContext, live: Story) -> None:
+    view.show(live.monitor)
+    go_on(live, 30)
+    paused = QSignalSpy(view.paused)
+    view.pause(True)
+    header.refresh()
+    before = header.headline
+    for _second in range(60):
+        live.now_s += 1
+        live.tick()
+    header.refresh()
+    assert header.headline == before
+    assert header.live.text().startswith("Paused at ")
+    view.pause(False)
+    header.refresh()
+    assert header.headline.text == "Unknown"
+    assert paused.count() == 2
+
+
+@pytest.mark.parametrize(
+    ("duration_ns", "text"),
+    [(48 * NS, "48 s"), (140 * NS, "2 min 20 s"), (DAY_NS, "1 day"), (6 * DAY_NS + 5 * NS, "6 days")],
+)
+def test_duration_has_the_unit_that_matters(duration_ns: int, text: str) -> None:
+    assert lasting_text(duration_ns) == text
+
+
+class PaintedRegion(QObject):
+    """What was painted of a widget since this was installed."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.region = QRegion()
+
+    def eventFilter(self, _watched: QObject, event: QEvent) -> bool:
+        """Add what is painted."""
+        if isinstance(event, QPaintEvent):
+            self.region += event.region()
+        return False
+
+
+async def test_replay_has_its_own_bar_even_if_the_health_is_the_same(
+    header: Header, view: ViewContext, tmp_path: Path, until: Until
+) -> None:
+    story = await begin(tmp_path / "calm.journal")
+    story.go_live()
+    go_on(story, 40)
+    replay = await open_replay(await written(story, until), story.monitor.target, story.now_ns - 5 * NS)
+    view.show(story.monitor)
+    header.refresh()
+    QApplication.processEvents()
+    painted = PaintedRegion()
+    header.installEventFilter(painted)
+    view.show(replay)
+    header.refresh()
+    QApplication.processEvents()
+    assert header.headline.text == "Healthy"
+    assert painted.region.contains(QPoint(header.width() // 2, 2))
+    await replay.close()
+    await story.monitor.close_recording()

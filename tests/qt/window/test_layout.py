@@ -1,0 +1,54 @@
+"""How the height of the window is shared, and that it comes back where it was."""
+
+from hypothesis import given
+from hypothesis import strategies as st
+from PySide6.QtCore import QSettings
+from PySide6.QtWidgets import QApplication
+from pytestqt.qtbot import QtBot
+
+from helios_desktop.qt.style.measures import measures_for
+from helios_desktop.qt.style.theme import DARK
+from helios_desktop.qt.window.layout import LEAST_GRAPH, LEAST_ROWS, MOST_GRAPH, share_height
+from helios_desktop.qt.window.main_window import MainWindow
+from tests.qt.recordings import Until
+from tests.qt.scene import FakeHost, Story
+from tests.tools.gallery.stage import staged
+from tests.tools.gallery.states import STATES
+
+
+@given(st.integers(0, 2_000), st.integers(0, 6), st.sampled_from([1_280, 1_920, 2_560]))
+def test_every_part_has_its_least_height_or_is_left_out(room: int, graphs: int, width: int) -> None:
+    measures = measures_for(width)
+    heights = share_height(room, graphs, measures)
+    assert 0 <= heights.graphs <= graphs
+    if heights.graphs:
+        assert LEAST_GRAPH <= heights.graph <= MOST_GRAPH
+        assert heights.timeline >= LEAST_ROWS * measures.row
+    assert heights.timeline >= 0
+
+
+def test_the_usual_window_has_two_graphs_and_eight_rows() -> None:
+    # 1280 × 800, below the header, three nodes and one lane
+    heights = share_height(800 - 124 - 10 - 74 - 14 - 22 - 10, 2, measures_for(1_280))
+    assert heights.graphs == 2
+    assert heights.timeline >= 32 + 8 * 26
+
+
+async def test_layout_comes_to_rest_with_many_nodes_in_a_small_window(qapp: QApplication) -> None:
+    async with staged(qapp, STATES["nine"], DARK, (960, 540)) as stage:  # it waits until nothing is painted any more
+        assert len(stage.window.panels.nodes.tiles) == 9
+
+
+async def test_timeline_is_beside_the_graphs_in_a_very_wide_window(
+    qapp: QApplication, host: FakeHost, settings: QSettings, live: Story, qtbot: QtBot, until: Until
+) -> None:
+    window = MainWindow(host, qapp, settings, theme=DARK)
+    qtbot.addWidget(window)
+    window.show_monitor(live.monitor)
+    window.show()
+    graphs, timeline = window.panels.charts, window.panels.timeline
+    window.resize(2_560, 1_000)
+    await until(lambda: timeline.geometry().right() < graphs.x() and timeline.y() == graphs.y())
+    window.resize(1_280, 1_000)
+    await until(lambda: timeline.y() > graphs.geometry().bottom())
+    await window.shut_down()

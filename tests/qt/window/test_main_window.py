@@ -1,0 +1,567 @@
+"""The window as a whole: choices, hold, keys, themes, and a clean end."""
+
+import asyncio
+import gc
+import re
+import weakref
+from collections.abc import AsyncIterator
+from dataclasses import replace
+
+import pytest
+from PySide6.QtCore import QSettings, QSize, Qt
+from PySide6.QtGui import QKeySequence, QScreen
+from PySide6.QtTest import QTest
+from PySide6.QtWidgets import (
+    QAbstractButton,
+    QApplication,
+    QDialog,
+    QLabel,
+    QMenu,
+    QStyle,
+)
+
+from helios_desktop.core.config.saved_clusters import Profile
+from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase
+from helios_desktop.qt.commands.palette_entries import action_entries
+from helios_desktop.qt.connect.connect_dialog import ConnectDialog
+from helios_desktop.qt.style.theme import DARK, LIGHT
+from helios_desktop.qt.window.main_window import MainWindow
+from tests.qt.pictures import follower
+from tests.qt.recordings import Until
+from tests.qt.scene import FakeDemo, FakeHost, Story
+from tests.tools.gallery.access import nameless
+
+pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
+
+
+@pytest.fixture
+async def window(qapp: QApplication, host: FakeHost, settings: QSettings) -> AsyncIterator[MainWindow]:
+    """Give a window that is shown and watches nothing."""
+    made = MainWindow(host, qapp, settings, theme=DARK)
+    made.show()
+    yield made
+    made.close()
+    await made.shut_down()
+    made.deleteLater()
+
+
+@pytest.fixture
+async def watching(window: MainWindow, live: Story, until: Until) -> MainWindow:
+    """Give a window that watches a cluster that is well."""
+    window.show_monitor(live.monitor)
+    await until(lambda: len(window.panels.nodes.tiles) == 3)
+    return window
+
+
+def open_dialog(window: MainWindow) -> ConnectDialog | None:
+    """Find the Connect dialog, if it is open."""
+    return next((dialog for dialog in window.findChildren(ConnectDialog) if dialog.isVisible()), None)
+
+
+# Choices
+
+
+async def test_the_first_run_offers_what_one_can_do(window: MainWindow, host: FakeHost, until: Until) -> None:
+    assert window.pages.currentWidget() is window.welcome
+    assert window.windowTitle() == "Helios"
+    window.welcome.demo.click()
+    await until(lambda: host.demos == 1)
+
+
+async def test_saved_clusters_are_listed_and_ask_for_a_missing_password(
+    window: MainWindow, host: FakeHost, until: Until
+) -> None:
+    host.profiles.save(Profile(id="p1", name="prod", addresses=("https://gw.example.com",), username="ops"))
+    window.show_monitor(None)
+    assert [row.profile.name for row in window.welcome.profiles] == ["prod"]
+    window.welcome.profiles[0].click()
+    await until(lambda: open_dialog(window) is not None)
+    dialog = open_dialog(window)
+    assert dialog is not None
+    assert (dialog.address.text(), dialog.username.text()) == ("https://gw.example.com", "ops")
+    dialog.password.setText("pw")
+    dialog.accept()
+    await until(lambda: len(host.targets) == 1)
+    assert host.targets[0].credentials.password == "pw"
+    assert await host.secrets.get("p1", "password") == "pw"
+
+
+async def test_a_cluster_of_several_gateways_is_listed_in_a_few_letters(window: MainWindow, host: FakeHost) -> None:
+    gateways = ("https://a.example.com", "b.example.com:8443", "https://c.example.com")
+    host.profiles.save(Profile(id="p1", name="R&D", addresses=gateways, environment="PROD"))
+    window.show_monitor(None)
+    (row,) = window.welcome.profiles
+    assert row.accessibleName().startswith("R&D, PROD, 3 gateways, a.example.com:443 + 2")
+    (action,) = window.commanding.menus.saved.actions()
+    assert action.text() == "R&&D\ta.example.com:443 + 2"
+
+
+async def test_saved_clusters_stand_in_their_groups(window: MainWindow, host: FakeHost) -> None:
+    alone = Profile(id="a", name="a", addresses=("a:1",))
+    host.profiles.bring([Profile(id="b", name="b", addresses=("b:1",), group="R&D"), alone])
+    window.show_monitor(None)
+    assert [row.accessibleName().split(", ")[:2] for row in window.welcome.profiles] == [
+        ["a", "a:1"],
+        ["b", "R&D: b:1"],
+    ]
+    assert [action.text().partition("\t")[0] for action in window.commanding.menus.saved.actions()] == [
+        "a",
+        "R&&D",
+        "b",
+    ]
+    assert not window.commanding.menus.saved.actions()[1].isEnabled()
+
+
+async def test_the_saved_cluster_that_has_the_focus_keeps_it_while_files_change(
+    window: MainWindow, host: FakeHost, until: Until
+) -> None:
+    host.profiles.save(Profile(id="p1", name="prod", addresses=("https://gw.example.com",)))
+    window.show_monitor(None)
+    chosen = window.welcome.profiles[0]
+    await until(chosen.isVisible)
+    chosen.setFocus()
+    host.settings.profiles_changed.emit()
+    assert window.focusWidget() is chosen is window.welcome.profiles[0]
+
+
+async def test_a_kept_password_is_used_without_asking(window: MainWindow, host: FakeHost, until: Until) -> None:
+    host.profiles.save(Profile(id="p1", name="prod", addresses=("https://gw.example.com",), username="ops"))
+    await host.secrets.set("p1", "password", "kept")
+    window.show_monitor(None)
+    window.welcome.profiles[0].click()
+    await until(lambda: len(host.targets) == 1)
+    assert (host.targets[0].name, host.targets[0].credentials.password) == ("prod", "kept")
+
+
+async def test_a_token_replaces_the_password_that_was_kept(window: MainWindow, host: FakeHost, until: Until) -> None:
+    host.profiles.save(Profile(id="p1", name="prod", addresses=("https://gw.example.com",), username="ops"))
+    await host.secrets.set("p1", "password", "old")
+    window.show_monitor(None)
+    window.commands["clusters.manage"].trigger()
+    manager = window.managing.profiles
+    assert manager is not None
+    manager.table.setCurrentIndex(manager.model.index(0, 0))
+    manager.edit.click()
+    await until(lambda: open_dialog(window) is not None)
+    dialog = open_dialog(window)
+    assert dialog is not None
+    dialog.more.token.setText("abc")
+    dialog.accept()
+    await until(window.welcome.demo.isEnabled)
+    assert host.targets == []
+    assert (await host.secrets.get("p1", "password"), await host.secrets.get("p1", "token")) == (None, "abc")
+    window.welcome.profiles[0].click()
+    await until(lambda: len(host.targets) == 1)
+    assert (host.targets[0].credentials.token, host.targets[0].credentials.has_login) == ("abc", False)
+
+
+async def test_a_broken_profile_file_is_shown_on_the_first_page(window: MainWindow, host: FakeHost) -> None:
+    host.profiles.path.parent.mkdir(parents=True, exist_ok=True)
+    host.profiles.path.write_text("nonsense")
+    window.show_monitor(None)
+    assert str(host.profiles.path) in window.welcome.problem.text()
+    assert window.welcome.demo.isEnabled()
+
+
+async def test_one_choice_at_a_time_and_a_dialog_that_is_cancelled_frees_the_next(
+    window: MainWindow, until: Until
+) -> None:
+    window.welcome.connect_.click()
+    await until(lambda: open_dialog(window) is not None)
+    assert not window.welcome.demo.isEnabled()
+    dialog = open_dialog(window)
+    assert dialog is not None
+    dialog.reject()
+    await until(window.welcome.demo.isEnabled)
+
+
+async def test_a_link_fills_in_the_address_and_does_not_connect(
+    window: MainWindow, host: FakeHost, until: Until
+) -> None:
+    window.follow_link("helios://gw1.example:8443")
+    await until(lambda: open_dialog(window) is not None)
+    dialog = open_dialog(window)
+    assert dialog is not None
+    assert dialog.address.text() == "gw1.example:8443"
+    assert (dialog.username.text(), dialog.password.text(), dialog.more.token.text()) == ("", "", "")
+    assert dialog.reason.isVisible()
+    assert "link" in dialog.reason.text()
+    dialog.reject()
+    await until(window.welcome.demo.isEnabled)
+    assert host.targets == []
+
+
+async def test_a_hostile_link_is_a_sentence_in_the_window(window: MainWindow) -> None:
+    window.follow_link("helios://ada:s3cret@gw1.example:8443")
+    assert open_dialog(window) is None
+    assert "Invalid link" in window.panels.banner.text
+    assert "s3cret" not in window.panels.banner.text
+
+
+async def test_a_failure_of_the_program_is_a_sentence_in_the_window(
+    window: MainWindow, host: FakeHost, until: Until
+) -> None:
+    host.error = "The demo cannot start: no free port."
+    window.welcome.demo.click()
+    await until(window.panels.banner.isVisible)
+    assert window.panels.banner.text == host.error
+
+
+async def test_refused_credentials_lead_back_to_the_dialog_with_the_rest_filled_in(
+    watching: MainWindow, live: Story, host: FakeHost, until: Until
+) -> None:
+    live.phase("node1", Phase.REJECTED, Cause.BAD_CREDENTIALS)
+    await until(watching.panels.banner.isVisible)
+    watching.panels.banner.sign_in.click()
+    await until(lambda: open_dialog(watching) is not None)
+    dialog = open_dialog(watching)
+    assert dialog is not None
+    assert (dialog.address.text(), dialog.username.text()) == ("http://127.0.0.1:8080", "admin")
+    assert dialog.password.text() == ""
+    dialog.reject()
+
+
+async def test_gateways_that_are_added_are_watched_and_saved(window: MainWindow, host: FakeHost, until: Until) -> None:
+    story = follower()
+    story.monitor.target = replace(story.monitor.target, allows_plain_text=True)
+    opened = host.open(story)
+    window.show_monitor(story.monitor)
+    window.panels.banner.gateways_added.emit("ftp://x")
+    await until(lambda: "Unsupported scheme" in window.panels.banner.text)
+    assert host.targets == []
+    window.panels.banner.gateways_added.emit("https://10.20.0.12:8443")
+    await until(lambda: len(host.targets) == 1)
+    assert [str(address) for address in host.targets[0].addresses][1:] == ["https://10.20.0.12:8443"]
+    assert ("close", opened) not in host.asked
+
+
+# Watching
+
+
+async def test_what_comes_is_shown_at_the_pace(watching: MainWindow, live: Story, until: Until) -> None:
+    assert watching.windowTitle() == "Demo [DEMO] · Helios"
+    live.status("node2", leader="node2", term=5)
+    live.status("node3", leader="node2", term=5)
+    await until(lambda: watching.panels.nodes.tiles["node2"].tile.state == "Leader")
+
+
+async def test_a_banner_appears_by_itself_and_reconnects(watching: MainWindow, live: Story, until: Until) -> None:
+    for node in ("node1", "node2", "node3"):
+        live.phase(node, Phase.BACKOFF, Cause.REFUSED, attempt=1, retry_at_ns=live.now_ns + 5)
+    live.now_s += 30
+    live.tick()
+    await until(watching.panels.header.reconnect.isVisible)
+    watching.panels.header.reconnect.click()
+    assert live.monitor.reconnects == 1
+
+
+async def test_another_monitor_takes_the_place_of_the_first(watching: MainWindow, live: Story, until: Until) -> None:
+    other = Story()
+    other.phase("node1", Phase.CONNECTING)
+    watching.show_monitor(other.monitor)
+    await until(lambda: watching.panels.header.live.text() == "Connecting")
+    live.phase("node1", Phase.REJECTED, Cause.NOT_ADMIN)
+    watching.pacer.refresh()
+    assert watching.panels.header.live.text() == "Connecting"
+
+
+async def test_the_demo_panel_is_there_for_our_own_gateway_only(
+    watching: MainWindow, live: Story, host: FakeHost, demo: FakeDemo
+) -> None:
+    assert not watching.panels.demo.isVisible()
+    host.demo = demo
+    watching.show_monitor(live.monitor)
+    watching.panels.side.open("demo")
+    assert watching.panels.demo.isVisible()
+    host.demo = None
+    watching.show_monitor(live.monitor)
+    assert not watching.panels.demo.isVisible()
+
+
+# Hold
+
+
+async def test_space_pauses_and_l_goes_back_to_live(watching: MainWindow, live: Story) -> None:
+    QTest.keyClick(watching, Qt.Key.Key_Space)
+    assert watching.panels.header.pause.text() == "Go live"
+    live.now_s += 10
+    for node in ("node1", "node2", "node3"):
+        live.status(node, leader="node2", term=5)
+    watching.pacer.refresh()
+    assert watching.panels.nodes.tiles["node1"].tile.state == "Leader"
+    QTest.keyClick(watching, Qt.Key.Key_L)
+    assert not watching.view.is_paused
+    assert watching.panels.nodes.tiles["node2"].tile.state == "Leader"
+
+
+async def test_space_belongs_to_the_control_that_has_the_focus(watching: MainWindow, live: Story) -> None:
+    switch = next(iter(watching.panels.timeline.header.topics.switches.values()))
+    switch.setFocus()
+    QTest.keyClick(switch, Qt.Key.Key_Space)
+    assert not switch.isChecked()
+    assert not watching.view.is_paused
+    assert len(live.monitor.asked) == 1
+
+
+async def test_the_button_holds_and_says_how_to_go_back(watching: MainWindow) -> None:
+    header = watching.panels.header
+    header.pause.click()
+    assert header.pause.text() == "Go live"
+    assert header.live.text().startswith("Paused at ")
+    header.pause.click()
+    assert header.pause.text() == "Pause"
+
+
+async def test_simulated_data_is_marked_demo_also_for_a_cluster_by_url(window: MainWindow) -> None:
+    story = Story(environment="")
+    story.go_live()
+    window.show_monitor(story.monitor)
+    assert window.panels.header.badge.text == ""
+    text = '{"type":"pong","timestamp":"2023-11-14T22:13:20Z","boot":"a","simulated":true,"seq":1,"prev":0}'
+    story.see(Observation("node1", 1, story.now_ns, Kind.FRAME, text))
+    window.pacer.refresh()
+    assert window.panels.header.badge.text == "DEMO"
+    assert window.windowTitle() == "Demo [DEMO] · Helios"
+
+
+async def test_choosing_an_event_shows_it_in_the_inspector(watching: MainWindow, live: Story) -> None:
+    watching.panels.timeline.event_activated.emit(live.monitor.log.first)
+    assert watching.panels.inspector.shown is live.monitor.log[live.monitor.log.first]
+
+
+# Looks and layout
+
+
+async def test_the_theme_is_changed_kept_and_worn_by_all(
+    qapp: QApplication, watching: MainWindow, host: FakeHost
+) -> None:
+    watching.commands["theme.light"].trigger()
+    assert watching.view.theme is LIGHT
+    assert qapp.palette().window().color() == LIGHT.background
+    assert host.settings.now.window.theme == "light"
+
+
+async def test_the_time_convention_is_changed_for_all(watching: MainWindow, host: FakeHost) -> None:
+    watching.hold()
+    watching.commands["times.local"].trigger()
+    paused = watching.panels.header.live
+    assert "UTC+" in paused.text() or "UTC-" in paused.text()
+    assert host.settings.now.window.times == "local"
+    host.settings.put(("window", "times"), "utc")
+    assert paused.text().endswith("UTC")
+
+
+async def test_a_mistake_in_the_settings_is_shown_by_line_until_it_is_mended(
+    window: MainWindow, host: FakeHost, live: Story
+) -> None:
+    host.settings.put(("window", "times"), "local")
+    text = host.settings.file.path.read_text("utf-8")
+    host.settings.file.path.write_text("[window]\nthme = 1\ntims = 2\n", "utf-8")
+    host.settings.look()
+    assert "line 2: Unknown key “thme”; did you mean “theme”? And 1 more." in window.panels.banner.text
+    window.show_monitor(live.monitor)
+    assert window.panels.banner.isVisible()
+    host.settings.file.path.write_text(text, "utf-8")
+    host.settings.look()
+    assert not window.panels.banner.isVisible()
+
+
+async def test_settings_and_saved_clusters_are_opened_from_the_menu_and_close_with_the_window(
+    watching: MainWindow, host: FakeHost, until: Until
+) -> None:
+    watching.commands["settings.show"].trigger()
+    settings = watching.managing.settings
+    assert settings is not None
+    host.settings.put(("window", "theme"), "light")
+    watching.commands.look()
+    assert watching.commands["theme.light"].isChecked()
+    watching.commands["clusters.manage"].trigger()
+    profiles = watching.managing.profiles
+    assert profiles is not None
+    host.settings.watch(host.profiles.path)
+    host.profiles.save(Profile(id="p1", name="prod", addresses=("https://gw.example.com",), group="EU"))
+    await until(lambda: profiles.model.rowCount() == 2)
+    await until(lambda: len(watching.welcome.profiles) == 1)
+    watching.close()
+    assert not settings.isVisible()
+    assert not profiles.isVisible()
+
+
+async def test_first_window_and_dialogs_fit_on_a_small_screen(
+    qapp: QApplication, host: FakeHost, settings: QSettings, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(QScreen, "availableSize", lambda _screen: QSize(1024, 600))
+    window = MainWindow(host, qapp, settings, theme=DARK)
+    window.commands["shortcuts.show"].trigger()
+    for shown in (window, *window.findChildren(QDialog)):
+        assert shown.width() < 1024, shown
+        assert shown.height() + qapp.style().pixelMetric(QStyle.PixelMetric.PM_TitleBarHeight) <= 600, shown
+    window.close()
+    await window.shut_down()
+    window.deleteLater()
+
+
+# Keyboard and screen readers
+
+
+async def test_every_control_has_a_name_and_can_be_reached_by_keyboard(
+    watching: MainWindow, live: Story, host: FakeHost, demo: FakeDemo
+) -> None:
+    host.demo = demo
+    watching.show_monitor(live.monitor)
+    assert nameless(watching) == []
+    own = (watching.panels.timeline.header, watching.panels.demo, watching.panels.header)
+    for panel in own:
+        for button in filter(QAbstractButton.isEnabled, panel.findChildren(QAbstractButton)):
+            assert button.focusPolicy() & Qt.FocusPolicy.TabFocus, button.text()
+
+
+async def test_each_action_is_declared_once_with_keys_of_its_own_as_qt_writes_them(window: MainWindow) -> None:
+    actions = list(window.commands)
+    assert len({action.id for action in actions}) == len(actions) > 30
+    keys = [action.keys for action in actions if action.keys]
+    assert len(keys) == len(set(keys)) > 10
+    assert keys == [QKeySequence(one).toString(QKeySequence.SequenceFormat.PortableText) for one in keys]
+
+
+async def test_each_menu_has_entries_and_each_letter_leads_to_one_of_them(watching: MainWindow) -> None:
+    for menu in watching.menuBar().findChildren(QMenu):
+        letters = re.findall("&([^&])", "".join(action.text() for action in menu.actions()).lower())
+        assert len(letters) == len(set(letters)), menu.title()
+        assert menu.actions() or not menu.isEnabled(), menu.title()
+
+
+async def test_ctrl_k_offers_every_action_node_and_profile_with_its_keys(
+    watching: MainWindow, host: FakeHost, live: Story, settings: QSettings
+) -> None:
+    host.profiles.save(Profile(id="p1", name="prod", addresses=("https://gw.example.com",)))
+    watching.show_monitor(live.monitor)
+    QTest.keyClick(watching, Qt.Key.Key_K, Qt.KeyboardModifier.ControlModifier)
+    palette = watching.commanding.palette
+    rows = (palette.model.entry(row) for row in range(palette.model.rowCount()))
+    entries = [entry for entry in rows if entry is not None]
+    offered = {entry.id for entry in entries}
+    assert offered > {"node.node1", "cluster.saved.p1"} | {action.id for action in watching.commands} - {"palette.open"}
+    assert entries[0].id == "view.hold"  # what Enter by chance would do
+    assert next(one.keys for one in entries if one.id == "view.live") == "L"
+    QTest.keyClicks(palette.field, "node2")
+    QTest.keyClick(palette.field, Qt.Key.Key_Return)
+    assert watching.view.node == "node2"
+    assert "node.node2" in settings.value("palette/recent")
+
+
+async def test_a_threshold_is_in_the_settings_and_holds_whoever_sets_it(watching: MainWindow, host: FakeHost) -> None:
+    charts = watching.panels.charts
+    charts.thresholds_chosen.emit({"latency": 30.0})
+    assert host.settings.now.graphs.thresholds == {"latency": 30.0}
+    host.settings.put(("graphs", "thresholds"), {"latency": 40.0})
+    assert charts.selection.thresholds == {"latency": 40.0}
+    watching.managing.show_settings()
+    dialog = watching.managing.settings
+    assert dialog is not None
+    row = dialog.rows["graphs", "thresholds"]
+    assert "p99 latency" in [label.text() for label in row.findChildren(QLabel)]
+    row.back.click()
+    assert not host.settings.now.graphs.thresholds
+    keys = dialog.rows[("shortcuts",)].control.widget
+    assert isinstance(keys, QAbstractButton)
+    keys.click()
+    assert watching.commanding.sheet is not None
+
+
+async def test_a_shortcut_for_what_is_no_action_is_shown(window: MainWindow, host: FakeHost) -> None:
+    host.settings.put(("shortcuts",), {"view.hodl": "Ctrl+H"})
+    assert "Unknown key “view.hodl”; did you mean “view.hold”?" in window.panels.banner.text
+
+
+async def test_changed_keys_are_kept_for_the_next_run(
+    qapp: QApplication, window: MainWindow, host: FakeHost, settings: QSettings
+) -> None:
+    QTest.keyClicks(window, "?")
+    sheet = window.commanding.sheet
+    assert sheet is not None
+    assert sheet.isVisible()
+    hold = next(action for action in window.commands if action.id == "view.hold")
+    sheet.changed.emit(window.commands.shortcuts.with_keys(hold, "Ctrl+H"))
+    again = MainWindow(host, qapp, settings, theme=DARK)
+    assert again.commands.keys(hold) == "Ctrl+H"
+    await again.shut_down()
+    again.deleteLater()
+
+
+# The end
+
+
+async def test_closing_hides_at_once_and_lets_the_program_end(window: MainWindow) -> None:
+    waiter = asyncio.create_task(window.wait_closed())
+    window.close()
+    assert not window.isVisible()
+    async with asyncio.timeout(60):
+        await waiter
+
+
+async def test_closing_ends_a_question_that_is_open(window: MainWindow, until: Until) -> None:
+    window.welcome.connect_.click()
+    await until(lambda: open_dialog(window) is not None)
+    window.close()
+    await window.shut_down()
+    assert open_dialog(window) is None
+
+
+@pytest.mark.qt_log_ignore(r"raise\(\)", extend=True)
+async def test_all_that_stands_beside_the_window_closes_with_it(watching: MainWindow) -> None:
+    watching.panels.graph_actions.ask_threshold(watching.panels.charts.graphs[0], 5.0)
+    for opened in ("quality.show", "settings.show", "clusters.manage", "shortcuts.show"):
+        watching.commands[opened].trigger()
+    assert len([dialog for dialog in watching.findChildren(QDialog) if dialog.isVisible()]) == 5
+    watching.close()
+    assert [dialog for dialog in watching.findChildren(QDialog) if dialog.isVisible()] == []
+
+
+async def test_a_window_that_is_gone_leaves_nothing_behind(
+    qapp: QApplication, host: FakeHost, settings: QSettings, live: Story, until: Until
+) -> None:
+    window = MainWindow(host, qapp, settings, theme=DARK)
+    window.show()
+    window.show_monitor(live.monitor)
+    window.close()
+    await window.shut_down()
+    window.deleteLater()
+    gone = weakref.ref(window)
+    del window
+    await asyncio.sleep(0)
+    live.status("node1")  # the window no longer listens
+
+    def is_gone() -> bool:
+        gc.collect()
+        return gone() is None
+
+    await until(is_gone)
+
+
+async def test_whoever_looks_for_a_report_finds_that_of_the_incident_first(watching: MainWindow) -> None:
+    titles = [entry.title for entry in action_entries(watching.commands)]
+    assert [title for title in titles if "report" in title] == ["Incident report…", "Create bug report…"]
+
+
+@pytest.mark.parametrize(
+    ("typed", "title"),
+    [
+        ("pause", "Pause"),
+        ("freeze", "Pause"),
+        ("diff", "What changed?…"),
+        ("dark", "Dark"),
+        ("quorum", "Explain cluster health"),
+        ("down", "Explain cluster health"),
+        ("heartbeat", "Explain cluster health"),
+        ("partition", "Explain cluster health"),
+        ("split brain", "Explain cluster health"),
+        ("election", "Next incident"),
+    ],
+)
+async def test_command_palette_finds_actions_by_synonyms(watching: MainWindow, typed: str, title: str) -> None:
+    palette = watching.commanding.palette
+    palette.open()
+    palette.field.setText(typed)
+    found = next(filter(None, (palette.model.entry(row) for row in range(palette.model.rowCount()))))
+    assert found.title == title

@@ -1,0 +1,69 @@
+"""Whatever a server puts into its messages, each part of the window goes on showing the cluster."""
+
+import asyncio
+import json
+import random
+from pathlib import Path
+from typing import Any, Final
+
+import pytest
+from PySide6.QtCore import QSettings
+from PySide6.QtWidgets import QApplication
+
+from helios_desktop.qt.style.theme import DARK
+from helios_desktop.qt.timeline.header import Tab
+from helios_desktop.qt.window.main_window import MainWindow
+from tests.core.sources.helios.captured import captured_frames
+from tests.examples import IS_FUZZING
+from tests.qt.scene import FakeHost, Story
+
+pytestmark = pytest.mark.qt_log_ignore(".*", extend=True)
+
+ODD: Final[tuple[Any, ...]] = (
+    *(None, True, 0, -1, 2**63, 10**30, 0.1, 1e-300, 1.7e308, -1.7e308),
+    *("", "\0", "\u202e", "x" * 3000, "%s{0}", "Leader", "Candidate", "node1", "-5s", "9999999h0m0s"),
+    *("9999-12-31T23:59:59Z", "0001-01-01T00:00:00Z", "2023-02-30T00:00:00Z", [], {}, [[]], {"": None}, ["node1"] * 3),
+)
+
+
+def spoiled(message: Any, rng: random.Random) -> Any:
+    """The same with something odd here and there."""
+    if rng.random() < 0.1:
+        return rng.choice(ODD)
+    match message:
+        case dict():
+            return {key: spoiled(value, rng) for key, value in message.items() if rng.random() > 0.02}
+        case list():
+            return [spoiled(value, rng) for value in message]
+    return message
+
+
+@pytest.mark.parametrize("seed", range(50 if IS_FUZZING else 1))
+async def test_no_message_keeps_a_panel_from_being_drawn(
+    seed: int, qapp: QApplication, host: FakeHost, settings: QSettings, story: Story, captures: Path
+) -> None:
+    rng = random.Random(seed)
+    by_type: dict[str, list[Any]] = {}
+    for raw in captured_frames(captures):
+        frame = json.loads(raw)
+        by_type.setdefault(frame["type"], []).append(frame.get("data"))
+    story.go_live()
+    window = MainWindow(host, qapp, settings, theme=DARK)
+    window.resize(1500, 1000)
+    window.show()
+    window.show_monitor(story.monitor)
+    graphs, timeline = window.panels.charts, window.panels.timeline
+    timeline.header.choose_tab(Tab.ALL)
+    for step in range(30):
+        story.now_s += 1
+        for kind, message in by_type.items():
+            story.frame(f"node{rng.randint(1, 3)}", kind, spoiled(rng.choice(message), rng))
+        story.tick()
+        if step % 3 == 0:
+            graphs.selection.show(list(graphs.selection.titles))
+            window.pacer.refresh()
+            window.panels.inspector.show_event(timeline.model.numbers()[-1])
+            await asyncio.sleep(0)  # paints; a nested loop would disturb the tasks of the window
+    window.close()
+    await window.shut_down()
+    window.deleteLater()

@@ -1,0 +1,65 @@
+"""The window on the real embedded gateway: from socket to pixel, and a fault from a click to a sentence."""
+
+import asyncio
+import random
+
+import pytest
+from PySide6.QtCore import QSettings
+from PySide6.QtWidgets import QApplication
+
+from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
+from helios_desktop.core.model.observation import Phase
+from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.sources.address import parse_address
+from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.qt.style.theme import DARK
+from helios_desktop.qt.window.main_window import MainWindow
+from helios_gateway.gateway import embedded_gateway
+from tests.qt.recordings import Until
+from tests.qt.scene import FakeHost
+
+
+@pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
+async def test_a_stopped_leader_is_seen_replaced_and_a_dead_gateway_is_said_in_words(
+    qapp: QApplication, host: FakeHost, settings: QSettings, until: Until
+) -> None:
+    window = MainWindow(host, qapp, settings, theme=DARK)
+    window.show()
+    async with embedded_gateway(seed=4, is_calm=True, speed=5) as gateway:
+        host.demo = DemoAccess(gateway.url, gateway.username, gateway.password)
+        target = ClusterConfig(
+            "Demo",
+            (parse_address(gateway.url),),
+            Credentials(gateway.username, gateway.password),
+            environment="DEMO",
+            follows_members=True,
+            first_members=gateway.members(),
+        )
+        monitor = Monitor(target, now_ns=make_clock(), rng=random.Random(1))
+        running = asyncio.create_task(monitor.run())
+        window.show_monitor(monitor)
+        panels = window.panels
+        await until(lambda: panels.header.headline.text == "Healthy")
+        assert panels.header.live.text() == "Live"
+        first = monitor.state.leader
+        assert first is not None
+        assert panels.nodes.tiles[first].tile.state == "Leader"
+
+        panels.faults.click()
+        panels.demo.nodes[first].click()
+        panels.demo.buttons["stop"].click()
+        await until(lambda: panels.demo.buttons["stop"].is_on)
+        await until(lambda: panels.nodes.tiles[first].tile.state == "Unreachable")
+        await until(lambda: monitor.state.leader not in {None, first})
+        assert panels.header.live.text() == "Live"
+
+    await until(lambda: panels.header.headline.text == "Unknown")
+    await until(lambda: panels.header.headline.sentence.startswith("Connection refused"))
+    assert Phase.LIVE not in {observer.phase for observer in monitor.state.observers.values()}
+    window.close()
+    await window.wait_closed()
+    await window.shut_down()
+    running.cancel()
+    await asyncio.gather(running, return_exceptions=True)
+    window.deleteLater()

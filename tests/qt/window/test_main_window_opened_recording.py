@@ -1,0 +1,111 @@
+"""A recording that was opened from a file: shown whatever its metadata says, and reported from its start to its end."""
+
+import sqlite3
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+from PySide6.QtCore import QSettings
+from PySide6.QtWidgets import QApplication, QLabel
+
+from helios_desktop.core.recordings.opening import Opener
+from helios_desktop.core.recordings.replay import Replay
+from helios_desktop.qt.history.saving_dialogs import SaveDialog
+from helios_desktop.qt.style.theme import DARK
+from helios_desktop.qt.window.main_window import MainWindow
+from tests.core.export.reported import read_page, report, sentences
+from tests.fixtures.journals.hostile import make
+from tests.qt.recordings import Until
+from tests.qt.scene import FakeHost
+
+pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
+
+Open = Callable[[Path], Awaitable[Replay]]
+
+
+@pytest.fixture
+async def window(qapp: QApplication, host: FakeHost, settings: QSettings) -> AsyncIterator[MainWindow]:
+    """Give a window that watches nothing."""
+    made = MainWindow(host, qapp, settings, theme=DARK)
+    made.show()
+    yield made
+    made.close()
+    await made.shut_down()
+    made.deleteLater()
+
+
+@pytest.fixture
+def show(window: MainWindow, tmp_path: Path) -> Open:
+    """Open a recording as the program does, and show it."""
+
+    async def open_and_show(path: Path) -> Replay:
+        replay, _sentence = await Opener(tmp_path).open(path, 1)
+        window.show_replay(replay)
+        window.pacer.refresh()
+        return replay
+
+    return open_and_show
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        "UPDATE meta SET value = '' WHERE key = 'sources'",
+        "UPDATE meta SET value = 'http://[::1 :x /' || char(27, 8238) WHERE key = 'sources'",
+        "UPDATE meta SET value = '../<b>' || char(10, 27, 8238) || '%s {0}' WHERE key IN ('cluster', 'environment')",
+        "UPDATE meta SET value = hex(zeroblob(100000)) WHERE key IN ('cluster', 'environment')",
+        "DELETE FROM meta",
+    ],
+    ids=["no address", "unreadable address", "markup in names", "long names", "no metadata"],
+)
+async def test_recording_with_damaged_metadata_is_shown(
+    window: MainWindow, show: Open, until: Until, tmp_path: Path, change: str
+) -> None:
+    path = make(tmp_path / "a.helios")
+    with closing(sqlite3.connect(path)) as connection, connection:
+        connection.execute(change)
+    replay = await show(path)
+    assert window.shown is replay
+    await until(lambda: window.recorded.history.survey is not None)
+    window.commands["recording.save"].trigger()
+    window.commands["changes.show"].trigger()
+    await until(lambda: bool(window.recorded.comparing.dialog.model.rows))
+
+
+async def test_incident_report_of_an_opened_recording_covers_the_same_range_as_the_command(
+    window: MainWindow, show: Open, until: Until, tmp_path: Path
+) -> None:
+    path = make(tmp_path / "a.helios")
+    await show(path)
+    window.commands["recording.report"].trigger()
+    (dialog,) = window.findChildren(SaveDialog)
+    assert [one.text() for one in dialog.spans.buttons() if one.isChecked()] == ["Everything recorded"]
+    target = tmp_path / "window.html"
+    dialog.path.setText(str(target))
+    dialog.start()
+    await until(lambda: not dialog.is_writing)
+    written = sentences(read_page(target.read_text(encoding="utf-8")))
+    assert written
+    assert [one.partition(" ")[2] for one in written] == [one.partition(" ")[2] for one in sentences(report(path))]
+    dialog.reject()
+
+
+async def test_last_minutes_of_an_opened_recording_end_with_it(window: MainWindow, show: Open, tmp_path: Path) -> None:
+    replay = await show(make(tmp_path / "a.helios"))
+    assert replay.now_ns() < replay.last_ns
+    dialog = window.recorded.saving.save_recording(None, None)
+    assert dialog is not None
+    untils = {label.text() for label in dialog.findChildren(QLabel) if label.text().startswith("until ")}
+    assert untils == {"until 2024-01-15 10:31:00 UTC"}
+    dialog.reject()
+
+
+async def test_changes_of_an_opened_recording_are_those_from_its_start_to_its_end(
+    window: MainWindow, show: Open, until: Until, tmp_path: Path
+) -> None:
+    await show(make(tmp_path / "a.helios"))
+    window.commands["changes.show"].trigger()
+    dialog = window.recorded.comparing.dialog
+    assert (dialog.first.currentText(), dialog.last.currentText()) == ("Start of the recording", "End of the recording")
+    await until(lambda: ("node1", "node2") in [(row.before, row.after) for row in dialog.model.rows])

@@ -1,0 +1,67 @@
+"""How recording stands, in the window: what is on the disk, or why nothing is."""
+
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+import pytest
+from PySide6.QtCore import QSettings
+from PySide6.QtWidgets import QApplication
+
+from helios_desktop.core.journal.writer_thread import RecordingStatus
+from helios_desktop.qt.style.theme import DARK
+from helios_desktop.qt.window.main_window import MainWindow
+from helios_desktop.qt.wording.connection_text import recording_words
+from tests.qt.recordings import Until, journal, written
+from tests.qt.scene import NS, FakeHost, SpyMonitor, Story
+
+pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
+
+
+class RecordingMonitor(SpyMonitor):
+    """A monitor whose recording stands as the test says."""
+
+    status: RecordingStatus | None = None
+
+    @property
+    def recording(self) -> RecordingStatus | None:
+        """What the test says."""
+        return self.status
+
+    @property
+    def history(self) -> Path | None:
+        """A path that is not read."""
+        return None if self.status is None else Path("/nowhere/demo.journal")
+
+
+@pytest.fixture
+async def window(qapp: QApplication, host: FakeHost, settings: QSettings) -> AsyncIterator[MainWindow]:
+    """Give a window that watches nothing."""
+    made = MainWindow(host, qapp, settings, theme=DARK)
+    made.show()
+    yield made
+    made.close()
+    await made.shut_down()
+    made.deleteLater()
+
+
+def recording_monitor(status: RecordingStatus | None) -> RecordingMonitor:
+    monitor = RecordingMonitor(Story().monitor.target, lambda: 1_700_000_000 * NS)
+    monitor.status = status
+    return monitor
+
+
+async def test_data_quality_shows_the_size_of_the_recording(window: MainWindow, tmp_path: Path, until: Until) -> None:
+    story = await journal(tmp_path / "demo.journal")
+    await written(story, until)
+    window.show_monitor(story.monitor)
+    window.panels.show_quality()
+    label = window.panels.quality.recording
+    assert label.text().startswith("● recording ")
+    assert label.text().endswith("KiB")
+    assert str(tmp_path / "demo.journal") in label.toolTip()
+    await story.monitor.close_recording()
+
+
+def test_before_the_file_is_open_and_where_none_is_to_be() -> None:
+    assert recording_words(recording_monitor(RecordingStatus())).text == "starting recording"
+    assert recording_words(recording_monitor(None)).text == ""

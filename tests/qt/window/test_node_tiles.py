@@ -1,0 +1,87 @@
+"""The nodes: who is in trouble comes first, and every value that is not valid any more says so."""
+
+import pytest
+from PySide6.QtCore import Qt
+from PySide6.QtTest import QTest
+from pytestqt.qtbot import QtBot
+
+from helios_desktop.qt.style.theme import DARK
+from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.window.node_tiles import NodeTiles
+from helios_desktop.qt.wording.times import TimeStyle
+from helios_gateway.demo.simulation.faults import Partition, Stop
+from tests.qt.scene import Story
+from tests.qt.simulated import SimulatedStory
+
+
+@pytest.fixture
+def view(qtbot: QtBot) -> ViewContext:
+    """Give a context that shows nothing."""
+    return ViewContext(DARK, TimeStyle.UTC)
+
+
+@pytest.fixture
+def nodes(qtbot: QtBot, view: ViewContext) -> NodeTiles:
+    """Give the row of nodes."""
+    made = NodeTiles(view)
+    qtbot.addWidget(made)
+    made.resize(1280, 80)
+    made.show()
+    return made
+
+
+def test_leader_comes_first_and_says_since_when(nodes: NodeTiles, view: ViewContext, live: Story) -> None:
+    view.show(live.monitor)
+    nodes.refresh()
+    assert list(nodes.tiles) == ["node1", "node2", "node3"]
+    leader = nodes.tiles["node1"].tile
+    assert (leader.state, leader.is_lost) == ("Leader", False)
+    assert leader.detail == "term 4  ·  since 22:13:20"
+
+
+@pytest.mark.parametrize(("fault", "state"), [(Stop, "Unreachable"), (Partition, "Partitioned")])
+async def test_the_node_in_trouble_comes_first(
+    nodes: NodeTiles, view: ViewContext, fault: type[Stop | Partition], state: str
+) -> None:
+    made = SimulatedStory()
+    await made.run(60)
+    leader = made.leader
+    await made.fault(Stop(leader) if fault is Stop else Partition((leader,)))
+    await made.run(30)
+    view.show(made.story.monitor)
+    nodes.refresh()
+    first, second, _third = nodes.tiles.values()
+    assert (first.tile.node, first.tile.state, first.tile.is_lost) == (leader, state, True)
+    assert first.tile.detail.startswith("stopped since" if fault is Stop else "since")
+    assert second.tile.state == "Leader"
+
+
+def test_old_reports_show_the_last_known_role_and_their_age(nodes: NodeTiles, view: ViewContext, live: Story) -> None:
+    for _second in range(42):
+        live.now_s += 1
+        live.tick()
+    view.show(live.monitor)
+    nodes.refresh()
+    tile = nodes.tiles["node1"].tile
+    assert (tile.state, tile.is_past) == ("was leader", True)
+    assert tile.detail == "term 4  ·  42 s ago"
+
+
+def test_click_opens_a_node_and_another_one_closes_it(nodes: NodeTiles, view: ViewContext, live: Story) -> None:
+    view.show(live.monitor)
+    nodes.refresh()
+    tile = nodes.tiles["node2"]
+    QTest.mouseClick(tile, Qt.MouseButton.LeftButton)
+    assert view.node == "node2"
+    QTest.mouseClick(tile, Qt.MouseButton.LeftButton)
+    assert view.node is None
+
+
+def test_many_nodes_share_the_width_in_rows(nodes: NodeTiles, view: ViewContext) -> None:
+    made = SimulatedStory(nodes=9)
+    view.show(made.story.monitor)
+    nodes.refresh()
+    places = [tile.geometry() for tile in nodes.tiles.values()]
+    assert len(places) == 9
+    assert not any(one.intersects(other) for at, one in enumerate(places) for other in places[at + 1 :])
+    assert max(place.bottom() for place in places) < nodes.height()

@@ -1,0 +1,129 @@
+"""The start page: what one can begin with, the saved clusters with their last known state, and recent recordings."""
+
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+import pytest
+from PySide6.QtCore import QSettings, Qt
+from PySide6.QtTest import QTest
+from PySide6.QtWidgets import QApplication
+
+from helios_desktop.core.config.saved_clusters import Profile
+from helios_desktop.core.journal.recording import opened
+from helios_desktop.core.recordings.state_at import state_at
+from helios_desktop.qt.clusters.saved_clusters import add_recording, recent_recordings
+from helios_desktop.qt.style.theme import DARK
+from helios_desktop.qt.window.example import unpack_example
+from helios_desktop.qt.window.main_window import MainWindow
+from tests.qt.recordings import Until, journal
+from tests.qt.scene import FakeDemo, FakeHost, Story
+
+PROD = Profile(id="prod", name="shop-prod", addresses=("https://a:1", "https://b:1"), environment="PROD")
+STAGE = Profile(id="stage", name="shop-stage", addresses=("https://s:1",), environment="STAGE")
+
+
+@pytest.fixture
+async def window(qapp: QApplication, host: FakeHost, settings: QSettings) -> AsyncIterator[MainWindow]:
+    """Give a window that shows the start page."""
+    made = MainWindow(host, qapp, settings, DARK)
+    made.show()
+    yield made
+    made.close()
+    await made.shut_down()
+    made.deleteLater()
+
+
+def save(window: MainWindow, host: FakeHost, *profiles: Profile) -> None:
+    host.profiles.bring(profiles)
+    window._list_profiles()
+
+
+async def test_first_start_offers_three_choices_and_an_example(window: MainWindow) -> None:
+    page = window.welcome
+    assert page.headline[0] == "Watch a Raft cluster"
+    for choice in (page.demo, page.connect_, page.recording, page.example):
+        assert choice.isVisible()
+    assert not page.import_.isVisible()
+
+
+async def test_example_is_replayed_from_a_recording_that_comes_with_the_program(
+    window: MainWindow, host: FakeHost, until: Until
+) -> None:
+    window.welcome.example.replay.click()
+    await until(lambda: bool(host.recordings))
+    assert host.recordings[0].is_file()
+
+
+async def test_example_recording_shows_the_story_of_the_page(tmp_path: Path) -> None:
+    with opened(unpack_example(tmp_path)) as reader:
+        state = state_at(reader, reader.runs()[-1], reader.seq_at(2**62))
+    assert [span.leader for span in state.leaderships] == ["node1", "node2"]
+    assert [one.node for one in state.open_incidents.incidents] == ["node1"]
+
+
+async def test_enter_connects_to_the_first_saved_cluster(window: MainWindow, host: FakeHost, until: Until) -> None:
+    await host.secrets.set("prod", "token", "abc")
+    save(window, host, PROD, STAGE)
+    page = window.welcome
+    assert page.headline[0] == "Saved clusters"
+    page.take_focus()
+    assert [row.is_selected for row in page.profiles] == [True, False]
+    QTest.keyClick(page.profiles[0], Qt.Key.Key_Return)
+    await until(lambda: [target.name for target in host.targets] == ["shop-prod"])
+
+
+async def test_saved_cluster_shows_its_last_known_state_from_the_journal(
+    window: MainWindow, host: FakeHost, until: Until
+) -> None:
+    path = host.journal_of(PROD)
+    path.parent.mkdir(parents=True)
+    story = await journal(path)
+    await story.monitor.close_recording()
+    save(window, host, PROD, STAGE)
+    recorded, other = window.welcome.profiles
+    assert (
+        recorded.accessibleName() == "shop-prod, PROD, 2 gateways, a:1 + 1"
+    )  # nothing is claimed before the journal is read
+    await until(lambda: "1 day recorded" in recorded.accessibleName())
+    assert "days ago" in recorded.accessibleName()
+    await until(lambda: "never reached, Not opened yet, Nothing recorded" in other.accessibleName())
+
+
+async def test_recent_recordings_are_listed_and_open_again(
+    window: MainWindow, host: FakeHost, settings: QSettings, tmp_path: Path, until: Until
+) -> None:
+    path = unpack_example(tmp_path)
+    add_recording(settings, tmp_path / "gone.helios", 1)
+    add_recording(settings, path, 2)
+    add_recording(settings, path, 3)
+    assert [(one.path.name, one.used_ns) for one in recent_recordings(settings)] == [
+        ("example.helios", 3),
+        ("gone.helios", 1),
+    ]
+    window.hide()
+    window.show()
+    await until(lambda: len(window.welcome.recordings) == 1)
+    window.welcome.recordings[0].click()
+    await until(lambda: host.recordings == [path])
+
+
+async def test_a_cluster_of_the_last_session_asks_to_sign_in(window: MainWindow, host: FakeHost) -> None:
+    host.waiting = (PROD, Profile(id="", name="", addresses=("http://127.0.0.1:8080",)))
+    save(window, host, PROD)
+    for row in window.welcome.profiles:
+        assert "Its password is not saved" in row.accessibleName()
+    *_others, discard = window.welcome.menu(window.welcome.profiles[0]).actions()
+    discard.trigger()
+    assert host.asked == [("forget", PROD)]
+
+
+async def test_start_page_lists_what_was_recorded_of_the_last_demo(
+    window: MainWindow, host: FakeHost, recorded: Story, until: Until
+) -> None:
+    host.demo = FakeDemo()
+    window.show_monitor(recorded.monitor)
+    host.demo = None
+    window.show_monitor(None)
+    await until(lambda: bool(window.welcome.recordings))
+    window.welcome.recordings[0].click()
+    await until(lambda: host.recordings == [recorded.monitor.history])

@@ -1,0 +1,158 @@
+"""Without data, the top bar, the banner and every empty graph say why."""
+
+import json
+
+import pytest
+
+from helios_desktop.core.cluster.health import Health
+from helios_desktop.core.cluster.state import STALE_AFTER_S
+from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.sources.helios.rest import RestCall
+from helios_desktop.qt.wording.absences import commit_absence, latency_absence
+from helios_desktop.qt.wording.connection_text import standing
+from tests.core.cluster.scene import START_S
+from tests.qt.real_cluster import GATEWAYS, RAFT_OFF, RealCluster, pong, replay
+from tests.qt.scene import Story
+
+ONE = GATEWAYS["node-1"]
+
+
+@pytest.fixture
+def silent() -> Story:
+    """Give one gateway that answers pings and sends no status."""
+    cluster = RealCluster("node-1")
+    cluster.open()
+    answer_pings(cluster.story, 13)
+    return cluster.story
+
+
+@pytest.fixture
+def polled() -> RealCluster:
+    """Give a leader's gateway that lets no WebSocket through and was asked by REST for a while."""
+    cluster = RealCluster("node-3")
+    cluster.polled = frozenset({"node-3"})
+    story = cluster.story
+    story.phase(GATEWAYS["node-3"], Phase.CONNECTING)
+    story.phase(GATEWAYS["node-3"], Phase.POLLING, Cause.SOCKET_BLOCKED, detail="HTTP 426: Upgrade Required")
+    cluster.run(12)
+    return cluster
+
+
+def answer_pings(story: Story, seconds: int) -> None:
+    for _second in range(seconds):
+        story.now_s += 1
+        story.tick()
+        pong(story, ONE)
+
+
+def words(story: Story) -> tuple[Health, str]:
+    stands = standing(story.monitor.state, story.now_ns)
+    return stands.level, stands.text
+
+
+# In the top bar
+
+
+def test_raft_that_is_off_is_shown_as_soon_as_rest_says_so(silent: Story) -> None:
+    silent.rest(ONE, RestCall.STATUS, RAFT_OFF, status=503)
+    assert words(silent) == (Health.DEGRADED, "Connected, Raft not enabled")
+
+
+def test_pongs_without_a_status_are_no_status(silent: Story) -> None:
+    assert words(silent) == (Health.DEGRADED, "Connected, no status")
+
+
+def test_a_status_that_only_rest_brings_is_live_and_says_so(silent: Story) -> None:
+    cluster = RealCluster("node-1")
+    silent.rest(ONE, RestCall.STATUS, _text_of(cluster))
+    assert words(silent) == (Health.DEGRADED, "Live, status over REST")
+
+
+def test_without_even_a_pong_it_is_stale_and_nothing_is_claimed_of_pings(silent: Story) -> None:
+    silent.now_s += STALE_AFTER_S + 1
+    assert words(silent) == (Health.DEGRADED, "Stale")
+
+
+def test_polling_shows_the_age_of_its_last_answer(polled: RealCluster) -> None:
+    story = polled.story
+    assert words(story) == (Health.DEGRADED, "Polling over REST, 2 s ago")
+    story.now_s += 20
+    assert words(story) == (Health.DEGRADED, "Polling over REST, stale: 22 s ago")
+
+
+def test_on_the_way_to_live_each_step_says_what_it_waits_for() -> None:
+    cluster = RealCluster("node-1")
+    story = cluster.story
+    seen = []
+    for phase in (Phase.AUTHENTICATING, Phase.CONNECTING, Phase.SYNCING, Phase.LIVE):
+        story.phase(ONE, phase)
+        seen.append((words(story)[1], commit_absence(story.monitor.state, story.now_ns)))
+    cluster.status("node-1")
+    assert seen == [
+        ("Authenticating", "No data yet: connecting."),
+        ("Connecting", "No data yet: connecting."),
+        ("Connected, waiting for first message", f"Connected to {ONE}, waiting for its first message."),
+        (
+            "Connected, waiting for first status",
+            f"Connected to {ONE}. Waiting for the first status (one every 5 s).",
+        ),
+    ]
+    assert words(story) == (Health.HEALTHY, "Live")
+
+
+def test_only_what_is_live_counts_as_live() -> None:
+    cluster = RealCluster()
+    cluster.open("node-1", "node-3")
+    cluster.polled = frozenset({"node-2"})
+    cluster.story.phase(GATEWAYS["node-2"], Phase.POLLING, Cause.SOCKET_BLOCKED)
+    cluster.run(6)
+    stands = standing(cluster.story.monitor.state, cluster.story.now_ns)
+    assert stands.live_text == "2 of 3 live"
+    assert stands.text.startswith("Polling over REST")
+
+
+# In the panels
+
+
+def test_raft_that_is_off_leaves_no_panel_empty_without_a_word(silent: Story) -> None:
+    silent.rest(ONE, RestCall.STATUS, RAFT_OFF, status=503)
+    state, now_ns = silent.monitor.state, silent.now_ns
+    why = f"Connected, but Raft is not enabled on {ONE}. Connect to another gateway."
+    assert (latency_absence(state, now_ns), commit_absence(state, now_ns)) == (why, why)
+
+
+def test_a_gateway_without_a_status_points_at_its_log(silent: Story) -> None:
+    said = latency_absence(silent.monitor.state, silent.now_ns)
+    assert said == f"Connected, but no status received from {ONE}. Check its log."
+
+
+def test_a_follower_alone_says_that_only_the_leader_measures_and_that_the_leader_is_unknown() -> None:
+    story = Story(f"http://{ONE}", start_s=START_S)
+    replay(story, "steady_follower_60s_header.jsonl", ONE, 10.0)
+    said = latency_absence(story.monitor.state, story.now_ns)
+    assert "This is the gateway of node-1, a follower" in said
+    assert said.endswith("Add the gateways of the other nodes to this connection.")
+    assert words(story) == (Health.HEALTHY, "Live")
+
+
+def test_a_leader_alone_says_what_its_latency_waits_for() -> None:
+    cluster = RealCluster("node-3")
+    cluster.open()
+    cluster.status("node-3")
+    state = cluster.story.monitor.state
+    assert (
+        latency_absence(state)
+        == "No latency yet: waiting for node-3's gateway, which is polled over REST every few seconds."
+    )
+
+
+def test_a_connection_that_fails_points_at_the_line_and_a_first_attempt_only_asks_to_wait() -> None:
+    story = RealCluster("node-1").story
+    story.phase(ONE, Phase.CONNECTING)
+    assert latency_absence(story.monitor.state) == "No data yet: connecting."
+    story.phase(ONE, Phase.BACKOFF, Cause.REFUSED, attempt=1)
+    assert "not connected" in latency_absence(story.monitor.state)
+
+
+def _text_of(cluster: RealCluster) -> str:
+    return json.dumps(cluster.data("node-1"))

@@ -1,0 +1,113 @@
+"""The public interface for Python programs, as docs/python.md describes it."""
+
+import asyncio
+import re
+import sys
+import time
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+import pytest
+
+from helios_desktop import api
+from helios_desktop.api import ConnectError, Health, IncidentCause, connect
+from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
+from helios_gateway.admission.limits import Limits
+from helios_gateway.demo.simulated import SimulatedCluster
+from helios_gateway.demo.simulation.faults import Stop
+from helios_gateway.demo.simulation.simulation import Simulation
+from helios_gateway.gateway import Gateway, GatewayOptions
+from tests.gateway.served import until
+
+PAGE = Path(__file__).parents[1] / "docs" / "python.md"
+
+
+class Nodes:
+    """A cluster with a gateway per node, and the addresses of these."""
+
+    def __init__(self, cluster: SimulatedCluster, gateway: Gateway) -> None:
+        self.cluster = cluster
+        self.addresses = ",".join(port.url for port in gateway.ports.values())
+
+
+@pytest.fixture
+async def nodes() -> AsyncIterator[Nodes]:
+    cluster = SimulatedCluster(Simulation(seed=7, nodes=3, is_calm=True), now_ns=time.time_ns)
+    gateway = Gateway({"": cluster}, GatewayOptions(DEMO_ACCOUNTS, port=0, node=None, limits=Limits(status_s=0.2)))
+    async with gateway.serving():
+        yield Nodes(cluster, gateway)
+
+
+async def test_program_reads_health_and_incidents(nodes: Nodes, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(api, "SETTLE_S", 60.0)
+    async with connect(nodes.addresses, username="admin", password="admin123") as cluster:
+        assert cluster.health.level is Health.HEALTHY
+        leader = cluster.health.leader
+        assert leader is not None
+        assert cluster.health.members[leader].role is api.Role.LEADER
+        await nodes.cluster.apply(Stop(leader))
+        async for incident in cluster.incidents():
+            assert (incident.node, incident.cause) == (leader, IncidentCause.STOPPED)
+            break
+        await until(lambda: cluster.health.level is Health.DEGRADED)
+
+
+async def test_health_is_unknown_at_first_if_members_do_not_report(
+    nodes: Nodes, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(api, "SETTLE_S", 0.1)
+    async with connect(nodes.addresses.split(",")[0], username="admin", password="admin123") as cluster:
+        assert cluster.health.level is Health.UNKNOWN
+
+
+async def test_events_end_with_the_connection(nodes: Nodes) -> None:
+    async with connect(nodes.addresses, username="admin", password="admin123") as cluster:
+        following = asyncio.create_task(anext(cluster.events(), None))
+        incidents = cluster.incidents()
+        await asyncio.sleep(0)
+    async with asyncio.timeout(60):
+        await following
+        assert [incident async for incident in incidents] == []
+
+
+async def test_error_says_what_to_do() -> None:
+    with pytest.raises(ConnectError, match="running"):
+        async with connect("http://127.0.0.1:9", token="t"):
+            pass
+
+
+@pytest.mark.parametrize(("username", "password"), [("", ""), ("ada", ""), ("", "secret")])
+async def test_incomplete_login_names_the_parameters(username: str, password: str) -> None:
+    with pytest.raises(ConnectError, match="pass username and password, or a token"):
+        async with connect("http://127.0.0.1:9", username=username, password=password):
+            pass
+
+
+async def test_program_of_the_docs_runs(nodes: Nodes, tmp_path: Path) -> None:
+    found = re.search(r"```python\n(.*?)```", PAGE.read_text("utf-8"), re.DOTALL)
+    assert found is not None
+    login = f'connect("{nodes.addresses}", username="admin", password="admin123")'
+    program = tmp_path / "program.py"
+    program.write_text(found[1].replace('connect("etcd://10.0.0.1:2379")', login))
+    running = await asyncio.create_subprocess_exec(sys.executable, "-u", program, stdout=asyncio.subprocess.PIPE)
+    assert running.stdout is not None
+    try:
+        lines = [(await running.stdout.readline()).decode() for _ in range(4)]
+        assert [line.split()[0] for line in lines[1:]] == list(nodes.cluster.members())
+        await nodes.cluster.apply(Stop("node2"))
+        assert (await running.stdout.readline()).startswith(b"node2 is ")
+    finally:
+        running.kill()
+        await running.wait()
+
+
+def test_page_describes_what_is_public() -> None:
+    table = PAGE.read_text("utf-8").partition("## What is public")[2]
+    described = {re.split(r"[.(]", name)[0] for name in re.findall(r"^\| `([^`]+)`", table, re.MULTILINE)}
+    mentioned = set(re.findall(r"`([A-Z]\w+)`", table + PAGE.read_text("utf-8")))
+    assert described <= set(api.__all__)
+    assert set(api.__all__) <= described | mentioned
+    for name, fields in re.findall(r"^\| `([A-Z]\w+)` \| (.*) \|$", table, re.MULTILINE):
+        public = getattr(api, name)
+        for field in re.findall(r"`([a-z_]+)(?:\(\))?`", fields):
+            assert hasattr(public, field), f"{name}.{field}"

@@ -1,0 +1,164 @@
+"""Row 8: what the journal of a calm cluster of three nodes takes on the disk in a day, for each source.
+
+Gateways and the connections to them run in virtual time, as in `tests.tools.truth`. The members of etcd are simulated.
+"""
+
+import asyncio
+import random
+import tempfile
+from collections.abc import Iterator
+from itertools import islice
+from pathlib import Path
+from typing import Final
+
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.journal.recorder import Recorder
+from helios_desktop.core.journal.retention import RetentionLimits
+from helios_desktop.core.model.observation import (
+    ConnectionChange,
+    Kind,
+    Observation,
+    Phase,
+    connection_observation,
+    tick,
+)
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.monitor.recorded import run_of
+from helios_desktop.core.sources.address import parse_address
+from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.etcd.metrics import written
+from helios_desktop.core.sources.etcd.reader import MEMBER_LIST, METRICS, STATUS
+from helios_gateway.demo.simulation.cluster import RaftCluster
+from helios_gateway.demo.simulation.network import EventQueue, NetworkProfile
+from helios_gateway.demo.simulation.raft import Raft
+from helios_gateway.demo.simulation.raft_interface import Put, RaftSettings
+from tests.tools.benchmarks.figure import Figure
+from tests.tools.truth.gateway import START_NS, STATUS_PERIOD_S, Gateway
+from tests.tools.truth.session import Monitor as VirtualMonitor
+
+SOURCES: Final = ("the Go gateway", "the demo gateway", "etcd")
+HOURS: Final = 2
+"""What is recorded, and then counted as part of a day."""
+WRITES_PER_S: Final = 2
+_STEPS_PER_S: Final = 10
+_FLUSH_EVERY_S: Final = 3_600
+_MEMBERS: Final = {"n1": "13925411541483051029", "n2": "11051272983670473691", "n3": "5123337616486821027"}
+
+
+class _Collector(VirtualMonitor):
+    """Keeps what a monitor observes."""
+
+    def __init__(self, gateways: list[Gateway], queue: EventQueue, rng: random.Random) -> None:
+        self.seen: list[Observation] = []
+        super().__init__(gateways, queue, rng)
+
+    def observe(self, observation: Observation) -> None:
+        """Apply an observation, and keep it."""
+        super().observe(observation)
+        self.seen.append(observation)
+
+
+def _of_gateways(*, is_go: bool) -> Iterator[list[Observation]]:
+    """Yield what three gateways send, second by second."""
+    rng, queue = random.Random(1), EventQueue()
+    cluster = RaftCluster(
+        queue, random.Random(2), nodes=3, settings=RaftSettings(), network_profile=NetworkProfile(), make_raft=Raft
+    )
+    queue.run_until(5.0, None)
+    gateways = [
+        Gateway(node, cluster, is_go=is_go, phase_s=rng.uniform(0, STATUS_PERIOD_S), delay_s=0.001)
+        for node in cluster.members()
+    ]
+    monitor, begun_s, count = _Collector(gateways, queue, rng), queue.now, 0
+    while True:
+        for step in range(_STEPS_PER_S):
+            if step % (_STEPS_PER_S // WRITES_PER_S) == 0:
+                for leader in cluster.leaders():
+                    if leader.raft is not None:
+                        leader.raft.propose(Put(count, count % 100, 100))
+            count += 1
+            queue.run_until(begun_s + count / _STEPS_PER_S, None)
+        monitor.tick()
+        seen, monitor.seen = monitor.seen, []
+        yield seen
+
+
+def _of_etcd(election_every_s: int) -> Iterator[list[Observation]]:
+    """Yield the responses of three members that are asked every second."""
+    rng, second, index = random.Random(1), 0, 1_000
+    members = ", ".join(
+        f'{{"ID":"{member}","name":"{name}","peerURLs":["http://{name}:2380"],"clientURLs":["http://{name}:2379"]}}'
+        for name, member in _MEMBERS.items()
+    )
+    while True:
+        at_ns = START_NS + second * NS
+        term = 2 + second // election_every_s
+        leader = list(_MEMBERS.values())[(term - 2) % len(_MEMBERS)]
+        seen: list[Observation] = []
+        for number, (name, member) in enumerate(_MEMBERS.items()):
+            header = (
+                f'"header":{{"cluster_id":"2331266132969390050","member_id":"{member}","revision":"{index - 9}",'
+                f'"raft_term":"{term}"}}'
+            )
+            received_ns, observer = at_ns + rng.randrange(1_000_000, 3_000_000) + number * 3_000_000, f"{name}:2379"
+            if not second:
+                change = ConnectionChange(Phase.LIVE, status_period_ns=NS, is_member=True)
+                seen.append(connection_observation(observer, 1, received_ns, change))
+                seen.append(
+                    Observation(
+                        observer, 1, received_ns, Kind.REST, f'{{{header},"members":[{members}]}}', MEMBER_LIST, 200
+                    )
+                )
+            text = (
+                f'{{{header},"version":"3.5.16","dbSize":"{20480 + index // 100 * 4096}","leader":"{leader}",'
+                f'"raftIndex":"{index}","raftTerm":"{term}","raftAppliedIndex":"{index}","dbSizeInUse":"16384"}}'
+            )
+            seen.append(Observation(observer, 1, received_ns, Kind.REST, text, STATUS, 200))
+            if second % 10 == 9:
+                seen.append(Observation(observer, 1, received_ns, Kind.REST, _metrics(rng), METRICS, 200))
+        second += 1
+        index += WRITES_PER_S
+        yield [*seen, tick(START_NS + second * NS - 1)]
+
+
+def _metrics(rng: random.Random) -> str:
+    """Return how long the disk took for the writes of ten seconds."""
+    metrics = {}
+    for family in ("etcd_disk_wal_fsync_duration_seconds", "etcd_disk_backend_commit_duration_seconds"):
+        limits = [0.001 * 2**power for power in range(14)] + [float("inf")]
+        taken_s = [rng.lognormvariate(-5.5, 0.5) for _ in range(WRITES_PER_S * 10)]
+        for limit in limits:
+            name = "+Inf" if limit == float("inf") else f"{limit:.6g}"
+            metrics[f'{family}_bucket{{le="{name}"}}'] = float(sum(one <= limit for one in taken_s))
+    return written(metrics)
+
+
+async def record(path: Path, source: str, hours: float, elections: int = 0) -> None:
+    """Let a monitor record that many hours of this source, as fast as it can. Only etcd can have elections."""
+    count = round(hours * 3600)
+    is_go = source == "the Go gateway"
+    seconds = _of_etcd(count // (elections + 1) + 1) if source == "etcd" else _of_gateways(is_go=is_go)
+    target = ClusterConfig("Benchmark", (parse_address("http://n1:8080"),), Credentials())
+    recorder = Recorder(path, run_of(target, START_NS), limits=lambda: RetentionLimits(age_s=2 * hours * 3600))
+    await recorder.open()
+    monitor = Monitor(target, now_ns=lambda: START_NS, rng=random.Random(1), recorder=recorder)
+    monitor.apply_relayed(monitor.checkpoint())
+    for second, observations in enumerate(islice(seconds, count), 1):
+        monitor.apply_relayed(observations)
+        if second % _FLUSH_EVERY_S == 0:
+            await monitor.flush_recording()
+    await monitor.flush_recording()
+    assert await monitor.close_recording() == 0, "observations were lost"
+
+
+def measure(is_tiny: bool) -> list[Figure]:
+    """Return the size of each journal, as of a whole day."""
+    hours = 0.01 if is_tiny else HOURS
+    figures = []
+    for source in SOURCES:
+        with tempfile.TemporaryDirectory() as folder:
+            path = Path(folder) / "day.journal"
+            asyncio.run(record(path, source, hours))
+            figures.append(Figure(f"a day of {source}", path.stat().st_size / 1e6 * 24 / hours, "MB", most=50))
+    return figures

@@ -1,0 +1,129 @@
+"""The server process of the gateway's benchmarks: ours, on either loop, or a plain aiohttp one that sends to each.
+
+Commands come as lines on stdin, answers go as lines to stdout: `burst N` publishes N messages at once; `pace N T S`
+publishes N messages every T seconds for S seconds; `cpu` answers the process's user and system time in seconds.
+"""
+
+import asyncio
+import sys
+import time
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+
+import uvloop
+from aiohttp import web
+
+from helios_desktop.core.model.messages import PeerChange
+from helios_desktop.core.sources.helios.codec import encode
+from helios_gateway.accounts.accounts import Account, AccountRole, FixedAccounts
+from helios_gateway.accounts.auth import AuthService
+from helios_gateway.admission.access import AccessPolicy, AccessRules
+from helios_gateway.admission.connections import ClientLimits, Port
+from helios_gateway.admission.limits import Limits
+from helios_gateway.backend import NodeEvent, Notice
+from helios_gateway.demo.simulated import SimulatedCluster
+from helios_gateway.demo.simulation.simulation import Simulation
+from helios_gateway.gateway import create_app
+from helios_gateway.metrics import Metrics
+from helios_gateway.sockets.frames import Envelopes
+from helios_gateway.sockets.hub import Hub
+
+PASSWORD = "bench"
+CHANGE = PeerChange("node4", "added", "localhost:8004")
+Publish = Callable[[], Awaitable[None]]
+
+
+class BurstCluster(SimulatedCluster):
+    """A simulated cluster that does not run, and reports a peer change on request."""
+
+    def listen(self, listener: Callable[[Notice], None]) -> None:
+        """Keep the listener."""
+        self._see = listener
+
+    async def publish(self) -> None:
+        """Report a peer change."""
+        self._see(NodeEvent("node1", CHANGE))
+
+
+async def serve_gateway() -> tuple[str, Publish]:
+    """Our hub and socket, with cadences so slow that only bursts are sent; a slow reader is given up early."""
+    limits = Limits(status_s=3600, latency_s=3600, uptime_s=3600, lag_s=0.2)
+    cluster = BurstCluster(Simulation(seed=1, is_calm=True), now_ns=time.time_ns)
+    accounts = FixedAccounts({Account("admin", AccountRole.ADMIN): PASSWORD})
+    authority = AuthService(accounts, now_s=time.time)
+    metrics = Metrics()
+    hub = Hub(cluster, authority, Envelopes("bench", time.time_ns), limits, metrics)
+    bounds = ClientLimits(limits, metrics, accounts)
+    app = create_app(
+        node="node1",
+        hub=hub,
+        auth=authority,
+        access=AccessPolicy(AccessRules(), bounds.rejections),
+        fault_routes=None,
+        client_limits=bounds,
+    )
+    port = Port(app, "127.0.0.1", 0, bounds.connections)
+    await port.open()
+    return port.url, cluster.publish
+
+
+async def serve_send_str() -> tuple[str, Publish]:
+    """What one writes first: a list of sockets and `send_str` to each."""
+    sockets: list[web.WebSocketResponse] = []
+
+    async def serve(request: web.Request) -> web.WebSocketResponse:
+        socket = web.WebSocketResponse(compress=False)
+        await socket.prepare(request)
+        sockets.append(socket)
+        async for _ in socket:
+            pass
+        sockets.remove(socket)
+        return socket
+
+    async def publish() -> None:
+        message = {"type": "peer_change", "timestamp": "2026-11-23T20:25:46.161175Z", "data": CHANGE, "boot": "bench"}
+        text = encode(message | {"seq": 100_000, "prev": 99_999}).decode()
+        for socket in sockets:
+            # A socket that just went away is no news here.
+            with suppress(ConnectionError):
+                await socket.send_str(text)
+
+    app = web.Application()
+    app.router.add_get("/ws/cluster", serve)
+    runner = web.AppRunner(app, access_log=None)
+    await runner.setup()
+    site = web.TCPSite(runner, "127.0.0.1", 0, backlog=1024)
+    await site.start()
+    host, port = runner.addresses[0][:2]
+    return f"http://{host}:{port}", publish
+
+
+async def follow(publish: Publish) -> None:
+    """Do what the lines on stdin say until it ends."""
+    loop = asyncio.get_running_loop()
+    while line := await loop.run_in_executor(None, sys.stdin.readline):
+        match line.split():
+            case ["burst", count]:
+                for _ in range(int(count)):
+                    await publish()
+            case ["pace", count, period_s, for_s]:
+                start = loop.time()
+                beats = round(float(for_s) / float(period_s))
+                for beat in range(beats):
+                    for _ in range(int(count)):
+                        await publish()
+                    await asyncio.sleep(max(0.0, start + (beat + 1) * float(period_s) - loop.time()))
+            case ["cpu"]:
+                pass
+        print(time.process_time(), flush=True)
+
+
+async def main() -> None:
+    url, publish = await (serve_send_str() if sys.argv[1] == "send_str" else serve_gateway())
+    print(url, flush=True)
+    await follow(publish)
+
+
+if __name__ == "__main__":
+    with asyncio.Runner(loop_factory=uvloop.new_event_loop if sys.argv[1] == "uvloop" else None) as runner:
+        runner.run(main())

@@ -1,0 +1,48 @@
+"""The window process of row 6: `python -m tests.tools.benchmarks.hours_client HOURS SAMPLES` prints JSON."""
+
+import asyncio
+import ctypes
+import gc
+import sys
+import tempfile
+import time
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+from helios_desktop.cli.options import DemoOptions
+from helios_desktop.core.cluster import series
+from helios_desktop.core.cluster.event_log import EventLog
+from helios_desktop.qt.app.windows import WindowHost
+from helios_desktop.qt.window.main_window import MainWindow
+from tests.tools.benchmarks.process import own_mib
+from tests.tools.benchmarks.whole_program import measure_program
+
+SPEED: Final = 50.0
+KEPT_EVENTS: Final = 2_000
+KEPT_SAMPLES: Final = 600
+
+
+async def measure(_window: MainWindow, host: WindowHost, hours: float, count: int) -> list[tuple[float, float]]:
+    """Return `count` samples of the demo's time in hours, and the memory of this process in MiB."""
+    # What memory keeps of the latest events and samples is full within the first hour, and not only after days.
+    EventLog.__init__.__defaults__ = (KEPT_EVENTS, 0)
+    # A series begins with its full size, because those with few samples would grow for days.
+    vars(series).update(CAPACITY=KEPT_SAMPLES, _FIRST_CAPACITY=KEPT_SAMPLES)
+    assert await host.start_demo() is None
+    trim_heap = ctypes.CDLL("libc.so.6").malloc_trim
+    begun = time.monotonic()
+    samples = []
+    for _sample in range(count):
+        gc.collect()
+        # Whether a free megabyte at the end of the heap was returned yet is chance.
+        trim_heap(0)
+        samples.append(((time.monotonic() - begun) * SPEED / 3600, own_mib()))
+        await asyncio.sleep(hours * 3600 / SPEED / count)
+    return samples
+
+
+if __name__ == "__main__":
+    measured = partial(measure, hours=float(sys.argv[1]), count=int(sys.argv[2]))
+    with tempfile.TemporaryDirectory() as own_folder:
+        sys.exit(measure_program(Path(own_folder), DemoOptions(seed=1, speed=SPEED), measured))

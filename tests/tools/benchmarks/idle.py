@@ -1,0 +1,97 @@
+"""Row 5: what a window costs while hardly anything happens: a healthy cluster at its usual rates, and the demo.
+
+Each window is a process of its own, as large as a user's, and records. So is the gateway, which the demo contains.
+"""
+
+import json
+import os
+import subprocess
+import sys
+import tempfile
+from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Final
+
+from tests.tools.benchmarks.figure import Figure
+
+SECONDS: Final = 30
+SETTLED_S: Final = 15
+SCREEN: Final = {"name": "idle", "x": 0, "y": 0, "width": 1440, "height": 900, "logicalDpi": 96, "dpr": 1}
+
+WINDOW: Final = """
+import os, sys, time
+from dataclasses import replace
+from helios_desktop.cli.main import tune
+from helios_desktop.qt import load_qt
+tune()
+load_qt()
+from PySide6.QtCore import QTimer
+from helios_desktop.qt.app import desktop
+from helios_desktop.core.system.crash_log import CrashLog
+from helios_desktop.cli.arguments import parse
+from helios_desktop.cli.source import take_secrets
+from helios_desktop.qt.graphs import time_range
+
+# The usual range of the graphs. In the first five minutes it is shorter, and they move faster.
+time_range._STEPS_S = time_range._STEPS_S[time_range._STEPS_S.index(300):]
+
+settled_s, seconds, *arguments = sys.argv[1:]
+
+def opened(window):
+    def measure():
+        begun, spent = time.monotonic(), time.process_time()
+        def report():
+            print((time.process_time() - spent) / (time.monotonic() - begun), flush=True)
+            window.close()
+        QTimer.singleShot(int(seconds) * 1000, report)
+    QTimer.singleShot(int(settled_s) * 1000, measure)
+
+options = replace(parse(arguments), environment=take_secrets(os.environ))
+sys.exit(desktop.run(options, CrashLog(), is_offscreen=False, opened=opened))
+"""
+
+
+def measure(is_tiny: bool) -> list[Figure]:
+    """Shares of one core, over `SECONDS` each."""
+    times_s = (0, 1) if is_tiny else (SETTLED_S, SECONDS)
+    gateway = [sys.executable, "-m", "helios_gateway.cli", "--port", "0", "--node", "all", "--seed", "7", "--no-faults"]
+    with (
+        subprocess.Popen(gateway, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as served,
+        ThreadPoolExecutor() as both,
+    ):
+        try:
+            assert served.stdout is not None
+            lines = (line for line in served.stdout if "gateway of" in line)
+            addresses = [next(lines).rpartition(" at ")[2].strip() for _node in range(3)]
+            demo = both.submit(_share, *times_s, ["--demo", "--seed", "7", "--no-faults"])
+            seen = _share(*times_s, [",".join(addresses), "--user", "admin"])
+            demo_seen = demo.result()
+        finally:
+            served.terminate()
+    return [
+        Figure("idle, the window visible", seen * 100, "% of a core", most=2),
+        Figure("idle, the demo with its simulation", demo_seen * 100, "% of a core", most=5),
+    ]
+
+
+def _share(settled_s: int, seconds: int, arguments: Sequence[str]) -> float:
+    """Return the share of one core that a window with these arguments uses."""
+    with tempfile.TemporaryDirectory() as folder:
+        screens = Path(folder, "screens.json")
+        screens.write_text(json.dumps({"screens": [SCREEN]}))
+        own = {
+            "HELIOS_PASSWORD": "admin123",
+            "XDG_DATA_HOME": folder,
+            "XDG_CONFIG_HOME": folder,
+            "QT_QPA_PLATFORM": f"offscreen:configfile={screens}",
+        }
+        done = subprocess.run(
+            [sys.executable, "-c", WINDOW, str(settled_s), str(seconds), *arguments],
+            env=os.environ | own,
+            capture_output=True,
+            text=True,
+            timeout=300,
+            check=True,
+        )
+    return float(done.stdout)

@@ -1,0 +1,59 @@
+"""Processes of this folder's modules, and what one holds in memory."""
+
+import subprocess
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import IO, Final
+
+ROOT: Final = Path(__file__).parents[3]
+
+
+class Lines:
+    """How one speaks with such a process."""
+
+    def __init__(self, to: IO[str], of: IO[str]) -> None:
+        self._to = to
+        self._of = of
+
+    def send(self, line: str) -> None:
+        """Returns at once."""
+        self._to.write(f"{line}\n")
+        self._to.flush()
+
+    def read(self) -> str:
+        """Wait for a line. Raises `EOFError` where the process ended instead."""
+        if not (line := self._of.readline()):
+            raise EOFError("a process of the benchmark ended early")
+        return line.rstrip("\n")
+
+
+@contextmanager
+def running(module: str, *arguments: str) -> Iterator[Lines]:
+    """`tests.tools.benchmarks.MODULE` as a process, until the block ends."""
+    with subprocess.Popen(
+        _command(module, arguments), stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, cwd=ROOT
+    ) as process:
+        assert process.stdin is not None
+        assert process.stdout is not None
+        try:
+            yield Lines(process.stdin, process.stdout)
+        finally:
+            process.kill()
+
+
+def output(module: str, *arguments: str) -> str:
+    """Run it to its end; gives what it printed. Raises `CalledProcessError` where it failed."""
+    command = _command(module, arguments)
+    return subprocess.run(command, stdout=subprocess.PIPE, text=True, cwd=ROOT, timeout=900, check=True).stdout
+
+
+def _command(module: str, arguments: tuple[str, ...]) -> list[str]:
+    return [sys.executable, "-m", f"tests.tools.benchmarks.{module}", *arguments]
+
+
+def own_mib() -> float:
+    """What this process holds without the pages of files, which the system can drop at any time."""
+    status = Path("/proc/self/status").read_text()
+    return int(status.partition("RssAnon:")[2].split()[0]) / 1024

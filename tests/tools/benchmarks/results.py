@@ -1,0 +1,48 @@
+"""The results that are kept: `results.json`, from which docs/performance.md is made."""
+
+import json
+import os
+import platform
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Final
+
+import msgspec
+from PySide6.QtCore import qVersion
+
+from tests.tools.benchmarks.figure import Figure
+
+FILE: Final = Path(__file__).with_name("results.json")
+
+
+class BenchmarkResult(msgspec.Struct, frozen=True):
+    """The figures of one row, when they were measured (UTC), and on what."""
+
+    date: str
+    cores: int
+    python: str
+    qt: str
+    figures: tuple[Figure, ...]
+
+
+Results = dict[int, BenchmarkResult]
+"""By the number of the row."""
+
+
+def measured_now(figures: list[Figure]) -> BenchmarkResult:
+    """On this machine, of which nothing else is kept."""
+    today = datetime.now(UTC).date().isoformat()
+    return BenchmarkResult(today, os.cpu_count() or 1, platform.python_version(), qVersion(), tuple(figures))
+
+
+def load() -> Results:
+    """Those that are kept."""
+    return msgspec.json.decode(FILE.read_bytes(), type=Results) if FILE.exists() else {}
+
+
+def save(results: Results) -> None:
+    """Put these in the place of what was kept of the same rows."""
+    text = msgspec.json.encode(dict(sorted((load() | results).items())))
+    # More digits than that are noise, in every comparison of two versions of the file.
+    short = json.loads(text, parse_float=lambda number: float(f"{float(number):.6g}"))
+    FILE.write_text(json.dumps(short, indent=1, ensure_ascii=False) + "\n", "utf-8")

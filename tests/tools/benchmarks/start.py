@@ -1,0 +1,126 @@
+"""Row 4: from the start of the process to the first paint, and to live demo data in the widgets.
+
+The yardstick is a bare PySide6 + pyqtgraph window on the same loop library, started in turn with ours.
+"""
+
+import os
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+
+from tests.tools.benchmarks.figure import Figure, Peer
+
+ROUNDS = 5
+
+BARE = """
+import sys, time
+import pyqtgraph
+from PySide6.QtCore import QEvent, QObject, QTimer
+from PySide6.QtWidgets import QApplication, QMainWindow
+
+class Painted(QObject):
+    def eventFilter(self, watched, event):
+        if event.type() == QEvent.Type.Paint:
+            print(time.clock_gettime_ns(time.CLOCK_MONOTONIC), flush=True)
+            QTimer.singleShot(0, app.quit)
+        return False
+
+app = QApplication([])
+window = QMainWindow()
+plot = pyqtgraph.PlotWidget()
+plot.plot(range(100))
+window.setCentralWidget(plot)
+window.resize(1280, 800)
+painted = Painted()
+plot.viewport().installEventFilter(painted)
+window.show()
+app.exec()
+"""
+
+OURS = """
+import sys, time
+from helios_desktop.cli.main import tune
+from helios_desktop.qt import load_qt
+tune()
+load_qt()
+from PySide6.QtCore import QEvent, QObject, QTimer
+from helios_desktop.qt.app import desktop
+from helios_desktop.core.system.crash_log import CrashLog
+from helios_desktop.cli.arguments import parse
+
+def now():
+    return time.clock_gettime_ns(time.CLOCK_MONOTONIC)
+
+class Painted(QObject):
+    at = 0
+    def eventFilter(self, watched, event):
+        if event.type() == QEvent.Type.Paint and not self.at:
+            self.at = now()
+        return False
+
+painted = Painted()
+arguments = sys.argv[1:]
+
+def is_complete(window):
+    if not arguments:
+        return True
+    timeline = window.panels.timeline
+    return window.panels.header.headline.text and (timeline.incidents.rowCount() or "--demo" in arguments)
+
+def opened(window):
+    window.installEventFilter(painted)
+    window.update()  # on a busy machine, it may have been painted before
+    timer = QTimer(window, interval=2)
+    def look():
+        if painted.at and is_complete(window):
+            window.repaint()
+            print(painted.at, now(), flush=True)
+            timer.stop()
+            window.close()
+    timer.timeout.connect(look)
+    timer.start()
+
+sys.exit(desktop.run(parse(arguments), CrashLog(), is_offscreen=False, opened=opened))
+"""
+DEMO = ("--demo", "--no-faults")
+
+
+def measure(is_tiny: bool) -> list[Figure]:
+    """Median of five starts of each, in turn, after one that leaves compiled modules behind, as installing does."""
+    if not is_tiny:
+        _start(OURS, *DEMO)
+    bare: list[float] = []
+    first: list[float] = []
+    live: list[float] = []
+    for _ in range(1 if is_tiny else ROUNDS):
+        bare += _start(BARE)
+        painted, first_status = _start(OURS, *DEMO)
+        first.append(painted)
+        live.append(first_status)
+    peer = Peer("a bare window", statistics.median(bare))
+    return [
+        Figure("process start to first paint", statistics.median(first), "s", most=1.6, peer=peer),
+        Figure("process start to live demo data", statistics.median(live), "s", most=2.5, peer=peer),
+    ]
+
+
+def first_paint_s(*arguments: str) -> float:
+    """Return the seconds from the start of the process until the window has painted everything."""
+    return _start(OURS, *arguments)[1]
+
+
+def _start(program: str, *arguments: str) -> list[float]:
+    begun = time.clock_gettime_ns(time.CLOCK_MONOTONIC)
+    # Its own demo and settings: the start page lists what the user opened before.
+    with tempfile.TemporaryDirectory() as folder:
+        done = subprocess.run(
+            [sys.executable, "-c", program, *arguments],
+            env=os.environ | {"XDG_DATA_HOME": folder, "XDG_CONFIG_HOME": folder, "PYTHONDONTWRITEBYTECODE": ""},
+            capture_output=True,
+            text=True,
+            timeout=300,
+            check=True,
+        )
+    return [(int(at) - begun) / 1e9 for at in done.stdout.split()]

@@ -1,0 +1,48 @@
+"""The program with its window, on files of its own: what the client processes of rows 3 and 6 measure."""
+
+import json
+from collections.abc import Awaitable, Callable
+from pathlib import Path
+
+from PySide6.QtCore import QSettings
+from PySide6.QtWidgets import QApplication
+
+from helios_desktop.cli.main import tune
+from helios_desktop.cli.options import DemoOptions
+from helios_desktop.core.config.saved_clusters import Profiles
+from helios_desktop.core.config.secrets import Secrets
+from helios_desktop.core.config.settings_file import SettingsFile
+from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.qt import loop
+from helios_desktop.qt.app.program import Program
+from helios_desktop.qt.app.session_restore import LastOpenFile, Reopening
+from helios_desktop.qt.app.windows import WindowHost, Windows
+from helios_desktop.qt.live_settings import LiveSettings
+from helios_desktop.qt.style.theme import DARK, load_fonts
+from helios_desktop.qt.window.main_window import MainWindow
+
+Measure = Callable[[MainWindow, WindowHost], Awaitable[object]]
+
+
+def measure_program(folder: Path, options: DemoOptions, measure: Measure) -> int:
+    """Open a window, measure, close it, and print what was found as a line of JSON; gives the exit code."""
+    tune()
+    app = QApplication(["helios-desktop"])
+    load_fonts()
+
+    async def run() -> int:
+        program = Program(
+            options, make_clock(), Profiles(folder), Secrets(), journals=folder / "journals", scratch=folder
+        )
+        reopening = Reopening(program, LastOpenFile(folder / "last_open.json"))
+        layout = QSettings(f"{folder}/window.ini", QSettings.Format.IniFormat)
+        windows = Windows(app, program, reopening, layout, LiveSettings(SettingsFile(folder)), DARK)
+        window, host = windows.open()
+        window.resize(1280, 800)
+        found = await measure(window, host)
+        await windows.close()
+        await program.fleet.end()
+        print(json.dumps(found), flush=True)
+        return 0
+
+    return loop.run(run, app)

@@ -1,0 +1,125 @@
+"""The window process of row 3: it watches one gateway for some seconds, records all, and prints what it measured.
+
+`python -m tests.tools.benchmarks.window_client PORT MESSAGES FOLDER` prints `ready` before the messages are
+due, and one JSON object at the end.
+"""
+
+import asyncio
+import sys
+import threading
+import time
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+from PySide6.QtCore import QCoreApplication, QEvent, QObject, QPointF, Qt
+from PySide6.QtGui import QMouseEvent
+
+from helios_desktop.cli.options import DemoOptions
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.sources.address import Address
+from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.qt.app.windows import WindowHost
+from helios_desktop.qt.window.main_window import MainWindow
+from tests.tools.benchmarks.whole_program import measure_program
+
+CLICK_EVERY_S: Final = 0.5
+SETTLE_S: Final = 1.0
+LONGEST_S: Final = 60.0
+
+
+class Watcher(QObject):
+    """Notes when the window painted, and how long clicks took to be answered and seen."""
+
+    def __init__(self, window: MainWindow) -> None:
+        super().__init__(window)
+        # Each tab of the timeline draws other rows, and none pauses the view.
+        self._buttons = tuple(window.panels.timeline.header.tabs.values())
+        self._clicks = 0
+        self.paints: list[float] = []
+        self.answers: list[float] = []
+        self._clicked_at: float | None = None
+        self._is_answered = False
+        window.installEventFilter(self)
+        for button in self._buttons:
+            button.clicked.connect(self._answer)
+
+    def eventFilter(self, _watched: QObject, event: QEvent) -> bool:  # noqa: N802 - Qt's own name
+        """Qt's: the window asks for its pixels."""
+        if event.type() == QEvent.Type.UpdateRequest:
+            now = time.perf_counter()
+            self.paints.append(now)
+            if self._is_answered and self._clicked_at is not None:
+                self.answers.append(now - self._clicked_at)
+                self._clicked_at, self._is_answered = None, False
+        return False
+
+    def click(self) -> None:
+        """Called from another thread, as the system's events come from elsewhere."""
+        if self._clicked_at is not None:
+            return
+        self._clicks += 1
+        button = self._buttons[self._clicks % len(self._buttons)]
+        self._clicked_at = time.perf_counter()
+        at = QPointF(button.width() / 2, button.height() / 2)
+        for kind, held in (
+            (QEvent.Type.MouseButtonPress, Qt.MouseButton.LeftButton),
+            (QEvent.Type.MouseButtonRelease, Qt.MouseButton.NoButton),
+        ):
+            event = QMouseEvent(kind, at, at, Qt.MouseButton.LeftButton, held, Qt.KeyboardModifier.NoModifier)
+            QCoreApplication.postEvent(button, event)
+
+    def _answer(self) -> None:
+        self._is_answered = self._clicked_at is not None
+
+
+async def measure(window: MainWindow, host: WindowHost, port: int, messages: int) -> dict[str, object]:
+    """Watch until all messages came and are on the disk."""
+    watcher = Watcher(window)
+    target = ClusterConfig("bench", (Address("http", "127.0.0.1", port),), Credentials(token="bench"))
+    assert await host.connect(target) is None
+    monitor = window.live
+    assert isinstance(monitor, Monitor)
+    await _until(lambda: _seen(monitor) > 0)
+    await asyncio.sleep(SETTLE_S)
+    stop = threading.Event()
+    clicking = threading.Thread(target=_click_on, args=(watcher, stop), daemon=True)
+    watcher.paints.clear()
+    begun = time.perf_counter()
+    print("ready", flush=True)
+    clicking.start()
+    await _until(lambda: _seen(monitor) > messages)
+    took_s = time.perf_counter() - begun
+    stop.set()
+    clicking.join()
+    assert monitor.recording is not None
+    unrecorded = await monitor.close_recording()
+    gaps = [after - before for before, after in zip(watcher.paints, watcher.paints[1:], strict=False)]
+    return {
+        "took_s": took_s,
+        "gaps_s": sorted(gaps),
+        "clicks_s": sorted(watcher.answers),
+        "lost": unrecorded + sum(observer.lost for observer in monitor.state.observers.values()),
+    }
+
+
+def _seen(monitor: Monitor) -> int:
+    return sum(observer.messages for observer in monitor.state.observers.values())
+
+
+async def _until(condition: Callable[[], bool]) -> None:
+    async with asyncio.timeout(LONGEST_S):
+        while not condition():  # noqa: ASYNC110 - a benchmark must not hang on what it measures
+            await asyncio.sleep(0.01)
+
+
+def _click_on(watcher: Watcher, stop: threading.Event) -> None:
+    while not stop.wait(CLICK_EVERY_S):
+        watcher.click()
+
+
+if __name__ == "__main__":
+    measured = partial(measure, port=int(sys.argv[1]), messages=int(sys.argv[2]))
+    sys.exit(measure_program(Path(sys.argv[3]), DemoOptions(), measured))

@@ -1,0 +1,57 @@
+"""Figures in words: the cells of their table, and the sentence that says which rows fall short."""
+
+from collections.abc import Iterable, Mapping
+from typing import Final
+
+from tests.tools.benchmarks.figure import Figure, spaced
+
+COLUMNS: Final = ("#", "measure", "figure", "peer, same run", "target", "result")
+
+
+def cells(number: int, figure: Figure) -> tuple[str, ...]:
+    """One for each of `COLUMNS`. `×` is times the peer's number."""
+    peer = figure.peer
+    return (
+        str(number),
+        figure.measure,
+        _measured(figure),
+        "" if peer is None else f"{peer.name} {amount(peer.value, figure.unit)}",
+        _target(figure),
+        {None: "", True: "met", False: "SHORT"}[figure.is_met],
+    )
+
+
+def _measured(figure: Figure) -> str:
+    times = "" if figure.peer is None else f", {amount(figure.judged)} ×"
+    return amount(figure.value, figure.unit) + times
+
+
+def amount(value: float, unit: str = "") -> str:
+    """Three digits, or all before the point."""
+    number = spaced(value) if abs(value) >= 100 else f"{round(value, 3) + 0.0:.3g}"
+    return f"{number} {unit}".rstrip()
+
+
+def _target(figure: Figure) -> str:
+    unit = figure.unit if figure.peer is None else "×"
+    if figure.most is not None:
+        return f"{'≤ ' if figure.most else ''}{amount(figure.most, unit)}"
+    return "" if figure.least is None else f"≥ {amount(figure.least, unit)}"
+
+
+def narrowest(figures: Iterable[Figure]) -> Figure:
+    """The one that is furthest above its target, or nearest below it."""
+    return max(figures, key=lambda figure: -1.0 if figure.share is None else figure.share)
+
+
+def verdict(rows: Mapping[int, Iterable[Figure]]) -> str:
+    """One sentence."""
+    worst = {number: narrowest(figures) for number, figures in rows.items()}
+    short = [
+        f"row {number} ({figure.measure}: {_measured(figure)}, target {_target(figure)})"
+        for number, figure in worst.items()
+        if figure.is_met is False
+    ]
+    if not short:
+        return "Every row that was measured meets its target."
+    return f"{len(short)} {'row falls' if len(short) == 1 else 'rows fall'} short: {'; '.join(short)}."

@@ -1,0 +1,121 @@
+"""Whether everything can be used without seeing and pointing: names, keys, and a focus that goes in order."""
+
+from collections.abc import Iterator
+from itertools import pairwise
+from typing import Final
+
+from PySide6.QtCore import QPoint, Qt
+from PySide6.QtGui import QAccessible, QAccessibleInterface
+from PySide6.QtWidgets import (
+    QAbstractButton,
+    QAbstractScrollArea,
+    QAbstractSpinBox,
+    QComboBox,
+    QLabel,
+    QLineEdit,
+    QRadioButton,
+    QTableView,
+    QWidget,
+)
+
+from helios_desktop.qt.window.layout import tab_stops
+from helios_desktop.qt.window.main_window import MainWindow
+from tests.tools.gallery.structure import name_of, shown_in
+
+_LISTS: Final = frozenset({QAccessible.Role.Table, QAccessible.Role.Tree, QAccessible.Role.List})
+_BY_TAB: Final = Qt.FocusPolicy.TabFocus.value
+
+
+def nameless(root: QWidget) -> list[str]:
+    """A sentence for everything in the accessibility tree that takes the focus, but has no name or no role."""
+    return sorted(set(_nameless(QAccessible.queryAccessibleInterface(root))))
+
+
+def _nameless(interface: QAccessibleInterface) -> Iterator[str]:
+    widget, state, role = interface.object(), interface.state(), interface.role()
+    if state.invisible:
+        return
+    # A label takes the focus of a click only so that one can choose its text.
+    if isinstance(widget, QWidget) and state.focusable and not (_is_part(widget) or type(widget) is QLabel):
+        where = f"{type(widget).__name__} in {name_of(_named_above(widget))}"
+        if not interface.text(QAccessible.Text.Name).strip():
+            yield f"{where} has no name"
+        if role is QAccessible.Role.NoRole:
+            yield f"{where} has no role"
+    if role not in _LISTS:  # their rows are not widgets
+        for number in range(interface.childCount()):
+            yield from _nameless(interface.child(number))
+
+
+def unreachable(root: QWidget) -> list[str]:
+    """A sentence for each control that no key leads to."""
+    found = []
+    for widget in shown_in(root):
+        if not (_is_control(widget) and widget.isEnabled()) or _is_part(widget):
+            continue
+        if not widget.focusPolicy().value & _BY_TAB and not _has_another_way(widget):
+            found.append(f"{name_of(widget)} is reached by no key")
+    return sorted(set(found))
+
+
+def disordered(root: QWidget) -> list[str]:
+    """A sentence for each step of Tab that goes back up, or to the left, within one panel or dialog."""
+    found = []
+    for one, other in pairwise(stops(root)):
+        if _panel_of(one) is not _panel_of(other):
+            continue
+        here, there = (widget.mapTo(root, QPoint(0, 0)) for widget in (one, other))
+        is_above = there.y() + other.height() <= here.y() and there.x() <= here.x() + one.width()
+        is_left = abs(there.y() - here.y()) < min(one.height(), other.height()) // 2 and there.x() < here.x()
+        if is_above or is_left:
+            found.append(f"Tab goes from {name_of(one)} back to {name_of(other)}")
+    return found
+
+
+def stops(root: QWidget) -> list[QWidget]:
+    """Where Tab stops within `root`, in its order."""
+    window = root.window()
+    if isinstance(window, MainWindow):
+        in_order = tab_stops(window.parts)
+    else:
+        in_order, widget = [], root.nextInFocusChain()
+        while widget is not None and widget is not root:
+            if widget.focusPolicy().value & _BY_TAB and widget.focusProxy() is None and widget.isEnabled():
+                in_order.append(widget)
+            widget = widget.nextInFocusChain()
+    # What is scrolled away has no place.
+    return [stop for stop in in_order if root.isAncestorOf(stop) and not stop.visibleRegion().isEmpty()]
+
+
+def _is_control(widget: QWidget) -> bool:
+    kinds = QAbstractButton | QLineEdit | QComboBox | QAbstractSpinBox
+    # A label takes the focus of a click only so that one can choose its text.
+    takes_focus = widget.focusPolicy() is not Qt.FocusPolicy.NoFocus and type(widget) not in (QLabel, QWidget)
+    return isinstance(widget, kinds) or takes_focus
+
+
+def _is_part(widget: QWidget) -> bool:
+    """Parts of one control speak through it: the field of a box, the corner of a table, the cross in a search."""
+    parent = widget.parentWidget()
+    if isinstance(parent, QComboBox | QAbstractSpinBox | QLineEdit | QTableView):
+        return True
+    return isinstance(parent, QAbstractScrollArea) and widget is parent.viewport()
+
+
+def _has_another_way(widget: QWidget) -> bool:
+    """The two buttons in a dock's title stand in a menu, too. Of several choices one is reached, and arrows go on."""
+    return widget.property("kind") == "title" or isinstance(widget, QRadioButton)
+
+
+def _panel_of(widget: QWidget) -> QWidget | None:
+    parent = widget.parentWidget()
+    while parent is not None and not parent.accessibleName() and not parent.isWindow():
+        parent = parent.parentWidget()
+    return parent
+
+
+def _named_above(widget: QWidget) -> QWidget:
+    parent = widget.parentWidget()
+    while parent is not None and not parent.accessibleName() and parent.parentWidget() is not None:
+        parent = parent.parentWidget()
+    return parent or widget

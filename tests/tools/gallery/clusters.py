@@ -1,0 +1,164 @@
+"""A cluster that runs Raft on the clock of the gallery, and reports to a `Story` under names of any script."""
+
+import json
+import re
+from typing import Any, Final
+
+from helios_desktop.core.journal.recorder import Recorder
+from helios_desktop.core.model.messages import PeerChange, Snapshot, StateChange, Status
+from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase
+from helios_desktop.core.sources.helios.subscription import ALL_TOPICS, PING_FRAME
+from helios_gateway.backend import NodeEvent, NodeStarted, NodeStopped, Notice
+from helios_gateway.demo.simulated import SimulatedCluster
+from helios_gateway.demo.simulation.faults import AdvanceTime, Fault, Start, Stop
+from helios_gateway.demo.simulation.simulation import Simulation
+from helios_gateway.sockets.frames import Envelopes
+from tests.qt.scene import NS, START_S, Story
+
+BEAT_S: Final = 5
+TOKEN_S: Final = 900
+RETRY_S: Final = 8
+SEED: Final = 7
+_RTT_S: Final = 0.0018
+_INDEX: Final = re.compile(r'"(term|commit_index|last_applied|index|value|count|size_bytes)":(\d+)')
+_MILLISECONDS: Final = re.compile(r'_ms":([\d.]+)')
+_UPTIME: Final = re.compile(r'_uptime":"')
+
+
+class GalleryCluster:
+    """Each node has a gateway of its own, which `story` observes. `names` stand for node1, node2 and so on.
+
+    A `recorder` must be open, and its run must have begun at `START_S`. `adds` is added to all indices and counts; if
+    it is not 0, latencies are minutes long and uptimes months.
+    """
+
+    def __init__(
+        self,
+        *names: str,
+        name: str = "prod-eu",
+        environment: str = "PROD",
+        recorder: Recorder | None = None,
+        adds: int = 0,
+    ) -> None:
+        self._adds = adds
+        simulation = Simulation(seed=SEED, nodes=len(names), is_calm=True)
+        self.names = dict(zip(simulation.members(), names, strict=True))
+        self.gateways = {node: f"10.20.0.{11 + number}:8443" for number, node in enumerate(self.names)}
+        self.story = Story(
+            *(f"https://{address}" for address in self.gateways.values()),
+            name=name,
+            environment=environment,
+            start_s=START_S,
+            recorder=recorder,
+        )
+        self._cluster = SimulatedCluster(simulation, now_ns=lambda: self.story.now_ns)
+        self._cluster.listen(self._on_notice)
+        self._envelopes = {node: Envelopes(f"boot-{node}", lambda: self.story.now_ns) for node in self.names}
+        self._last = dict.fromkeys(self.names, 0)
+        self._open: set[str] = set()
+        self._lost: set[str] = set()
+
+    @property
+    def leader(self) -> str:
+        """The node that leads, by its number's name: node1, node2 and so on."""
+        statuses = {node: self._cluster.status(node) for node in self.names}
+        return next(node for node, one in statuses.items() if isinstance(one, Status) and one.state == "Leader")
+
+    async def run(self, seconds: int) -> None:
+        """Let time pass: a tick a second, statuses and pings every five, latencies and uptimes in between."""
+        for _second in range(seconds):
+            self.story.now_s = float(int(self.story.now_s) + 1)
+            await self._cluster.apply(AdvanceTime(1.0))
+            self.story.tick()
+            # One period for all, so that their statuses are from the same time.
+            second = int(self.story.now_s) % BEAT_S
+            for node in self.names:
+                if node not in self._lost and self._cluster.is_running(node):
+                    self._beat(node, second)
+
+    async def fault(self, fault: Fault) -> None:
+        """Do this to the cluster."""
+        await self._cluster.apply(fault)
+
+    def lose(self, node: str, cause: Cause, phase: Phase = Phase.BACKOFF, **more: Any) -> None:
+        """Let the way to its gateway fail; the next attempt comes soon."""
+        self._lost.add(node)
+        self._open.discard(node)
+        retry_at_ns = self.story.now_ns + RETRY_S * NS if phase is Phase.BACKOFF else None
+        self.story.phase(self.gateways[node], phase, cause, attempt=3, retry_at_ns=retry_at_ns, **more)
+
+    def mute(self, *nodes: str) -> None:
+        """Let these send nothing more, although their connections are open."""
+        self._lost.update(nodes)
+
+    def _beat(self, node: str, second: int) -> None:
+        if node not in self._open:
+            self._go_live(node)
+        elif second == 0:
+            self._frame(node, "status", self._cluster.status(node))
+            self._ping(node)
+        elif second == 1:
+            self._frame(node, "latency", self._cluster.latency(node))
+        elif second == 2:
+            self._frame(node, "uptime", self._cluster.uptime(node))
+
+    def _go_live(self, node: str) -> None:
+        self._open.add(node)
+        for phase in (Phase.AUTHENTICATING, Phase.CONNECTING, Phase.SYNCING, Phase.LIVE):
+            expires_at_ns = self.story.now_ns + TOKEN_S * NS
+            self.story.phase(self.gateways[node], phase, token_expires_at_ns=expires_at_ns)
+        self.story.sent_subscribe(self.gateways[node], ALL_TOPICS)
+        self._frame(node, "status", self._cluster.status(node))
+        self._ping(node)
+
+    def _ping(self, node: str) -> None:
+        self.story.see(Observation(self.gateways[node], 1, self.story.now_ns, Kind.SENT, PING_FRAME))
+        self.story.now_s += _RTT_S
+        self._frame(node, "pong", None)
+
+    def _on_notice(self, notice: Notice) -> None:
+        match notice:
+            case NodeEvent(node, body) if node in self._open:
+                self._frame(node, _type_of(body), body)
+            case NodeStopped(node) if node in self._open:
+                self.lose(node, Cause.REFUSED)
+            case NodeStarted(node):
+                self._lost.discard(node)
+            case _:
+                pass
+
+    def _frame(self, node: str, message_type: str, body: object) -> None:
+        wrapped = self._envelopes[node].wrap(message_type, body)
+        text = wrapped.text(self._last[node]).decode()
+        if self._adds:
+            text = _INDEX.sub(lambda found: f'"{found[1]}":{int(found[2]) + self._adds}', text)
+            text = _MILLISECONDS.sub(lambda found: f'_ms":{float(found[1]) * 123_456}', text)
+            text = _UPTIME.sub('_uptime":"3443h59m', text)
+        self._last[node] = wrapped.seq
+        for numbered, name in self.names.items():
+            text = text.replace(f'"{numbered}"', json.dumps(name, ensure_ascii=False))
+        self.story.see(Observation(self.gateways[node], 1, self.story.now_ns, Kind.FRAME, text))
+
+
+def _type_of(body: object) -> str:
+    match body:
+        case StateChange():
+            return "state_change"
+        case PeerChange():
+            return "peer_change"
+        case Snapshot():
+            return "snapshot"
+        case _:
+            return "custom_metrics"
+
+
+async def elected(*names: str, recorder: Recorder | None = None, **more: Any) -> GalleryCluster:
+    """Three minutes of a cluster whose leader was stopped for a while; all is well again."""
+    cluster = GalleryCluster(*names, recorder=recorder, **more)
+    await cluster.run(90)
+    first = cluster.leader
+    await cluster.fault(Stop(first))
+    await cluster.run(25)
+    await cluster.fault(Start(first))
+    await cluster.run(65)
+    return cluster

@@ -1,0 +1,87 @@
+"""Whether what is written can be read: the colours that are really there, in the picture, text by text."""
+
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+import numpy as np
+import numpy.typing as npt
+from PySide6.QtCore import QPointF, QRectF, QSizeF
+from PySide6.QtGui import QColor, QFontMetrics, QImage
+from PySide6.QtWidgets import QLabel, QWidget
+
+from helios_desktop.qt.widgets.labels import ElidedLabel
+from tests.tools.gallery.painted import Written
+from tests.tools.gallery.structure import shown_in, text_of
+
+LEAST: Final = 4.5
+"""WCAG 2.2, 1.4.3, for text of any size."""
+MARKS: Final = 3.0
+"""1.4.11, for symbols that show a state."""
+_ROUNDING: Final = 0.1
+_FRAME_PX: Final = 4
+"""Frames of controls are no text."""
+
+Pixels = npt.NDArray[np.uint8]
+
+
+def luminance(colours: npt.NDArray[np.float64]) -> npt.NDArray[np.float64]:
+    """Relative luminance of rows of red, green and blue from 0 to 1 (WCAG 2.2)."""
+    linear = np.where(colours <= 0.04045, colours / 12.92, ((colours + 0.055) / 1.055) ** 2.4)
+    light: npt.NDArray[np.float64] = linear @ np.array([0.2126, 0.7152, 0.0722])
+    return light
+
+
+def ratio(one: QColor, other: QColor) -> float:
+    """Between 1 and 21."""
+    brighter, darker = sorted((float(luminance(_channels(one))), float(luminance(_channels(other)))), reverse=True)
+    return (brighter + 0.05) / (darker + 0.05)
+
+
+def faint(picture: QImage, root: QWidget, written: Sequence[Written]) -> list[str]:
+    """A sentence for each text that has less than 4.5 : 1 on its ground. At 100 %, thin lines are too faint."""
+    pixels = _pixels(picture)
+    scale = picture.devicePixelRatio()
+    found = []
+    for text, rect in _texts(root, scale, written):
+        part = pixels[max(0, int(rect.top())) : int(rect.bottom()), max(0, int(rect.left())) : int(rect.right())]
+        least = LEAST if any(sign.isalnum() for sign in text) else MARKS
+        if part.size and (reached := _reached(part)) < least - _ROUNDING:
+            found.append(f"“{text}” has a contrast of {reached:.1f} : 1")
+    return sorted(set(found))
+
+
+def _texts(root: QWidget, scale: float, written: Sequence[Written]) -> Iterator[tuple[str, QRectF]]:
+    for widget in shown_in(root):
+        text = text_of(widget).strip()
+        frame = 0 if isinstance(widget, QLabel) else _FRAME_PX
+        inner = widget.rect().adjusted(frame, frame, -frame, -frame)
+        # Of what is half scrolled away, too little is seen; and of a line that has no room, nothing.
+        is_seen = inner.width() > widget.fontMetrics().maxWidth() or not isinstance(widget, ElidedLabel)
+        if text and is_seen and widget.isEnabled() and widget.visibleRegion().boundingRect().contains(inner):
+            at = widget.mapTo(root, inner.topLeft())
+            yield text, QRectF(QPointF(at) * scale, QSizeF(inner.size()) * scale)
+    for one in written:
+        if one.rect is not None and one.rect.height() >= QFontMetrics(one.font).height() * scale - 1:
+            yield one.text, one.rect
+
+
+def _reached(part: Pixels) -> float:
+    """The contrast of the colour that stands out most from the commonest one."""
+    # As one number each they are sorted ten times as fast as by rows.
+    packed = part.astype(np.uint32) @ np.array([1 << 16, 1 << 8, 1], np.uint32)
+    found, counts = np.unique(packed, return_counts=True)
+    light = luminance(np.stack([found >> 16, found >> 8 & 255, found & 255], axis=1) / 255.0)
+    ground = light[np.argmax(counts)]
+    ratios = (np.maximum(light, ground) + 0.05) / (np.minimum(light, ground) + 0.05)
+    return float(ratios.max())
+
+
+def _pixels(picture: QImage) -> Pixels:
+    image = picture.convertToFormat(QImage.Format.Format_RGB888)
+    rows = np.frombuffer(image.constBits(), np.uint8).reshape(image.height(), image.bytesPerLine())
+    # The memory is the image's, which goes.
+    return rows[:, : image.width() * 3].reshape(image.height(), image.width(), 3).copy()
+
+
+def _channels(colour: QColor) -> npt.NDArray[np.float64]:
+    return np.array([colour.redF(), colour.greenF(), colour.blueF()])

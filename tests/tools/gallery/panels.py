@@ -1,0 +1,316 @@
+"""What the gallery shows: each panel, popover and dialog, and how one comes to it. A new one is one entry.
+
+`test_gallery.py` fails where the window has a panel, or the program a dialog, that nothing here shows.
+"""
+
+from collections.abc import AsyncIterator, Awaitable, Callable
+from typing import Final, NamedTuple
+
+from msgspec.structs import replace
+from PySide6.QtWidgets import QWidget
+
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.model.event import Alert, AlertKind
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.monitor.profile_export import Incoming
+from helios_desktop.core.sources.address import Address
+from helios_desktop.core.sources.check import CheckResult, CheckStep, Outcome
+from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.qt.alerts.alerting import ClusterAlert
+from helios_desktop.qt.alerts.bell import AlertList
+from helios_desktop.qt.clusters.open_clusters import Rail
+from helios_desktop.qt.commands.palette import Palette
+from helios_desktop.qt.commands.shortcuts_dialog import ShortcutsDialog
+from helios_desktop.qt.connect.compare_dialog import CompareDialog
+from helios_desktop.qt.connect.connect_dialog import ConnectDialog
+from helios_desktop.qt.graphs.actions import ThresholdDialog, ValuesDialog
+from helios_desktop.qt.graphs.panel import GraphsPanel
+from helios_desktop.qt.graphs.time_range import RangeDialog
+from helios_desktop.qt.history.changes_dialog import ChangesDialog
+from helios_desktop.qt.history.history_bar import HistoryBar
+from helios_desktop.qt.history.history_table import HistoryTable
+from helios_desktop.qt.history.notes import NoteDialog
+from helios_desktop.qt.history.notes_dialog import NotesDialog
+from helios_desktop.qt.history.saving_dialogs import SaveDialog
+from helios_desktop.qt.manage.profiles_dialog import ImportDialog, ProfilesDialog
+from helios_desktop.qt.manage.settings_dialog import SettingsDialog
+from helios_desktop.qt.timeline.export_dialog import ExportDialog
+from helios_desktop.qt.timeline.panel import TimelinePanel
+from helios_desktop.qt.window.all_clusters import AllClusters
+from helios_desktop.qt.window.banner import Banner
+from helios_desktop.qt.window.compact_strip import CompactStrip
+from helios_desktop.qt.window.crash_reports import FaultNotice
+from helios_desktop.qt.window.header import Header
+from helios_desktop.qt.window.main_window import MainWindow
+from helios_desktop.qt.window.node_tiles import NodeTiles
+from helios_desktop.qt.window.quality_dialog import QualityDialog
+from helios_desktop.qt.window.report_dialog import ReportDialog
+from helios_desktop.qt.window.side_panel import SidePanel
+from helios_desktop.qt.window.wall import WallDisplay
+from helios_desktop.qt.window.welcome import Welcome
+from tests.qt.scene import NS
+from tests.tools.gallery.stage import PROFILES, Stage, until
+from tests.tools.gallery.states import STATES
+
+FRAME: Final = "Frame"
+PANELS: Final = "Panels"
+POPOVERS: Final = "Popovers"
+DIALOGS: Final = "Dialogs"
+WHOLE: Final = frozenset({"live", "down", "no-quorum", "stale", "replay", "demo"})
+"""What a whole window must answer at a glance, at each size."""
+ALL: Final = frozenset(STATES) - {"demo"}
+SOME: Final = frozenset({"live", "long", "large", "scripts", "replay"})
+"""Where a state makes no other difference than by its names and times."""
+
+Find = Callable[[Stage], Awaitable[QWidget]]
+
+
+class Panel(NamedTuple):
+    """`find` gives the widget, opened where it has to be; one that is hidden in a state is left out there.
+
+    kind: its class, by which the test knows that it is here
+    """
+
+    group: str
+    title: str
+    kind: type[QWidget]
+    find: Find
+    states: frozenset[str] = ALL
+
+
+def _of(part: Callable[[Stage], QWidget]) -> Find:
+    async def find(stage: Stage) -> QWidget:
+        return part(stage)
+
+    return find
+
+
+def _side(key: str) -> Find:
+    """A page of the side panel."""
+
+    async def find(stage: Stage) -> QWidget:
+        stage.window.panels.side.open(key)
+        return stage.window.panels.side
+
+    return find
+
+
+def _opened(action: str, kind: type[QWidget]) -> Find:
+    """What a command of the window opens."""
+
+    async def find(stage: Stage) -> QWidget:
+        stage.window.commands[action].trigger()
+        return await stage.find(kind)
+
+    return find
+
+
+async def _compare(stage: Stage) -> QWidget:
+    """Only etcd offers it, but it looks the same for every cluster."""
+    source = stage.window.view.source
+    assert isinstance(source, Monitor)
+    CompareDialog(stage.window, source, Tasks(lambda _error: None)).open()
+    return await stage.find(CompareDialog)
+
+
+async def _threshold(stage: Stage) -> QWidget:
+    panels = stage.window.panels
+    panels.graph_actions.ask_threshold(panels.charts.graphs[0], 3.5)
+    return await stage.find(ThresholdDialog)
+
+
+def _sized(width: int, height: int) -> Find:
+    """The whole window in another size."""
+
+    async def find(stage: Stage) -> QWidget:
+        stage.window.resize(width, height)
+        await stage.settle()
+        return stage.window
+
+    return find
+
+
+async def _node(stage: Stage) -> QWidget:
+    stage.window.view.open_node(next(iter(stage.window.view.state.nodes)))
+    return stage.window.panels.side
+
+
+async def _all_clusters(stage: Stage) -> QWidget:
+    stage.window.show_all_clusters()
+    return stage.window.all_clusters
+
+
+async def _wall(stage: Stage) -> QWidget:
+    stage.window.commands["wall.show"].trigger()
+    return stage.window.wall
+
+
+async def _alerts(stage: Stage) -> QWidget:
+    """One that lasts, one that is over and was not seen, and one that was."""
+    assert stage.cluster is not None
+    opened, now_ns = stage.host.opened[0], stage.cluster.story.now_ns
+    alerts: tuple[tuple[AlertKind, str, Severity, int, int | None, bool], ...] = (
+        ("incident", "node2 is partitioned. Writes are stopped.", Severity.CRITICAL, 21, None, False),
+        (
+            "incident",
+            "node3 was stopped; node1 took over after 0.4 to 2.1 s.",
+            Severity.WARNING,
+            88,
+            12,
+            False,
+        ),
+        ("observer_lost", "No status from the gateway of node2.", Severity.WARNING, 88, 25, True),
+    )
+    stage.window.show_alerts(
+        [
+            ClusterAlert(
+                opened,
+                Alert(
+                    number,
+                    kind,
+                    "",
+                    text,
+                    severity,
+                    at_ns := now_ns - ago_s * NS,
+                    at_ns,
+                    None if lasted_s is None else at_ns + lasted_s * NS,
+                    1,
+                ),
+                None,
+                is_seen,
+            )
+            for number, (kind, text, severity, ago_s, lasted_s, is_seen) in enumerate(alerts, 1)
+        ]
+    )
+    bell = stage.window.panels.header.bell
+    bell.now_ns = lambda: now_ns
+    bell.list.open()
+    return bell.list
+
+
+async def _strip(stage: Stage) -> QWidget:
+    stage.window.strip.show()
+    return stage.window.strip
+
+
+async def _palette(stage: Stage) -> QWidget:
+    palette = stage.window.commanding.palette
+    palette.open()
+    return palette
+
+
+async def _tested(stage: Stage) -> QWidget:
+    """A connection that was tried, with every kind of outcome."""
+
+    async def check(_target: ClusterConfig, _address: Address) -> AsyncIterator[CheckResult]:
+        for result in _RESULTS:
+            yield result
+
+    tasks = Tasks(lambda _error: None)
+    dialog = ConnectDialog(
+        stage.host.profiles,
+        stage.window,
+        tasks,
+        known=PROFILES[-1],
+        reason="The password is kept no more.",
+        check_one=check,
+    )
+    dialog.username.setText("ada")
+    dialog.password.setText("hush")
+    dialog.show()
+    dialog.test.button.click()
+    await until(lambda: not dialog.test.is_running)
+    return dialog
+
+
+async def _export(stage: Stage) -> QWidget:
+    dialog = stage.window.panels.timeline.open_export()
+    assert dialog is not None
+    return dialog
+
+
+async def _history_table(stage: Stage) -> QWidget:
+    stage.window.recorded.history.show_table()
+    return stage.window.recorded.history.table
+
+
+async def _import(stage: Stage) -> QWidget:
+    here, other, new = PROFILES
+    moved = replace(other, addresses=("https://10.40.0.11:8443",), environment="STAGE")
+    incoming = (Incoming(here, here), Incoming(moved, other), Incoming(replace(new, id=""), None))
+    dialog = ImportDialog(incoming, stage.window)
+    dialog.open()
+    return dialog
+
+
+_RESULTS: Final = (
+    CheckResult("", CheckStep.ADDRESS, Outcome.OK, 0.012, "The name is known."),
+    CheckResult("", CheckStep.TLS, Outcome.OK, 0.031, "TLS 1.3; the certificate is trusted."),
+    CheckResult(
+        "", CheckStep.CLOCK, Outcome.NOTE, 0.0, "The server's clock is 5 s behind this machine's.", "Set it by NTP."
+    ),
+    CheckResult(
+        "",
+        CheckStep.LOGIN,
+        Outcome.FAILED,
+        2.5,
+        "The gateway refuses this password.",
+        "Type it again.",
+        Cause.BAD_CREDENTIALS,
+    ),
+    CheckResult("", CheckStep.STATUS, Outcome.SKIPPED, 0.0, "Skipped: “Login” failed."),
+)
+
+
+async def _faults(stage: Stage) -> QWidget:
+    stage.window.reporting.notice.show_new(2)
+    return stage.window.reporting.notice
+
+
+SHOWN: Final = (
+    Panel(FRAME, "Window", MainWindow, _of(lambda stage: stage.window), ALL | WHOLE),
+    # A laptop at 200 %.
+    Panel(FRAME, "Window of 960 × 540", MainWindow, _sized(960, 540), SOME | {"no-quorum"}),
+    Panel(FRAME, "Window of 1440 × 900", MainWindow, _sized(1440, 900), WHOLE),
+    Panel(FRAME, "Window of 1920 × 1080", MainWindow, _sized(1920, 1080), WHOLE),
+    Panel(FRAME, "Window of 2560 × 1440", MainWindow, _sized(2560, 1440), WHOLE),
+    Panel(FRAME, "Start page", Welcome, _of(lambda stage: stage.window.welcome)),
+    Panel(FRAME, "All clusters", AllClusters, _all_clusters, SOME | {"no-quorum"}),
+    Panel(FRAME, "Rail", Rail, _of(lambda stage: stage.window.rail), frozenset({"live"})),
+    Panel(FRAME, "Wall display", WallDisplay, _wall, SOME | {"no-quorum"}),
+    Panel(FRAME, "Header", Header, _of(lambda stage: stage.window.panels.header)),
+    Panel(FRAME, "Banner", Banner, _of(lambda stage: stage.window.panels.banner)),
+    Panel(FRAME, "History", HistoryBar, _of(lambda stage: stage.window.recorded.history)),
+    Panel(FRAME, "Always-on-top bar", CompactStrip, _strip, ALL - {"empty", "replay"}),
+    Panel(PANELS, "Nodes", NodeTiles, _of(lambda stage: stage.window.panels.nodes)),
+    Panel(PANELS, "Graphs", GraphsPanel, _of(lambda stage: stage.window.panels.charts)),
+    Panel(PANELS, "Timeline", TimelinePanel, _of(lambda stage: stage.window.panels.timeline)),
+    Panel(PANELS, "Why?", SidePanel, _side("why"), ALL - {"empty"}),
+    Panel(PANELS, "Node", SidePanel, _node, ALL - {"empty", "loading"}),
+    Panel(PANELS, "Event", SidePanel, _side("inspector"), ALL - {"empty"}),
+    Panel(PANELS, "Faults", SidePanel, _side("demo"), frozenset({"demo"})),
+    Panel(POPOVERS, "Alerts", AlertList, _alerts, frozenset({"live", "no-quorum"})),
+    Panel(POPOVERS, "Search", Palette, _palette, SOME | {"empty"}),
+    Panel(DIALOGS, "Connect", ConnectDialog, _opened("cluster.connect", ConnectDialog), frozenset({"empty"})),
+    Panel(DIALOGS, "Connect, tested", ConnectDialog, _tested, frozenset({"refused"})),
+    Panel(DIALOGS, "Compare data", CompareDialog, _compare, frozenset({"live"})),
+    Panel(DIALOGS, "Saved clusters", ProfilesDialog, _opened("clusters.manage", ProfilesDialog), frozenset({"live"})),
+    Panel(DIALOGS, "Import", ImportDialog, _import, frozenset({"live"})),
+    Panel(DIALOGS, "Settings", SettingsDialog, _opened("settings.show", SettingsDialog), frozenset({"live"})),
+    Panel(DIALOGS, "Shortcuts", ShortcutsDialog, _opened("shortcuts.show", ShortcutsDialog), frozenset({"live"})),
+    Panel(DIALOGS, "Data quality", QualityDialog, _opened("quality.show", QualityDialog), SOME | {"loading"}),
+    Panel(DIALOGS, "What changed?", ChangesDialog, _opened("changes.show", ChangesDialog), SOME | {"loading"}),
+    Panel(DIALOGS, "Bookmarks", NotesDialog, _opened("notes.list", NotesDialog), SOME | {"loading"}),
+    Panel(DIALOGS, "Bookmark", NoteDialog, _opened("notes.bookmark", NoteDialog), SOME),
+    Panel(DIALOGS, "Save a recording", SaveDialog, _opened("recording.save", SaveDialog), SOME),
+    Panel(DIALOGS, "Incident report", SaveDialog, _opened("recording.report", SaveDialog), frozenset({"live"})),
+    Panel(DIALOGS, "Export", ExportDialog, _export, SOME),
+    Panel(DIALOGS, "Time range", RangeDialog, _opened("graphs.range", RangeDialog), frozenset({"live"})),
+    Panel(DIALOGS, "Threshold", ThresholdDialog, _threshold, frozenset({"live"})),
+    Panel(DIALOGS, "Values", ValuesDialog, _opened("graphs.table", ValuesDialog), SOME),
+    Panel(DIALOGS, "Recorded history", HistoryTable, _history_table, SOME),
+    Panel(DIALOGS, "Bug report", ReportDialog, _opened("report.make", ReportDialog), frozenset({"live"})),
+    Panel(FRAME, "Crash reports", FaultNotice, _faults, frozenset({"live"})),
+)

@@ -1,0 +1,173 @@
+"""One window in one state, as the program would show it, with a simulated cluster."""
+
+import asyncio
+import tempfile
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager
+from pathlib import Path
+from typing import Final, TypeVar
+
+from PySide6.QtCore import QEvent, QObject, QSettings
+from PySide6.QtWidgets import QApplication, QWidget
+
+from helios_desktop.core.config.saved_clusters import Profile
+from helios_desktop.core.journal.notes import new_note
+from helios_desktop.qt.commands.palette import Palette
+from helios_desktop.qt.style.theme import Theme
+from helios_desktop.qt.window.all_clusters import AllClusters
+from helios_desktop.qt.window.appearance import Appearance
+from helios_desktop.qt.window.main_window import MainWindow
+from helios_desktop.qt.window.side_panel import SidePanel
+from helios_desktop.qt.window.wall import WallDisplay
+from tests.qt.recordings import open_recorder, written
+from tests.qt.scene import NS, FakeDemo, FakeHost
+from tests.tools.gallery.clusters import GalleryCluster
+from tests.tools.gallery.states import State
+
+SIZE_PX: Final = (1280, 800)
+_LONGEST_S: Final = 60.0
+_QUIET_S: Final = 0.05
+PROFILES: Final = (
+    Profile(id="ap", name="prod-ap", addresses=("https://10.20.0.11:8443",), group="Production", environment="PROD"),
+    Profile(id="us", name="prod-us", addresses=("https://10.30.0.11:8443",), group="Production", environment="PROD"),
+    Profile(
+        id="stage",
+        name="Staging for the payments ledger of the European region",
+        addresses=("https://raft-storage-01.eu-central-1b.stage.example-company.internal:8443",),
+        environment="STAGE",
+    ),
+)
+
+W = TypeVar("W", bound=QWidget)
+
+
+class Stage:
+    """What a picture is taken of. `cluster` is None where none is open."""
+
+    def __init__(self, window: MainWindow, looks: Appearance, host: FakeHost, cluster: GalleryCluster | None) -> None:
+        self.window = window
+        self.looks = looks
+        self.host = host
+        self.cluster = cluster
+        self.size = window.size()
+
+    async def put_away(self, shown: QWidget) -> None:
+        """Close what was opened, and bring the window back to what it was."""
+        self.window.view.open_node(None)
+        if isinstance(shown, SidePanel):
+            shown.hide()
+        elif isinstance(shown, AllClusters) and self.cluster is not None:
+            self.window.show_page()
+        elif isinstance(shown, WallDisplay):
+            shown.leave()
+        elif shown.window() is not self.window or isinstance(shown, Palette):
+            shown.close()
+        elif self.window.size() != self.size or self.window.isFullScreen():
+            self.window.showNormal()
+            self.window.resize(self.size)
+        await self.settle()
+
+    async def find(self, kind: type[W], parent: QWidget | None = None) -> W:
+        """The visible widget of that class, once it is there."""
+        await until(lambda: any(one.isVisible() for one in (parent or self.window).findChildren(kind)))
+        return next(one for one in (parent or self.window).findChildren(kind) if one.isVisible())
+
+    async def settle(self) -> None:
+        """Wait until nothing is painted any more."""
+        watch = _Paints()
+        app = QApplication.instance()
+        assert app is not None
+        app.installEventFilter(watch)
+        try:
+            async with asyncio.timeout(_LONGEST_S):
+                while watch.take():  # noqa: ASYNC110 - Qt has no event for it
+                    await asyncio.sleep(_QUIET_S)
+        finally:
+            app.removeEventFilter(watch)
+
+
+class _Paints(QObject):
+    """Knows whether anything was painted."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._is_painted = True
+
+    def take(self) -> bool:
+        """True where something was since the last call."""
+        was, self._is_painted = self._is_painted, False
+        return was
+
+    def eventFilter(self, _watched: QObject, event: QEvent) -> bool:  # noqa: N802 - Qt's
+        """Qt's."""
+        if event.type() is QEvent.Type.Paint:
+            self._is_painted = True
+        return False
+
+
+async def until(condition: Callable[[], bool]) -> None:
+    """Wait for what threads and layouts do; they have no event to wait for."""
+    async with asyncio.timeout(_LONGEST_S):
+        while not condition():  # noqa: ASYNC110 - see above
+            await asyncio.sleep(0.005)
+
+
+@asynccontextmanager
+async def staged(
+    app: QApplication, state: State, theme: Theme, size_px: tuple[int, int] = SIZE_PX
+) -> AsyncIterator[Stage]:
+    """Open the window in that state, and close it."""
+    with tempfile.TemporaryDirectory(prefix="helios-") as home:
+        folder = Path(home)
+        host = FakeHost(folder / "config")
+        for profile in PROFILES:
+            host.profiles.save(profile)
+        host.waiting = PROFILES[1:]
+        recorder = await open_recorder(folder / "cluster.journal")
+        cluster = await state.open_cluster(recorder)
+        if cluster is not None:
+            opened = host.open(cluster.story)
+            if opened.target.environment == "DEMO":
+                opened.demo = host.demo = FakeDemo()
+        looks = Appearance(app, host.settings, theme)
+        settings = QSettings(str(folder / "window.ini"), QSettings.Format.IniFormat)
+        window = MainWindow(host, app, settings, looks=looks)
+        window.resize(*size_px)
+        stage = Stage(window, looks, host, cluster)
+        try:
+            if cluster is not None:
+                await _enter(stage, cluster, state)
+            window.show()
+            window.activateWindow()
+            await stage.settle()
+            yield stage
+        finally:
+            window.close()
+            await window.shut_down()
+            window.deleteLater()
+            await (recorder.close() if cluster is None else cluster.story.monitor.close_recording())
+
+
+async def _enter(stage: Stage, cluster: GalleryCluster, state: State) -> None:
+    """Watch the cluster, and do what the user did."""
+    window, story = stage.window, cluster.story
+    log = story.monitor.log
+    numbers = {event.type: number for number, event in enumerate(log.events(0), log.first)}
+    if lost := numbers.get("leader_lost"):
+        story.monitor.put_note(new_note("Who pulled the plug?", story.now_ns, log[lost].at_ns, event=lost))
+    await written(story, until)
+    window.show_monitor(story.monitor)
+    if state.selects:
+        window.panels.charts.event_activated.emit(numbers[state.selects])
+    match state.then:
+        case "hold":
+            window.hold()
+            await cluster.run(state.goes_on_s)
+        case "replay":
+            window.recorded.history.sought.emit(story.now_ns - 17 * NS)
+            await until(lambda: window.recorded.replay is not None)
+        case "faults":
+            window.panels.side.open("demo")
+        case _:
+            pass
+    window.pacer.refresh()

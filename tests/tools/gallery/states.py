@@ -1,0 +1,137 @@
+"""The states in which the gallery shows every panel: what the cluster reported by then, and what the user did."""
+
+from collections.abc import Awaitable, Callable
+from typing import Final, NamedTuple
+
+from PySide6.QtGui import QFont, QTextLayout
+
+from helios_desktop.core.journal.recorder import Recorder
+from helios_desktop.core.model.messages import LARGEST_WHOLE
+from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.qt.style.theme import ui_font
+from helios_gateway.demo.simulation.faults import Stop
+from tests.tools.gallery.clusters import GalleryCluster, elected
+
+THREE: Final = ("node1", "node2", "node3")
+NINE: Final = tuple(f"node{number}" for number in range(1, 10))
+LONG: Final = tuple(f"raft-storage-{number:02}.eu-central-1b.prod.example-company.internal" for number in range(1, 4))
+FIFTY: Final = tuple(f"raft-{number}-of-the-ledger-in-the-second-availability-z" for number in range(1, 4))
+SCRIPTS: Final = ("κόμβος-Α", "узел-Щука", "节点三", "ノード四", "צומת־5")
+"""Greek and Cyrillic are in the bundled faces; the others come from the system, where it has them."""
+
+OpenStory = Callable[[Recorder], Awaitable[GalleryCluster | None]]
+
+
+class State(NamedTuple):
+    """`open_cluster` gives the cluster as it stands when the window opens; `goes_on_s` more seconds come after `then`.
+
+    selects: the type of the event that the user chose last, "" for none
+    then:    what the user does in the window: "hold", "replay", "faults", or nothing
+    """
+
+    title: str
+    open_cluster: OpenStory
+    selects: str = ""
+    then: str = ""
+    goes_on_s: int = 0
+
+
+async def _empty(_recorder: Recorder) -> None:
+    return None
+
+
+async def _loading(recorder: Recorder) -> GalleryCluster:
+    cluster = GalleryCluster(*THREE, recorder=recorder)
+    for gateway in cluster.gateways.values():
+        cluster.story.phase(gateway, Phase.AUTHENTICATING)
+        cluster.story.phase(gateway, Phase.CONNECTING)
+    return cluster
+
+
+async def _live(recorder: Recorder) -> GalleryCluster:
+    return await elected(*THREE, recorder=recorder)
+
+
+async def _nine(recorder: Recorder) -> GalleryCluster:
+    return await elected(*NINE, recorder=recorder, name="staging", environment="STAGE")
+
+
+async def _long(recorder: Recorder) -> GalleryCluster:
+    name = "Payments ledger, European region, second availability zone"
+    return await elected(*LONG, recorder=recorder, name=name, environment="PRE-PRODUCTION")
+
+
+async def _large(recorder: Recorder) -> GalleryCluster:
+    return await elected(*FIFTY, recorder=recorder, adds=LARGEST_WHOLE - 10**12)
+
+
+async def _eleven(recorder: Recorder) -> GalleryCluster:
+    return await elected(*THREE, recorder=recorder, adds=12_345_678_901)
+
+
+async def _scripts(recorder: Recorder) -> GalleryCluster:
+    names = [name for name in SCRIPTS if has_glyphs(name, ui_font())]
+    return await elected(*names, recorder=recorder, name="Πειραιάς / Одесса", environment="ТЕСТ")
+
+
+async def _stale(recorder: Recorder) -> GalleryCluster:
+    cluster = await elected(*THREE, recorder=recorder)
+    cluster.mute(*cluster.names)
+    await cluster.run(14)
+    return cluster
+
+
+async def _down(recorder: Recorder) -> GalleryCluster:
+    cluster = await elected(*THREE, recorder=recorder)
+    await cluster.fault(Stop(next(node for node in cluster.names if node != cluster.leader)))
+    await cluster.run(33)
+    return cluster
+
+
+async def _demo(recorder: Recorder) -> GalleryCluster:
+    return await elected(*THREE, recorder=recorder, name="Demo", environment="DEMO")
+
+
+async def _no_quorum(recorder: Recorder) -> GalleryCluster:
+    cluster = await elected(*THREE, recorder=recorder)
+    follower = next(node for node in cluster.names if node != cluster.leader)
+    for node in (follower, cluster.leader):
+        await cluster.fault(Stop(node))
+    await cluster.run(21)
+    return cluster
+
+
+async def _refused(recorder: Recorder) -> GalleryCluster:
+    cluster = await elected(*THREE, recorder=recorder)
+    for node in cluster.names:
+        cluster.lose(node, Cause.NOT_ADMIN, Phase.REJECTED, detail="HTTP 403: admin role required")
+    cluster.story.tick()
+    return cluster
+
+
+STATES: Final[dict[str, State]] = {
+    "empty": State("Empty", _empty),
+    "loading": State("Loading", _loading),
+    "live": State("Live", _live, selects="leader_change"),
+    "nine": State("9 nodes", _nine),
+    "long": State("Long names", _long, selects="node_unreachable"),
+    "large": State("Largest values", _large, selects="leader_change"),
+    "eleven": State("Values of 11 digits", _eleven, selects="leader_change"),
+    "scripts": State("Other scripts", _scripts, selects="leader_lost"),
+    "stale": State("Stale", _stale),
+    "held": State("Held", _live, then="hold", goes_on_s=23),
+    "down": State("Node down", _down),
+    "no-quorum": State("No quorum", _no_quorum, selects="leader_lost"),
+    "refused": State("Refused", _refused),
+    "replay": State("Replay", _no_quorum, then="replay"),
+    "demo": State("Demo", _demo, then="faults"),
+}
+
+
+def has_glyphs(text: str, font: QFont) -> bool:
+    """Whether some face that is there can draw all of it."""
+    layout = QTextLayout(text, font)
+    layout.beginLayout()
+    layout.createLine()
+    layout.endLayout()
+    return all(0 not in run.glyphIndexes() for run in layout.glyphRuns())

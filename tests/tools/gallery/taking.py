@@ -1,0 +1,78 @@
+"""Takes the pictures: each panel in each of its states and both themes, with all that is wrong in it."""
+
+import re
+from collections.abc import AsyncIterator, Iterable
+from pathlib import Path
+
+from msgspec import Struct
+from PySide6.QtWidgets import QApplication
+
+from helios_desktop.qt.style.theme import DARK, LIGHT, Theme
+from tests.tools.gallery.access import disordered, nameless, unreachable
+from tests.tools.gallery.contrast import faint
+from tests.tools.gallery.painted import listening
+from tests.tools.gallery.panels import SHOWN, Panel
+from tests.tools.gallery.stage import Stage, staged
+from tests.tools.gallery.states import STATES
+from tests.tools.gallery.structure import faults
+
+THEMES = (DARK, LIGHT)
+
+
+class Picture(Struct, frozen=True):
+    """One of them; `faults` are sentences, none where all is well. `file` is "" where no folder was given."""
+
+    group: str
+    panel: str
+    state: str
+    theme: str
+    scale: float
+    file: str
+    width: int
+    faults: tuple[str, ...]
+
+
+async def take(
+    app: QApplication,
+    folder: Path | None,
+    states: Iterable[str] = STATES,
+    themes: Iterable[Theme] = THEMES,
+    panels: Iterable[Panel] = SHOWN,
+) -> AsyncIterator[Picture]:
+    """Give each as it is taken. Panels that a state hides are left out."""
+    panels = tuple(panels)
+    for state in states:
+        first, *others = themes
+        async with staged(app, STATES[state], first) as stage:
+            for theme in (first, *others):
+                if theme is not first:
+                    stage.looks.choose(theme.name)
+                    await stage.settle()
+                for panel in panels:
+                    if state in panel.states and (picture := await _take_one(stage, panel, state, theme, folder)):
+                        yield picture
+
+
+async def _take_one(stage: Stage, panel: Panel, state: str, theme: Theme, folder: Path | None) -> Picture | None:
+    shown = await panel.find(stage)
+    await stage.settle()
+    try:
+        if not shown.isVisible():
+            return None
+        with listening(shown) as written:
+            pixmap = shown.grab()
+        scale = shown.devicePixelRatio()
+        found = faults(shown, written) + nameless(shown) + unreachable(shown) + disordered(shown)
+        if scale > 1:  # else lines are thinner than a pixel, and their colour is never whole
+            found += faint(pixmap.toImage(), shown, written)
+        name = ""
+        if folder is not None:
+            name = re.sub(r"\W+", "-", f"{panel.title} {state} {theme.name} {scale:g}".lower()) + ".png"
+            pixmap.save(str(folder / name), quality=_QUICKLY)
+        return Picture(panel.group, panel.title, state, theme.name, scale, name, shown.width(), tuple(found))
+    finally:
+        await stage.put_away(shown)
+
+
+_QUICKLY = 70
+"""Of PNG, which loses nothing, it says how hard to press."""

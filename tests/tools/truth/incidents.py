@@ -1,0 +1,102 @@
+"""Whether the incidents that the monitor found name the fault that was simulated."""
+
+from collections.abc import Collection, Iterable
+from dataclasses import dataclass, fields
+from itertools import pairwise
+from typing import Final
+
+from helios_desktop.core.model.event import Event, Incident, IncidentCause
+
+CLUSTER_CAUSES: Final = frozenset({IncidentCause.FLAPPING, IncidentCause.NO_LEADER})
+"""These are about no node."""
+
+
+class FoundIncidents:
+    """Collects the incidents of a monitor.
+
+    final:  those that are over, with their final causes
+    stated: all of them, as they were at any time
+    """
+
+    def __init__(self) -> None:
+        self.final: list[Incident] = []
+        self.stated: list[Incident] = []
+
+    def add(self, events: Iterable[Event], lasting: Iterable[Incident]) -> None:
+        """Add what the events and the open incidents say."""
+        ended = [event.body for event in events if isinstance(event.body, Incident) and event.body.until_ns is not None]
+        self.final += ended
+        for incident in (*ended, *lasting):
+            if not any(_is_same(incident, other) for other in self.stated):
+                self.stated.append(incident)
+
+
+def _is_same(incident: Incident, other: Incident) -> bool:
+    return (incident.cause, incident.node, incident.is_probable) == (other.cause, other.node, other.is_probable)
+
+
+@dataclass
+class IncidentTally:
+    """Runs with one kind of fault. Those after `found` count only runs with an incident.
+
+    due:      the fault lasted long enough, so that there must be an incident
+    missed:   there was none although it was due
+    node:     each incident was about the right node. That of a transfer named two leaders, one after the other
+    cause:    each incident had the right cause
+    probably: some cause was stated with "probably"
+    wrong:    a wrong cause was stated without "probably" at any time, or there was no fault
+    """
+
+    runs: int = 0
+    due: int = 0
+    missed: int = 0
+    found: int = 0
+    node: int = 0
+    cause: int = 0
+    probably: int = 0
+    wrong: int = 0
+
+    @property
+    def is_right(self) -> bool:
+        """Whether nothing is missing or wrong in a single run."""
+        return not self.missed and not self.wrong and self.found == self.node == self.cause
+
+    def add(self, other: "IncidentTally") -> None:
+        """Add the runs of another tally."""
+        for field in fields(self):
+            setattr(self, field.name, getattr(self, field.name) + getattr(other, field.name))
+
+
+def judge_incidents(
+    final: Collection[Incident],
+    stated: Iterable[Incident],
+    *,
+    causes: Collection[IncidentCause],
+    nodes: Collection[str],
+    leaders: Iterable[str] = (),
+    is_due: bool,
+) -> IncidentTally:
+    """Compare the incidents of a run with the right causes and nodes; no causes: there should be no incident.
+
+    leaders: all that there were, oldest first
+    """
+    is_found = bool(final)
+    # At first, the cause of a loss can be unknown.
+    possible = {*causes, IncidentCause.UNREACHABLE} if causes else causes
+    changes = set(pairwise(leaders))
+
+    def has_right_node(incident: Incident) -> bool:
+        if incident.cause is IncidentCause.TRANSFERRED:
+            return (incident.node, incident.new_leader) in changes
+        return incident.node in nodes or incident.cause in CLUSTER_CAUSES
+
+    return IncidentTally(
+        runs=1,
+        due=is_due,
+        missed=is_due and not is_found,
+        found=is_found,
+        node=is_found and all(map(has_right_node, final)),
+        cause=is_found and all(one.cause in causes for one in final),
+        probably=any(one.is_probable for one in final),
+        wrong=any(one.cause not in possible and not one.is_probable for one in stated),
+    )

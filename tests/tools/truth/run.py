@@ -1,0 +1,316 @@
+"""One run: a cluster with one random fault, watched by two monitors, whose statements are compared with the truth."""
+
+import math
+import random
+from collections import defaultdict
+from collections.abc import Callable, Collection, Hashable
+from dataclasses import dataclass, field
+from typing import Final
+
+from helios_desktop.core.cluster.health import ClusterHealth, assess
+from helios_desktop.core.cluster.role_history import leads
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.event import IncidentCause
+from helios_desktop.core.model.messages import PeerChange, StateChange
+from helios_desktop.core.model.timestamps import NS
+from helios_gateway.demo.simulation.cluster import RaftCluster
+from helios_gateway.demo.simulation.network import EventQueue, NetworkProfile
+from helios_gateway.demo.simulation.raft import Raft
+from helios_gateway.demo.simulation.raft_interface import Put, RaftSettings
+from helios_gateway.demo.simulation.reports import PeerChanged, SimulationEvent, StateChanged
+from tests.tools.truth.actual import ANY, FLAPPING_ELECTIONS, UNKNOWN, Answers, Truth, leaderless, led_s
+from tests.tools.truth.faults import CAUSES, KINDS, LASTING_KINDS, LOST_CAUSES
+from tests.tools.truth.gateway import STATUS_PERIOD_S, Gateway, wall_ns
+from tests.tools.truth.incidents import IncidentTally, judge_incidents
+from tests.tools.truth.session import Monitor
+
+VARIANTS: Final = ("documented", "go")
+ALL_GATEWAYS: Final = "all gateways"
+LEADER_ONLY: Final = "leader only"
+RUN_S: Final = 60.0
+STEP_S: Final = 0.1
+FIRST_JUDGED_S: Final = 6.0
+"""Before that, the monitor is still connecting."""
+ROUND_TRIP_S: Final = 1.0
+BOUND_S: Final = STATUS_PERIOD_S + 2.0 + ROUND_TRIP_S
+"""How late the monitor may notice a change; the delay of the fault itself is added."""
+
+NO_LEADER_S: Final = 1.0
+"""After this time without a leader in total, that is an incident itself."""
+NOTICED_S: Final = 15.0
+"""After this time, a member that is lost is an incident."""
+
+LEADERLESS_ERROR_S: Final = 0.5
+"""A stated period without a leader may overlap with a leadership for so long."""
+
+Assess = Callable[[ClusterState, int], ClusterHealth]
+
+_NO_SNAPSHOTS: Final = 1_000_000
+_GO_SETTINGS: Final = RaftSettings(
+    election_min_s=0.3, election_max_s=0.6, check_quorum=False, snapshot_threshold=_NO_SNAPSHOTS
+)
+_DOCUMENTED_SETTINGS: Final = RaftSettings(snapshot_threshold=_NO_SNAPSHOTS)
+
+
+@dataclass
+class Tally:
+    """Seconds per statement."""
+
+    false: int = 0
+    unknown: int = 0
+    right: int = 0
+
+    def add(self, other: "Tally") -> None:
+        """Add the seconds of another tally."""
+        self.false += other.false
+        self.unknown += other.unknown
+        self.right += other.right
+
+
+@dataclass
+class Result:
+    """The outcome of one run for one monitor.
+
+    found:            the incidents that the monitor found, in words
+    false_statements: one line per second that had any
+    story:            one line per second with all statements, if asked for
+    """
+
+    seed: int
+    kind: str
+    variant: str
+    connections: str
+    plan: str
+    tallies: dict[str, Tally] = field(default_factory=lambda: defaultdict(Tally))
+    incidents: IncidentTally = field(default_factory=IncidentTally)
+    found: list[str] = field(default_factory=list)
+    false_statements: list[str] = field(default_factory=list)
+    story: list[str] = field(default_factory=list)
+
+    @property
+    def false(self) -> int:
+        """Seconds with false statements, of all kinds."""
+        return sum(tally.false for tally in self.tallies.values())
+
+
+def statements(health: ClusterHealth) -> dict[str, Hashable]:
+    """Return what the monitor says, by question (see `actual.Answers`)."""
+    said: dict[str, Hashable] = {
+        "health": str(health.level),
+        "leader": UNKNOWN if health.leader is None else health.leader,
+        "has_leader": UNKNOWN if health.has_leader is None else health.has_leader,
+        "term": UNKNOWN if health.term is None else health.term,
+        "tolerance": UNKNOWN if health.tolerance is None else health.tolerance,
+    }
+    for name, member in health.members.items():
+        said[f"role {name}"] = str(member.role)
+        said[f"reachability {name}"] = str(member.reachability)
+    return said
+
+
+class _Cluster(RaftCluster):
+    """Passes each event on immediately, so that not even a short role is missed."""
+
+    on_event: Callable[[SimulationEvent], None] | None = None
+
+    def add_event(self, event: SimulationEvent) -> None:
+        """Call `on_event` after the current action, since the state of the server is still changing."""
+        if self.on_event is not None:
+            self.event_queue.schedule(self.event_queue.now, self.on_event, event)
+
+
+class Run:
+    """A cluster with its gateways and monitors. The seed determines everything that happens."""
+
+    def __init__(
+        self, seed: int, variant: str, kind: str = "", *, has_story: bool = False, assess: Assess = assess
+    ) -> None:
+        rng = random.Random(f"{seed} truth")
+        # From a generator of its own, so that the rest of the plan stays the same if the kind is given.
+        self.kind = kind or random.Random(f"{seed} kind").choice(list(KINDS))
+        self.queue = EventQueue()
+        is_go = variant == "go"
+        settings = _GO_SETTINGS if is_go else _DOCUMENTED_SETTINGS
+        self.cluster = _Cluster(
+            self.queue,
+            random.Random(f"{seed} servers"),
+            nodes=rng.choice((3, 3, 3, 4, 5)),
+            settings=settings,
+            network_profile=NetworkProfile(),
+            make_raft=Raft,
+        )
+        self._age_cluster(rng)
+        self.truth = Truth(self.cluster, settings, BOUND_S, has_go_log=is_go)
+        self.truth.sample()
+        self._rng = rng
+        self._has_story = has_story
+        self._assess = assess
+        delay_s = rng.uniform(0.001, 0.02)
+        members = self.cluster.members()
+        self.gateways = {
+            node: Gateway(node, self.cluster, is_go=is_go, phase_s=rng.uniform(0.0, STATUS_PERIOD_S), delay_s=delay_s)
+            for node in members
+        }
+        self._first_leader = leader = self.truth.leader or members[0]
+        self.monitors = {
+            ALL_GATEWAYS: Monitor(list(self.gateways.values()), self.queue, rng),
+            LEADER_ONLY: Monitor([self.gateways[leader]], self.queue, rng),
+        }
+        is_leader = rng.random() < 0.5
+        self.node = leader if is_leader else rng.choice([node for node in members if node != leader])
+        self.start_s = self.queue.now
+        self.affected = {self.node}
+        self._fault_s = self.start_s + rng.uniform(8.0, 18.0)
+        self._end_s = self._fault_s + rng.choice((rng.uniform(0.5, 8.0), rng.uniform(8.0, 35.0), RUN_S))
+        self._write_s = rng.choice((0.2, 0.3, 0.5, RUN_S))
+        plan = (
+            f"{self.kind} of {self.node}, {'leader' if is_leader else 'follower'} of {len(members)}, "
+            f"from {self._fault_s - self.start_s:.1f} to {self._end_s - self.start_s:.1f} s"
+        )
+        self.results = {name: Result(seed, self.kind, variant, name, plan) for name in self.monitors}
+
+    def run(self) -> list[Result]:
+        """Run to the end, and return the result of each monitor."""
+        self.cluster.on_event = self._on_event
+        self.queue.schedule(self._fault_s, self._begin_fault, 0)
+        self.queue.schedule(self.start_s, self._write, 0)
+        for step in range(1, round(RUN_S / STEP_S) + 1):
+            self.queue.run_until(self.start_s + step * STEP_S, None)
+            for gateway in self.gateways.values():
+                gateway.update()
+            self.truth.sample()
+            if step % round(1 / STEP_S) == 0:
+                for name, monitor in self.monitors.items():
+                    if monitor.tick() and step * STEP_S >= FIRST_JUDGED_S:
+                        self._judge(self.results[name], monitor)
+        for name, monitor in self.monitors.items():
+            self._judge_leaderless(self.results[name], monitor)
+            self._judge_incidents(self.results[name], monitor)
+        return list(self.results.values())
+
+    def _age_cluster(self, rng: random.Random) -> None:
+        """Elect a leader and write some entries, so that there is something to lose."""
+        term = rng.choice((0, 5, 170))
+        for server in self.cluster.servers.values():
+            server.storage.term = term
+        self.queue.run_until(5.0, None)
+        for leader in self.cluster.leaders():
+            for number in range(rng.randrange(100, 1_000)):
+                if leader.raft is not None:
+                    leader.raft.propose(Put(number, number % 100, 100))
+        self.queue.run_until(6.0, None)
+
+    def later(self, delay_s: float, action: Callable[[], None]) -> None:
+        """Call `action` after so many simulated seconds."""
+        self.queue.schedule(self.queue.now + delay_s, lambda _: action(), 0)
+
+    def _begin_fault(self, _: int) -> None:
+        end = KINDS[self.kind](self, self.node, self._rng)
+        self.queue.schedule(self._end_s, lambda _: end(), 0)
+
+    def _write(self, number: int) -> None:
+        for leader in self.cluster.leaders():
+            if leader.raft is not None:
+                leader.raft.propose(Put(number, number % 100, 100))
+        self.queue.schedule(self.queue.now + self._write_s, self._write, number + 1)
+
+    def _on_event(self, event: SimulationEvent) -> None:
+        self.truth.sample()
+        gateway = self.gateways.get(event.node)
+        match event:
+            case StateChanged(_, _, old_state, new_state, term) if gateway is not None:
+                gateway.push("state_change", StateChange(old_state, new_state, term))
+            case PeerChanged(_, _, event_type, peer_id, peer_address) if gateway is not None:
+                gateway.push("peer_change", PeerChange(peer_id, event_type, peer_address))
+            case _:
+                pass
+
+    # Comparison
+
+    def _judge(self, result: Result, monitor: Monitor) -> None:
+        # A gateway whose node is not the leader cannot know much, so only what is false counts.
+        is_counted = result.connections != LEADER_ONLY or self.truth.leader == self._first_leader
+        said = statements(self._assess(monitor.state, monitor.now_ns))
+        false: dict[str, str] = {}
+        for question in sorted(self.truth.now.keys() | said.keys()):
+            answer = said.get(question, UNKNOWN)
+            tally = result.tallies[question.partition(" ")[0]]
+            if self.truth.is_right(question, answer):
+                tally.right += is_counted
+            elif answer == UNKNOWN:
+                tally.unknown += is_counted
+            else:
+                tally.false += 1
+                false[question] = f"{question} is {answer}, not {_text(self.truth.now.get(question))}"
+        second = self.queue.now - self.start_s
+        _add_false(result, second, false.values())
+        if self._has_story:
+            result.story.append(f"{second:3.0f} s  {_story(said, self.truth.now, false.keys())}")
+
+    def _judge_leaderless(self, result: Result, monitor: Monitor) -> None:
+        """Compare the periods without a leader that are over. Those that the monitor does not mention are unknown."""
+        tally = result.tallies["leaderless"]
+        stated = [
+            ((span.since_ns - wall_ns(0.0)) / NS, (span.until_ns - wall_ns(0.0)) / NS)
+            for span in leads(monitor.state)
+            if span.leader is None and span.is_known and span.until_ns < monitor.state.now_ns
+        ]
+        for since_s, until_s in stated:
+            wrong_s = led_s(self.truth.led, since_s, until_s)
+            if wrong_s > LEADERLESS_ERROR_S + self.truth.extra_bound_s:
+                tally.false += math.ceil(wrong_s)
+                text = f"no leader from {since_s - self.start_s:.1f} to {until_s - self.start_s:.1f} s"
+                _add_false(result, until_s - self.start_s, [f"{text}, although there was one for {wrong_s:.1f} s"])
+        for since_s, until_s in leaderless(self.truth.led):
+            if any(since < until_s and since_s < until for since, until in stated):
+                tally.right += math.ceil(until_s - since_s)
+            else:
+                tally.unknown += math.ceil(until_s - since_s)
+
+    def _judge_incidents(self, result: Result, monitor: Monitor) -> None:
+        causes = CAUSES.get(self.kind, frozenset())
+        if result.connections == LEADER_ONLY and self._first_leader not in self.affected and causes & LOST_CAUSES:
+            causes |= {IncidentCause.UNREACHABLE}  # only the leader reports that
+        if len(self.truth.led) > FLAPPING_ELECTIONS:
+            causes |= {IncidentCause.FLAPPING}
+        until_s = min(self._end_s, self.start_s + RUN_S)
+        is_due = self.kind in LASTING_KINDS and until_s - self._fault_s > NOTICED_S
+        stops_s = [*leaderless(self.truth.led), (self.truth.led[-1][1], self.queue.now)]
+        if sum(end_s - begin_s for begin_s, end_s in stops_s) > NO_LEADER_S:
+            causes |= {IncidentCause.NO_LEADER}
+        if result.connections == LEADER_ONLY and (self._first_leader in self.affected or len(self.truth.led) > 1):
+            is_due = False  # nothing reports the state of the others
+        final = [*monitor.incidents.final, *monitor.state.open_incidents.incidents]
+        result.incidents = judge_incidents(
+            final,
+            monitor.incidents.stated,
+            causes=causes,
+            nodes=self.affected,
+            leaders=self.truth.leaders,
+            is_due=is_due,
+        )
+        result.found += [one.text() for one in final]
+        if self._has_story:
+            result.story += [f"incident: {one}" for one in monitor.incidents.stated]
+
+
+def _add_false(result: Result, second: float, false: Collection[str]) -> None:
+    if false:
+        result.false_statements.append(f"{second:3.0f} s  {'; '.join(false)}")
+
+
+def _text(answers: frozenset[Hashable] | None) -> str:
+    return "a member" if answers is None else " or ".join(sorted(map(str, answers)))
+
+
+def _story(said: dict[str, Hashable], truth: Answers, false: Collection[str]) -> str:
+    """Return all statements in one line, each with the truth if that is different."""
+    parts: dict[str, list[str]] = defaultdict(list)
+    for question, answer in said.items():
+        name, _, node = question.partition(" ")
+        right = truth.get(question)
+        text = str(answer)
+        if right is None or (answer not in right and ANY not in right):
+            text += f" ({'FALSE, ' if question in false else ''}{_text(right)})"
+        parts[node or name].append(text)
+    return "  ".join(f"{name}: {', '.join(texts)}" for name, texts in parts.items())
