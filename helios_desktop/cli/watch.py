@@ -22,9 +22,9 @@ from helios_desktop.core.model.messages import Malformed, ServerError
 from helios_desktop.core.model.observation import RECEIVING, Cause, ClockChange, Kind, Observation, Phase
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.failures import explain
-from helios_desktop.core.sources.helios.subscription import Topic
 from helios_desktop.core.sources.registry import READERS
 from helios_desktop.core.system.terminal import escaped_line
 

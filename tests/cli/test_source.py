@@ -14,8 +14,8 @@ from helios_desktop.cli.source import Prompt, resolve_target
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.saved_clusters import Profile, Profiles
 from helios_desktop.core.config.secrets import Secrets
+from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.credentials import Credentials
-from helios_desktop.core.sources.helios.subscription import Topic
 
 PROD = Profile(
     id="prod",

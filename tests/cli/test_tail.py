@@ -19,9 +19,9 @@ from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import PERIODIC_TYPES, Severity
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase, tick
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.failures import explain
-from helios_desktop.core.sources.helios.subscription import Topic
 from tests.cli.scripted import OBSERVER, START_NS, STATUS, OutputStream, monitor_of, phase
 
 WRONG_PASSWORD = explain(Cause.BAD_CREDENTIALS, "").sentence[:-1]

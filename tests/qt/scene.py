@@ -22,12 +22,13 @@ from helios_desktop.core.model.observation import (
     connection_observation,
     tick,
 )
+from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.helios.rest import RestCall
-from helios_desktop.core.sources.helios.subscription import Topic, subscribe_frame
+from helios_desktop.core.sources.helios.subscription import subscribe_frame
 from helios_desktop.core.system.crash_log import CrashLog
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.live_settings import LiveSettings

@@ -27,7 +27,7 @@ from helios_desktop.core.model.event import (
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.observation import RECEIVING, Phase
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.helios.subscription import Topic
+from helios_desktop.core.model.topics import Topic
 
 _NOT_WANTED: Final = frozenset({Phase.IDLE, Phase.CLOSED})
 

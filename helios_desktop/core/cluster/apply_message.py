@@ -46,9 +46,9 @@ from helios_desktop.core.model.messages import (
 )
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Observation, Phase
 from helios_desktop.core.model.timestamps import NS, parse_duration, parse_timestamp
+from helios_desktop.core.model.topics import TOPICS_BY_TYPE, Topic
 from helios_desktop.core.sources.helios.codec import Message
 from helios_desktop.core.sources.helios.rest import RAFT_NOT_ENABLED
-from helios_desktop.core.sources.helios.subscription import TOPICS_BY_TYPE, Topic
 
 T = TypeVar("T")
 

@@ -27,8 +27,9 @@ from helios_desktop.core.model.observation import (
     Phase,
 )
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.helios.codec import Message
-from helios_desktop.core.sources.helios.subscription import Ping, Subscribe, Topic, Unsubscribe, decode_request
+from helios_desktop.core.sources.helios.subscription import Ping, Subscribe, Unsubscribe, decode_request
 
 Gaps = tuple[Gap, ...]
 

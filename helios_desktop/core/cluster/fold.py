@@ -66,6 +66,7 @@ from helios_desktop.core.cluster.state import (
     Sourced,
 )
 from helios_desktop.core.model.event import ConnectionEvent, Event
+from helios_desktop.core.model.json_codec import UNREADABLE
 from helios_desktop.core.model.messages import (
     Body,
     Certificate,
@@ -77,7 +78,7 @@ from helios_desktop.core.model.messages import (
     StorageReport,
 )
 from helios_desktop.core.model.observation import RECEIVING, Cause, Kind, Observation, Phase, connection_change
-from helios_desktop.core.sources.helios.codec import UNREADABLE, Message, decode, decode_body
+from helios_desktop.core.sources.helios.codec import Message, decode, decode_body
 from helios_desktop.core.sources.helios.dialects import PartialDecoder
 from helios_desktop.core.sources.helios.rest import BODY_TYPES
 from helios_desktop.core.sources.registry import READERS

@@ -26,7 +26,7 @@ from helios_desktop.core.model.event import (
 )
 from helios_desktop.core.model.messages import CustomMetrics, StateChange, Status
 from helios_desktop.core.model.observation import Kind, Observation, clock_change
-from helios_desktop.core.sources.helios.subscription import Topic
+from helios_desktop.core.model.topics import Topic
 
 T = TypeVar("T")
 SUSPENDED_AFTER_NS: Final = 10_000_000_000

@@ -29,7 +29,7 @@ from helios_desktop.core.model.messages import (
 )
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS, STATUS_PERIOD_S, Cause, Observation, Phase
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.helios.subscription import Topic
+from helios_desktop.core.model.topics import Topic
 
 T = TypeVar("T")
 

@@ -12,12 +12,12 @@ from helios_desktop.core.config.saved_clusters import Profile
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings import RecordingSettings
 from helios_desktop.core.journal.retention import DAY_S, GIB, RetentionLimits
+from helios_desktop.core.model.json_codec import decode_as, encode
 from helios_desktop.core.model.messages import Malformed
+from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.core.sources.address import Address, AddressError, parse_addresses
-from helios_desktop.core.sources.credentials import Credentials
-from helios_desktop.core.sources.helios.codec import decode_as, encode
-from helios_desktop.core.sources.helios.rest import LOGIN_PATHS, OPAQUE_TOKEN_LIFE_S, LoginAnswer, LoginRequest
-from helios_desktop.core.sources.helios.subscription import ALL_TOPICS, Topic
+from helios_desktop.core.sources.credentials import OPAQUE_TOKEN_LIFE_S, Credentials
+from helios_desktop.core.sources.helios.rest import LOGIN_PATHS, LoginAnswer, LoginRequest
 from helios_desktop.core.sources.registry import SOURCES
 
 FAULTS_PATH: Final = "/api/demo/faults"

@@ -35,8 +35,8 @@ from helios_desktop.core.config.text_file import (
     with_tables,
     write_whole,
 )
-from helios_desktop.core.sources.helios.rest import OPAQUE_TOKEN_LIFE_S
-from helios_desktop.core.sources.helios.subscription import ALL_TOPICS, Topic
+from helios_desktop.core.model.topics import ALL_TOPICS, Topic
+from helios_desktop.core.sources.credentials import OPAQUE_TOKEN_LIFE_S
 
 APPLICATION: Final = "helios-desktop"
 FILE: Final = "profiles.toml"

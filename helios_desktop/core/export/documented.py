@@ -9,8 +9,8 @@ from typing import Annotated, Any, ClassVar, Final, Union
 import msgspec
 from msgspec import Meta, Struct, defstruct, field
 
+from helios_desktop.core.model.json_codec import UNREADABLE
 from helios_desktop.core.model.messages import MAX_MEMBERS, MAX_METRICS, MAX_TEXT, Text, Whole
-from helios_desktop.core.sources.helios.codec import UNREADABLE
 
 _Name = Annotated[str, Meta(min_length=1, max_length=MAX_TEXT)]
 

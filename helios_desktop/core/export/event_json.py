@@ -10,10 +10,11 @@ from typing import Any, Final
 import msgspec
 
 from helios_desktop.core.model.event import Event, summary, timestamp_or_none
+from helios_desktop.core.model.json_codec import UNREADABLE
 from helios_desktop.core.model.messages import CustomMetrics, StateChange
 from helios_desktop.core.model.observation import Kind, Observation, connection_change
 from helios_desktop.core.model.timestamps import format_timestamp
-from helios_desktop.core.sources.helios.codec import UNREADABLE, decode
+from helios_desktop.core.sources.helios.codec import decode
 
 _ENVELOPE: Final = frozenset({"type", "timestamp", "data"})
 """The documented keys of a message."""

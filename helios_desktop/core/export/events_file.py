@@ -30,9 +30,9 @@ from helios_desktop.core.journal.recording import RecordingError
 from helios_desktop.core.model.event import Event, summary
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
 from helios_desktop.core.model.event_types import severity_of
+from helios_desktop.core.model.json_codec import UNREADABLE
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.timestamps import NS, format_timestamp
-from helios_desktop.core.sources.helios.codec import UNREADABLE
 from helios_desktop.core.system.atomic_file import (
     AtomicFile,
     ExportCancelled,

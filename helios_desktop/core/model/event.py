@@ -16,7 +16,7 @@ from helios_desktop.core.model.messages import Body
 from helios_desktop.core.model.observation import Cause, ClockChange, Observation, Phase
 from helios_desktop.core.model.sentences import as_sentence
 from helios_desktop.core.model.timestamps import NS, format_duration_in_days, format_timestamp
-from helios_desktop.core.sources.helios.subscription import Topic
+from helios_desktop.core.model.topics import Topic
 
 
 def timestamp_or_none(at_ns: int | None) -> str | None:

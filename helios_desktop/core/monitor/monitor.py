@@ -51,6 +51,7 @@ from helios_desktop.core.model.observation import (
     tick,
 )
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.clock import shifted
 from helios_desktop.core.monitor.data_comparison import ComparisonResult, compare_data
 from helios_desktop.core.monitor.relay import PROTOCOL, read_relayed
@@ -59,7 +60,6 @@ from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.credentials import RefusedPasswords
 from helios_desktop.core.sources.failures import CallError
 from helios_desktop.core.sources.helios.rest import RestCall
-from helios_desktop.core.sources.helios.subscription import Topic
 from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.sources.source import ComparingSession, Download, SourceSession
 from helios_desktop.core.system.tasks import error_name, keep_running, run_until_first_end

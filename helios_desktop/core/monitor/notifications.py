@@ -32,7 +32,8 @@ from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.model.timestamps import NS, format_timestamp
 from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.check import Outcome
-from helios_desktop.core.sources.failures import TOO_MANY_REQUESTS, Backoff, CallError, detail_of, explain
+from helios_desktop.core.sources.failures import TOO_MANY_REQUESTS, CallError, detail_of, explain
+from helios_desktop.core.sources.retry import Backoff, parse_retry_after
 from helios_desktop.core.system.root import UntrustedError, check_trusted
 from helios_desktop.core.system.tasks import error_name, keep_running
 
@@ -45,6 +46,7 @@ _MAX_TEXT_CHARACTERS: Final = 1_000
 _MAX_OUTPUT_BYTES: Final = 1_000
 _LAST_OUTPUT_S: Final = 1.0
 """How long output is read after a command has exited. A process that it started can keep the pipe open."""
+_WEBHOOK_TIMEOUT_S: Final = 15.0
 _NO_RESOURCES: Final = frozenset({errno.EAGAIN, errno.EMFILE, errno.ENFILE, errno.ENOMEM})
 _REQUEST_TIMEOUT: Final = 408
 _CHAT_ESCAPES: Final = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;", "@": "@\u200b"})
@@ -249,7 +251,6 @@ async def _post(webhook: str, record: Mapping[str, str | None]) -> str:
     # aiohttp takes 0.2 s to import, so it is imported when there is something to send.
     import aiohttp  # noqa: PLC0415 - see above
 
-    from helios_desktop.core.sources.helios import client as gateway  # noqa: PLC0415 - see above
     from helios_desktop.core.sources.http import failure_of_request, proxy_of  # noqa: PLC0415 - see above
 
     try:
@@ -262,7 +263,7 @@ async def _post(webhook: str, record: Mapping[str, str | None]) -> str:
     try:
         proxy = proxy_of(address)
         async with (
-            asyncio.timeout(gateway.REQUEST_TIMEOUT_S),
+            asyncio.timeout(_WEBHOOK_TIMEOUT_S),
             aiohttp.ClientSession(cookie_jar=aiohttp.DummyCookieJar()) as http,
             http.post(
                 url,
@@ -272,7 +273,7 @@ async def _post(webhook: str, record: Mapping[str, str | None]) -> str:
                 allow_redirects=False,
             ) as response,
         ):
-            status, retry_after_s = response.status, gateway.parse_retry_after(response.headers)
+            status, retry_after_s = response.status, parse_retry_after(response.headers)
     except CallError as error:
         failure = error.failure
     except (aiohttp.ClientError, OSError, UnicodeError) as error:

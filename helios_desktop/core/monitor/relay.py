@@ -12,8 +12,8 @@ from msgspec import Struct
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.journal.writer import Checkpoint
+from helios_desktop.core.model.json_codec import UNREADABLE
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.sources.helios.codec import UNREADABLE
 
 PROTOCOL: Final = f"helios-observations-{FOLD_VERSION}"
 """The WebSocket subprotocol. A gateway with another version of the fold sends the messages of one node instead."""

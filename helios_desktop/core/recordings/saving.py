@@ -62,7 +62,7 @@ from helios_desktop.core.journal.recording import (
 from helios_desktop.core.journal.recovery import copy_readable
 from helios_desktop.core.journal.schema import AlteredSchemaError
 from helios_desktop.core.journal.writer import Writer
-from helios_desktop.core.model import event, messages, observation
+from helios_desktop.core.model import event, messages, observation, topics
 from helios_desktop.core.model.event_types import EVENT_TYPES
 from helios_desktop.core.recordings.reprocess import (
     UNCHANGED,
@@ -74,7 +74,7 @@ from helios_desktop.core.recordings.reprocess import (
 )
 from helios_desktop.core.sources.helios import codec, subscription
 
-_PROTOCOL_MODULES: Final = (event, observation, codec, messages, messages, subscription, state)
+_PROTOCOL_MODULES: Final = (event, observation, codec, messages, topics, subscription, state)
 _REWRITE_STEP: Final = 1_000
 _COPY_STEPS: Final = 1_000
 

@@ -5,12 +5,15 @@ import re
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import Final
+from typing import Final, TypeVar
 
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.failures import CallError, Failure
-from helios_desktop.core.sources.helios.rest import LoginAnswer
 
+T = TypeVar("T")
+
+OPAQUE_TOKEN_LIFE_S: Final = 900
+"""Lifetime of a token that does not contain one: the Go gateway always uses 15 minutes."""
 _BEFORE_TOKEN: Final = re.compile(
     r"""[\s"'\ufeff]*((-H\s*["']?)?authorization["']?\s*[:=][\s"']*)?(bearer(\s+|$))?[\s"']*""", re.IGNORECASE
 )
@@ -53,10 +56,10 @@ class RefusedPasswords:
         self,
         credentials: Credentials,
         gateway: str,
-        log_in: Callable[[], Awaitable[LoginAnswer]],
+        log_in: Callable[[], Awaitable[T]],
         *,
         is_renewal: bool,
-    ) -> LoginAnswer:
+    ) -> T:
         """Return the result of `log_in`, which is not called if the password was refused before. Raises `CallError`.
 
         If a renewal is refused, the password was changed, and no gateway gets it again. If a first login is refused,

@@ -1,11 +1,9 @@
-"""Why a connection to a gateway fails: what the user reads about it, whether it is retried, and when. Pure."""
+"""Why a connection to a gateway fails: what the user reads about it. `retry.py` decides whether it is retried."""
 
-import random
 from dataclasses import dataclass
 from typing import Final
 
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.model.timestamps import NS
 
 SERVER: Final = "gateway"
 """What this source connects to. Sentences contain it as `{server}`, so that they also fit other sources."""
@@ -116,24 +114,10 @@ _NEXT_STEPS: Final = {
 }
 """By a part of the detail: more exact than that of the cause."""
 
-FIRST_BACKOFF_S: Final = 1.0
-MAX_BACKOFF_S: Final = 30.0
 TOO_MANY_REQUESTS: Final = 429
 
 TOKEN_REJECTED: Final = frozenset({Cause.BAD_CREDENTIALS, Cause.LOGIN_EXPIRED})
 """A new login may fix these."""
-_NEEDS_USER: Final = frozenset(
-    {
-        Cause.BAD_CREDENTIALS,
-        Cause.NOT_ADMIN,
-        Cause.NOT_FOUND,
-        Cause.PLAIN_TEXT,
-        Cause.LOGIN_EXPIRED,
-        Cause.REVOKED,
-    }
-)
-_NEEDS_USER_AT_FIRST: Final = frozenset({Cause.NOT_HELIOS, Cause.TLS})
-"""At first the address is probably wrong. If it has worked before, the network or the gateway may recover."""
 _MAY_BE_PROXY: Final = frozenset(
     {Cause.NOT_HELIOS, Cause.SERVER_ERROR, Cause.NOT_FOUND, Cause.TIMEOUT, Cause.UNREACHABLE}
 )
@@ -197,48 +181,6 @@ def detail_of(text: str, max_characters: int = MAX_DETAIL_CHARACTERS) -> str:
     """Return the text on one line, printable, and shortened to `max_characters`."""
     line = " ".join("".join(character if character.isprintable() else " " for character in text).split())
     return line if len(line) <= max_characters else line[: max_characters - 1] + "…"
-
-
-class Backoff:
-    """Computes when to retry: exponential backoff with full jitter.
-
-    failures: how many attempts have failed in a row
-    retry_ns: when the next attempt starts
-    """
-
-    def __init__(self, rng: random.Random) -> None:
-        self.failures = 0
-        self.retry_ns = 0
-        self._rng = rng
-
-    def after_failure(self, now_ns: int, retry_after_s: float = 0.0) -> None:
-        """Count a failure and schedule the next attempt, no earlier than `retry_after_s` seconds from now."""
-        self.failures += 1
-        # Full jitter over a window that doubles, but never an immediate retry.
-        window_s = min(MAX_BACKOFF_S, FIRST_BACKOFF_S * 2.0 ** min(self.failures, 16))
-        self._wait(now_ns + int(retry_after_s * NS), FIRST_BACKOFF_S, window_s)
-
-    def after_rate_limit(self, now_ns: int) -> None:
-        """Count a failure that this client caused by sending too much, and wait long."""
-        self.failures += 1
-        self._wait(now_ns, MAX_BACKOFF_S / 2, MAX_BACKOFF_S)
-
-    def after_suspension(self, now_ns: int) -> None:
-        """Retry soon: this machine was suspended, which says nothing about the gateway."""
-        self._wait(now_ns, FIRST_BACKOFF_S, 2 * FIRST_BACKOFF_S)
-
-    def _wait(self, from_ns: int, min_s: float, max_s: float) -> None:
-        self.retry_ns = from_ns + int(self._rng.uniform(min_s, max_s) * NS)
-
-
-def needs_user(cause: Cause, *, has_worked: bool) -> bool:
-    """Return whether a retry is useless until the user has changed something."""
-    return cause in _NEEDS_USER or (cause in _NEEDS_USER_AT_FIRST and not has_worked)
-
-
-def is_rejection(cause: Cause) -> bool:
-    """Return whether the server answered a login or refresh without a token. Another way to log in may work."""
-    return cause in {*_NEEDS_USER, Cause.NOT_HELIOS, Cause.SERVER_ERROR, Cause.TOO_MANY_LOGINS}
 
 
 def may_be_proxy(cause: Cause) -> bool:

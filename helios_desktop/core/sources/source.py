@@ -10,8 +10,8 @@ from pathlib import Path
 from typing import Protocol, runtime_checkable
 
 from helios_desktop.core.model.messages import PolledBody
+from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.helios.rest import RestCall
-from helios_desktop.core.sources.helios.subscription import Topic
 
 Download = Callable[[int, int, Path], Awaitable[bool]]
 """`SourceSession.download_recording`"""

@@ -15,8 +15,8 @@ from helios_desktop.core.model.event_filter import EventFilter, Finder
 from helios_desktop.core.model.event_types import EVENT_TYPES, Severity
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.model.timestamps import format_timestamp, parse_timestamp
+from helios_desktop.core.model.topics import Topic, types_of
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.sources.helios.subscription import Topic, types_of
 from helios_desktop.qt.style.icons import line_icon
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import FlatButton

@@ -3,7 +3,7 @@
 from helios_desktop.core.cluster.state import ClusterState, ObserverState, Role
 from helios_desktop.core.model.observation import STATUS_PERIOD_S, Cause, Phase
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.helios.subscription import Topic
+from helios_desktop.core.model.topics import Topic
 from helios_desktop.qt.wording.connection_text import (
     badness,
     cause_of,

@@ -9,7 +9,7 @@ from typing import Any, Final, Literal, Protocol
 
 from aiohttp import StreamReader, hdrs, web
 
-from helios_desktop.core.sources.helios.codec import encode
+from helios_desktop.core.model.json_codec import encode
 from helios_gateway.logs import REQUEST_LOG, AccessLog
 from helios_gateway.metrics import AbuseReason, Metrics, RejectionReason
 

@@ -6,6 +6,7 @@ from typing import Any, Final, get_args
 
 from aiohttp import hdrs, web
 
+from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.helios.codec import (
     ErrorMessage,
     GuideMessage,
@@ -17,7 +18,6 @@ from helios_desktop.core.sources.helios.codec import (
     UptimeMessage,
 )
 from helios_desktop.core.sources.helios.rest import SOCKET_PATH
-from helios_desktop.core.sources.helios.subscription import Topic
 from helios_gateway.admission import http_protocol
 from helios_gateway.http.openapi import ASYNCAPI_PATH, OPENAPI_PATH, Schema, components_of, openapi_document, reference
 from helios_gateway.sockets.frames import (

@@ -13,8 +13,8 @@ from typing import Any, Final, TypeVar
 import msgspec
 from aiohttp import hdrs, web
 
+from helios_desktop.core.model.json_codec import UNREADABLE, decode_as
 from helios_desktop.core.model.messages import Malformed
-from helios_desktop.core.sources.helios.codec import UNREADABLE, decode_as
 from helios_desktop.core.sources.helios.rest import (
     LOGIN_PATHS,
     MAX_RECORDING_NS,

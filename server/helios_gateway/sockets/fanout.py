@@ -18,7 +18,7 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import Any, Final, NamedTuple, Protocol
 
-from helios_desktop.core.sources.helios.subscription import ALL_TOPICS, Topic
+from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_gateway.admission.limits import Limits
 from helios_gateway.metrics import Metrics
 from helios_gateway.sockets.frames import EncodedMessage, Envelopes, close_frame, compressed_frame, text_frame

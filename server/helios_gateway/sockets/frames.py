@@ -11,9 +11,9 @@ from typing import Any, Final, NamedTuple
 
 from aiohttp import hdrs, web
 
+from helios_desktop.core.model.json_codec import encode
 from helios_desktop.core.model.timestamps import format_timestamp
-from helios_desktop.core.sources.helios.codec import encode
-from helios_desktop.core.sources.helios.subscription import Topic, topic_of
+from helios_desktop.core.model.topics import Topic, topic_of
 
 GOING_AWAY: Final = 1001
 PROTOCOL_ERROR: Final = 1002

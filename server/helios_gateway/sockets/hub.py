@@ -8,7 +8,7 @@ from functools import partial
 from typing import Final
 
 from helios_desktop.core.model.messages import Metric, PeerChange, ServerError, Snapshot, StateChange
-from helios_desktop.core.sources.helios.subscription import Topic
+from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.system.tasks import keep_running
 from helios_gateway.accounts.auth import AuthService, SessionState
 from helios_gateway.admission.limits import Limits

@@ -7,13 +7,13 @@ from typing import Final, cast
 
 from aiohttp import HttpVersion11, hdrs, web
 
+from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.helios.rest import SOCKET_PATH
 from helios_desktop.core.sources.helios.subscription import (
     Ignored,
     Ping,
     Refused,
     Subscribe,
-    Topic,
     Unsubscribe,
     decode_request,
 )

@@ -5,7 +5,8 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import Condition, Incident, IncidentCause
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.observation import Cause, Kind, Phase
-from helios_desktop.core.sources.helios.subscription import Topic, subscribe_frame
+from helios_desktop.core.model.topics import Topic
+from helios_desktop.core.sources.helios.subscription import subscribe_frame
 from tests.core.cluster.scene import NS, STOPPED, THREE, Scene, three_live
 
 

@@ -10,8 +10,9 @@ from hypothesis import strategies as st
 from helios_desktop.core.cluster.checkpoint import restore, store
 from helios_desktop.core.model.event import ConflictKind, Disagreement, Event, Gap, summary
 from helios_desktop.core.model.observation import Cause, Kind, Phase
+from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.core.sources.helios.rest import RestCall
-from helios_desktop.core.sources.helios.subscription import ALL_TOPICS, PING_FRAME, Topic, subscribe_frame
+from helios_desktop.core.sources.helios.subscription import PING_FRAME, subscribe_frame
 from tests.core.cluster.scene import THREE, Scene, real_data
 
 METRICS = ("custom_metrics", {"load": {"type": "gauge", "value": 1.0, "help": ""}})

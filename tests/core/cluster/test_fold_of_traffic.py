@@ -12,14 +12,9 @@ from helios_desktop.core.model.event import ConnectionEvent, Gap, NodeReach
 from helios_desktop.core.model.messages import Malformed, Unknown
 from helios_desktop.core.model.observation import Cause, ConnectionChange, Kind, Phase, connection_observation
 from helios_desktop.core.model.timestamps import format_timestamp
+from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.core.sources.helios.rest import RestCall
-from helios_desktop.core.sources.helios.subscription import (
-    ALL_TOPICS,
-    PING_FRAME,
-    UNSUBSCRIBE_FRAME,
-    Topic,
-    subscribe_frame,
-)
+from helios_desktop.core.sources.helios.subscription import PING_FRAME, UNSUBSCRIBE_FRAME, subscribe_frame
 from tests.core.cluster.scene import NS, THREE, Scene, real_data, three_live, types
 
 

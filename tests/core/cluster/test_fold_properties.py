@@ -25,7 +25,8 @@ from helios_desktop.core.model.observation import (
     connection_observation,
     tick,
 )
-from helios_desktop.core.sources.helios.subscription import Topic, subscribe_frame
+from helios_desktop.core.model.topics import Topic
+from helios_desktop.core.sources.helios.subscription import subscribe_frame
 from tests.core.cluster.scene import NS
 from tests.examples import examples
 

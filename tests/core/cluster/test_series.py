@@ -18,8 +18,9 @@ from helios_desktop.core.cluster.series import (
 )
 from helios_desktop.core.model.observation import Cause, Kind, Phase
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.core.sources.helios.rest import RestCall
-from helios_desktop.core.sources.helios.subscription import ALL_TOPICS, Topic, subscribe_frame
+from helios_desktop.core.sources.helios.subscription import subscribe_frame
 from tests.core.cluster.scene import START_S, STOPPED, Scene, latency, peer, three_live
 
 RATE = SeriesKey("commit_rate", "", "value")

@@ -6,8 +6,9 @@ from helios_desktop.core.cluster.apply_message import MAX_REMEMBERED_PUSHES
 from helios_desktop.core.cluster.state import MAX_MESSAGE_TYPES, MessageCounters, Role
 from helios_desktop.core.model.event import MonitorSuspended
 from helios_desktop.core.model.observation import Cause, Kind, Phase
+from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.helios.rest import RestCall
-from helios_desktop.core.sources.helios.subscription import Topic, subscribe_frame
+from helios_desktop.core.sources.helios.subscription import subscribe_frame
 from tests.core.cluster.scene import NS, THREE, Scene, real_data, three_live, types
 
 STAMP = "2026-11-23T08:00:{:02d}.{:09d}Z"

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from msgspec.structs import replace
 
 from helios_desktop.core.config.saved_clusters import Profile, ProfileError, Profiles, read_profiles, table_of
-from helios_desktop.core.sources.helios.subscription import ALL_TOPICS, Topic
+from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 
 BY_HAND = """\
 # The ones on call need these.

@@ -30,7 +30,7 @@ from helios_desktop.core.model.observation import (
     connection_observation,
     tick,
 )
-from helios_desktop.core.sources.helios.subscription import Topic
+from helios_desktop.core.model.topics import Topic
 
 EventsOf = Callable[..., list[Event]]
 

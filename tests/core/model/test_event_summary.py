@@ -20,8 +20,8 @@ from helios_desktop.core.model.event import (
 )
 from helios_desktop.core.model.event_types import EVENT_TYPES
 from helios_desktop.core.model.observation import Cause, Phase, tick
+from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.helios.codec import decode
-from helios_desktop.core.sources.helios.subscription import Topic
 from tests.core.cluster.scene import NS
 
 

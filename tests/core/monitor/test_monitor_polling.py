@@ -4,10 +4,11 @@ import pytest
 
 from helios_desktop.core.cluster.connection_stats import silence
 from helios_desktop.core.model.observation import Cause, Kind, Phase
+from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.core.monitor.monitor import NO_CALLS, calls_to_poll
 from helios_desktop.core.sources.failures import explain
 from helios_desktop.core.sources.helios.rest import RestCall
-from helios_desktop.core.sources.helios.subscription import ALL_TOPICS, Topic, subscribe_frame
+from helios_desktop.core.sources.helios.subscription import subscribe_frame
 from tests.core.cluster.scene import Scene, real_data
 
 GATEWAY = "gw:8443"

@@ -12,12 +12,12 @@ from jsonschema import Draft7Validator
 from openapi_spec_validator import OpenAPIV31SpecValidator
 
 from helios_desktop.core.model.messages import SERVER_MESSAGE_TYPES
+from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.helios.subscription import (
     PING_FRAME,
     UNSUBSCRIBE_FRAME,
     Ping,
     Subscribe,
-    Topic,
     Unsubscribe,
     decode_request,
     subscribe_frame,

@@ -15,7 +15,8 @@ from hypothesis import strategies as st
 from jsonschema import Draft7Validator, Draft202012Validator
 
 from helios_desktop.core.model.messages import SERVER_MESSAGE_TYPES
-from helios_desktop.core.sources.helios.subscription import PING_FRAME, UNSUBSCRIBE_FRAME, Topic, subscribe_frame
+from helios_desktop.core.model.topics import Topic
+from helios_desktop.core.sources.helios.subscription import PING_FRAME, UNSUBSCRIBE_FRAME, subscribe_frame
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
 from helios_gateway.admission.limits import Limits
 from helios_gateway.demo.simulated import SimulatedCluster

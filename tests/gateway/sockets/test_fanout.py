@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from helios_desktop.core.model.messages import PeerChange
-from helios_desktop.core.sources.helios.subscription import ALL_TOPICS, Topic, topic_of
+from helios_desktop.core.model.topics import ALL_TOPICS, Topic, topic_of
 from helios_gateway.sockets.fanout import Client
 from tests.gateway.crowd import BOUND, FakeClients, FakeTransport
 

@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from helios_desktop.core.sources.helios.subscription import Topic
+from helios_desktop.core.model.topics import Topic
 from helios_gateway.sockets.fanout import MESSAGE_OVERHEAD_BYTES, ReplayBuffer, ResumePoint, parse_since
 from helios_gateway.sockets.frames import EncodedMessage
 

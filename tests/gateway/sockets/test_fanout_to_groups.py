@@ -6,7 +6,7 @@ import zlib
 import pytest
 
 from helios_desktop.core.model.messages import PeerChange, StateChange
-from helios_desktop.core.sources.helios.subscription import Topic
+from helios_desktop.core.model.topics import Topic
 from helios_gateway.admission.limits import Limits
 from tests.gateway.crowd import BOUND, FakeClients, messages_in
 

@@ -17,8 +17,8 @@ from helios_desktop.core.cluster.health import Health, assess
 from helios_desktop.core.cluster.series import SeriesBook
 from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan
 from helios_desktop.core.model.observation import Phase
+from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.recordings.replay import open_replay
-from helios_desktop.core.sources.helios.subscription import Topic
 from helios_desktop.qt.graphs.actions import GraphActions, ThresholdDialog, ValuesDialog
 from helios_desktop.qt.graphs.graph import GraphRow, Reading
 from helios_desktop.qt.graphs.history import History, Outage, Period

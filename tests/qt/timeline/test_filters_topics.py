@@ -4,7 +4,7 @@ import pytest
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.sources.helios.subscription import Topic
+from helios_desktop.core.model.topics import Topic
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.filters import TopicSwitches
 from helios_desktop.qt.view import ViewContext

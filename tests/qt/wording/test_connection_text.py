@@ -5,7 +5,7 @@ import pytest
 from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.cluster.state import STALE_AFTER_S
 from helios_desktop.core.model.observation import Cause, Phase
-from helios_desktop.core.sources.helios.subscription import Topic
+from helios_desktop.core.model.topics import Topic
 from helios_desktop.qt.wording.connection_text import needs_sign_in, standing, watched
 from tests.qt.scene import NS, Story
 

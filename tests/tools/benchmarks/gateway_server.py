@@ -13,8 +13,8 @@ from contextlib import suppress
 import uvloop
 from aiohttp import web
 
+from helios_desktop.core.model.json_codec import encode
 from helios_desktop.core.model.messages import PeerChange
-from helios_desktop.core.sources.helios.codec import encode
 from helios_gateway.accounts.accounts import Account, AccountRole, FixedAccounts
 from helios_gateway.accounts.auth import AuthService
 from helios_gateway.admission.access import AccessPolicy, AccessRules

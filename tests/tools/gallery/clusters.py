@@ -7,7 +7,8 @@ from typing import Any, Final
 from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.model.messages import PeerChange, Snapshot, StateChange, Status
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase
-from helios_desktop.core.sources.helios.subscription import ALL_TOPICS, PING_FRAME
+from helios_desktop.core.model.topics import ALL_TOPICS
+from helios_desktop.core.sources.helios.subscription import PING_FRAME
 from helios_gateway.backend import NodeEvent, NodeStarted, NodeStopped, Notice
 from helios_gateway.demo.simulated import SimulatedCluster
 from helios_gateway.demo.simulation.faults import AdvanceTime, Fault, Start, Stop

@@ -8,7 +8,9 @@ from typing import Final
 from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase, connection_observation, tick
+from helios_desktop.core.model.topics import ALL_TOPICS
 from helios_desktop.core.monitor.monitor import calls_to_poll
+from helios_desktop.core.sources.credentials import OPAQUE_TOKEN_LIFE_S
 from helios_desktop.core.sources.failures import Failure
 from helios_desktop.core.sources.helios.client import READ_TIMEOUT_S, REQUEST_TIMEOUT_S
 from helios_desktop.core.sources.helios.connection import Connection
@@ -34,8 +36,8 @@ from helios_desktop.core.sources.helios.connection_io import (
     Wake,
     parse_resume_cursor,
 )
-from helios_desktop.core.sources.helios.rest import OPAQUE_TOKEN_LIFE_S, LoginAnswer
-from helios_desktop.core.sources.helios.subscription import ALL_TOPICS, PING_FRAME
+from helios_desktop.core.sources.helios.rest import LoginAnswer
+from helios_desktop.core.sources.helios.subscription import PING_FRAME
 from helios_gateway.demo.simulation.network import EventQueue
 from tests.tools.truth.gateway import Gateway, Handler, Socket, wall_ns
 from tests.tools.truth.incidents import FoundIncidents

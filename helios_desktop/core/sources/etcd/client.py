@@ -14,12 +14,12 @@ from typing import Annotated, Final
 
 import msgspec
 
+from helios_desktop.core.model.json_codec import UNREADABLE
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.etcd.reader import DATA_HASH, MEMBER_LIST, METRICS, STATUS
 from helios_desktop.core.sources.failures import CallError, Failure
-from helios_desktop.core.sources.helios.codec import UNREADABLE
 from helios_desktop.core.sources.http import HttpClient, proxy_of, read_body
 from helios_desktop.core.sources.redaction import Redactor
 

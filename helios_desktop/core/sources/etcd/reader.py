@@ -13,6 +13,7 @@ import msgspec
 from msgspec import Meta, Struct
 from msgspec.structs import replace
 
+from helios_desktop.core.model.json_codec import UNREADABLE
 from helios_desktop.core.model.messages import (
     LARGEST_WHOLE,
     LAST_TIME_S,
@@ -30,7 +31,6 @@ from helios_desktop.core.model.messages import (
     Whole,
 )
 from helios_desktop.core.sources.etcd.metrics import read_metrics, silent_members, storage_of
-from helios_desktop.core.sources.helios.codec import UNREADABLE
 from helios_desktop.core.sources.source import Reader
 
 STATUS: Final = "POST /v3/maintenance/status"

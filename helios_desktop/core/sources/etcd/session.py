@@ -22,6 +22,7 @@ from helios_desktop.core.model.observation import (
     connection_observation,
 )
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.address import Address, AddressError, parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.etcd.client import STATUS_TIMEOUT_S, EtcdClient, Request
@@ -37,9 +38,9 @@ from helios_desktop.core.sources.etcd.reader import (
     parse,
     split_url,
 )
-from helios_desktop.core.sources.failures import CallError, Failure, needs_user
+from helios_desktop.core.sources.failures import CallError, Failure
 from helios_desktop.core.sources.helios.rest import RestCall
-from helios_desktop.core.sources.helios.subscription import Topic
+from helios_desktop.core.sources.retry import needs_user
 
 PERIOD_NS: Final = NS
 METRICS_PERIOD_NS: Final = 10 * NS

@@ -2,11 +2,9 @@
 
 import asyncio
 import ssl
-import time
-from collections.abc import AsyncGenerator, Mapping, Sequence
+from collections.abc import AsyncGenerator, Sequence
 from contextlib import aclosing
 from dataclasses import dataclass, replace
-from email.utils import mktime_tz, parsedate_tz
 from http import HTTPStatus
 from pathlib import Path
 from typing import Final
@@ -14,12 +12,12 @@ from typing import Final
 import aiohttp
 from aiohttp import hdrs
 
+from helios_desktop.core.model.json_codec import decode_as, encode
 from helios_desktop.core.model.messages import Malformed
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.failures import TOO_MANY_REQUESTS, CallError, Failure, detail_of
-from helios_desktop.core.sources.helios.codec import decode_as, encode
 from helios_desktop.core.sources.helios.rest import (
     RAFT_NOT_ENABLED,
     RECORDING_PATH,
@@ -30,6 +28,7 @@ from helios_desktop.core.sources.helios.rest import (
     RestCall,
 )
 from helios_desktop.core.sources.http import HttpClient, read_body
+from helios_desktop.core.sources.retry import parse_retry_after
 
 REQUEST_TIMEOUT_S: Final = 15.0
 """For a whole request, including the connection; for a WebSocket, until it is open."""
@@ -46,7 +45,6 @@ TOO_BIG: Final = f"more than {MAX_MESSAGE_BYTES // 1024 // 1024} MiB"
 _MAX_BODY_BYTES: Final = 64 * 1024
 """For logins and errors."""
 _CHUNK_BYTES: Final = 256 * 1024
-_MAX_RETRY_AFTER_S: Final = 86_400.0
 _LOGIN_REJECTED: Final = frozenset({401, 403, 423})
 """Some gateways respond with 403 or 423 if the account is locked."""
 _CAUSES_BY_STATUS: Final = {
@@ -255,21 +253,6 @@ class GatewayClient:
 
 def _authorization(token: str) -> dict[str, str] | None:
     return {"Authorization": f"Bearer {token}"} if token else None
-
-
-def parse_retry_after(headers: Mapping[str, str]) -> float:
-    """Return how many seconds `Retry-After` asks to wait, 0 if it is missing or invalid (RFC 9110 §10.2.3)."""
-    text = headers.get(hdrs.RETRY_AFTER, "").strip()
-    if text.isascii() and text.isdecimal():
-        wait_s = float(text)
-    else:
-        until, now = parsedate_tz(text), parsedate_tz(headers.get(hdrs.DATE, ""))
-        try:
-            # Use the server's clock if it sends the time, since this machine's may differ.
-            wait_s = 0.0 if until is None else mktime_tz(until) - (time.time() if now is None else mktime_tz(now))
-        except (ValueError, OverflowError):
-            wait_s = 0.0
-    return min(max(0.0, wait_s), _MAX_RETRY_AFTER_S)
 
 
 def failure_of_status(status: int, body: str) -> Failure:

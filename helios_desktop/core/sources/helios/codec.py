@@ -1,4 +1,4 @@
-"""Decodes text frames into messages, and encodes messages.
+"""Decodes text frames and REST responses.
 
 A message in the documented form is decoded strictly, in one pass. Every other one is decoded part by part
 (`dialects.py`). Nothing here raises an exception for bad input: such a message has the body `Malformed` or `Unknown`.
@@ -14,12 +14,13 @@ unread:          paths of the parts that had a wrong type or were too large, and
 
 import math
 from collections.abc import Callable
-from typing import Annotated, Any, ClassVar, Final, TypeVar
+from typing import Annotated, Any, ClassVar, Final
 
 import msgspec
 from msgspec import Meta, Struct, field
 from msgspec.structs import replace
 
+from helios_desktop.core.model.json_codec import UNREADABLE, as_text, malformed
 from helios_desktop.core.model.messages import (
     MAX_METRICS,
     MAX_TEXT,
@@ -160,12 +161,6 @@ class OtherMessage(Struct, frozen=True, gc=False):
 Message = GuideMessage | OtherMessage
 
 
-UNREADABLE: Final = (msgspec.MsgspecError, RecursionError, UnicodeError)
-"""Everything that msgspec raises for bad input. 100 000 nested brackets are a RecursionError."""
-
-T = TypeVar("T")
-
-
 def _finite(text: str) -> float | None:
     """Return None for a number that is too large for a float, so that the rest of the message can be decoded."""
     number = float(text)
@@ -248,21 +243,23 @@ def _decode_other(frame: str | bytes) -> OtherMessage:
     try:
         message = _json(frame)
     except UNREADABLE as error:
-        return OtherMessage("", "", Malformed(_reason(error), _text(frame)))
+        return OtherMessage("", "", malformed(frame, error))
     message_type = message.get("type") if isinstance(message, dict) else None
     if not isinstance(message_type, str) or len(message_type) > MAX_TEXT:
-        return OtherMessage("", "", Malformed("a message must be an object with a short text as `type`", _text(frame)))
+        return OtherMessage(
+            "", "", Malformed("a message must be an object with a short text as `type`", as_text(frame))
+        )
     decoder = PartialDecoder()
     envelope = decoder.read(message, _ENVELOPE, "message")
     read = _BODIES.get(message_type)
     body: Body
     if read is None:
-        body = Unknown(_text(frame))
+        body = Unknown(as_text(frame))
     else:
         try:
             body = read(message.get("data"), decoder)
         except UnreadableError as error:
-            body = Malformed(str(error), _text(frame))
+            body = Malformed(str(error), as_text(frame))
     return OtherMessage(
         message_type,
         envelope.timestamp,
@@ -284,28 +281,4 @@ def decode_body(message_type: str, raw: bytes | str, decoder: PartialDecoder | N
     try:
         return _REST_BODIES[message_type](_json(raw), decoder or PartialDecoder())
     except (*UNREADABLE, UnreadableError) as error:
-        return Malformed(_reason(error), _text(raw))
-
-
-def decode_as(kind: type[T], raw: str | bytes) -> T | Malformed:
-    """Decode a response of a known type, such as that to a login. Return `Malformed` if it does not match."""
-    try:
-        return msgspec.json.decode(raw, type=kind)
-    except UNREADABLE as error:
-        return Malformed(_reason(error), _text(raw))
-
-
-_encoder = msgspec.json.Encoder()
-
-
-def encode(value: Any) -> bytes:
-    """Return any type of the protocol as JSON on one line."""
-    return _encoder.encode(value)
-
-
-def _text(frame: str | bytes) -> str:
-    return frame if isinstance(frame, str) else frame.decode("utf-8", "replace")
-
-
-def _reason(error: BaseException) -> str:
-    return "nested too deeply" if isinstance(error, RecursionError) else str(error)
+        return malformed(raw, error)

@@ -11,7 +11,7 @@ from typing import Final
 import msgspec
 from msgspec import Struct
 
-from helios_desktop.core.sources.helios.codec import UNREADABLE
+from helios_desktop.core.model.json_codec import UNREADABLE
 
 LOGIN_PATHS: Final = ("/api/v1/auth/login", "/api/auth/login")
 """The Go gateway's path comes first. It returns 404 for the documented one."""
@@ -23,8 +23,6 @@ since the epoch.
 """
 MAX_RECORDING_NS: Final = 3600 * 1_000_000_000
 """The longest part that a gateway sends at once."""
-OPAQUE_TOKEN_LIFE_S: Final = 900
-"""Lifetime of a token that does not contain one: the Go gateway always uses 15 minutes."""
 
 
 class LoginRequest(Struct, frozen=True, gc=False):

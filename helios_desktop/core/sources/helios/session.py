@@ -23,6 +23,7 @@ from helios_desktop.core.model.observation import (
     connection_observation,
 )
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.credentials import Credentials, RefusedPasswords
 from helios_desktop.core.sources.failures import CallError, Failure, detail_of
@@ -55,7 +56,6 @@ from helios_desktop.core.sources.helios.connection_io import (
     parse_resume_cursor,
 )
 from helios_desktop.core.sources.helios.rest import RestCall
-from helios_desktop.core.sources.helios.subscription import Topic
 from helios_desktop.core.sources.helios.timers import MIN_SOCKET_AGE_S
 
 _log = logging.getLogger(__name__)

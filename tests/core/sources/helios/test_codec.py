@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from helios_desktop.core.model.json_codec import decode_as, encode
 from helios_desktop.core.model.messages import (
     SERVER_MESSAGE_TYPES,
     Body,
@@ -24,7 +25,7 @@ from helios_desktop.core.model.messages import (
     Uptime,
     UptimeHistory,
 )
-from helios_desktop.core.sources.helios.codec import decode, decode_as, decode_body, encode
+from helios_desktop.core.sources.helios.codec import decode, decode_body
 from tests.core.sources.helios.captured import captured_frames
 
 GUIDE: list[tuple[str, dict[str, Any], Body]] = [

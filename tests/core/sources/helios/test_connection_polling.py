@@ -8,6 +8,7 @@ import pytest
 
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.topics import ALL_TOPICS
 from helios_desktop.core.sources.failures import Failure
 from helios_desktop.core.sources.helios.connection import MAX_FAILED_POLLS, SOCKET_RETRY_S
 from helios_desktop.core.sources.helios.connection_io import (
@@ -30,7 +31,7 @@ from helios_desktop.core.sources.helios.connection_io import (
     Wake,
 )
 from helios_desktop.core.sources.helios.rest import LOGIN_PATHS, LoginAnswer, RestCall
-from helios_desktop.core.sources.helios.subscription import ALL_TOPICS, PING_FRAME, subscribe_frame
+from helios_desktop.core.sources.helios.subscription import PING_FRAME, subscribe_frame
 from helios_desktop.core.sources.helios.timers import (
     FIRST_LIMIT_PAUSE_S,
     MIN_INTERVAL_S,

@@ -7,20 +7,17 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from helios_desktop.core.model.messages import SERVER_MESSAGE_TYPES
+from helios_desktop.core.model.topics import ALL_TOPICS, Topic, topic_of, types_of
 from helios_desktop.core.sources.helios.subscription import (
-    ALL_TOPICS,
     PING_FRAME,
     UNSUBSCRIBE_FRAME,
     Ignored,
     Ping,
     Refused,
     Subscribe,
-    Topic,
     Unsubscribe,
     decode_request,
     subscribe_frame,
-    topic_of,
-    types_of,
 )
 
 
