@@ -1,17 +1,13 @@
 """The interface that the application provides to its windows."""
 
 from pathlib import Path
-from typing import TYPE_CHECKING, Protocol
+from typing import Protocol
 
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
 from helios_desktop.core.config.saved_clusters import Profile, Profiles
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.monitor.fleet import OpenCluster
-from helios_desktop.core.system.crash_log import CrashLog
 from helios_desktop.qt.live_settings import LiveSettings
-
-if TYPE_CHECKING:
-    from helios_desktop.cli.diagnostics import Machine
 
 
 class AppInterface(Protocol):
@@ -32,13 +28,6 @@ class AppInterface(Protocol):
     @property
     def settings(self) -> LiveSettings:
         """The user's settings."""
-
-    @property
-    def faults(self) -> CrashLog:
-        """The crashes of the program itself."""
-
-    def machine(self) -> "Machine":
-        """Return the data that a bug report contains."""
 
     def journal_of(self, profile: Profile) -> Path:
         """Return the path of the journal of a saved cluster. The file may not exist yet."""

@@ -7,7 +7,6 @@ from collections.abc import Callable, Container, Mapping
 from pathlib import Path
 from typing import Any
 
-from helios_desktop.cli.diagnostics import Machine, WindowFacts, versions
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
 from helios_desktop.core.config.saved_clusters import Profile, Profiles
 from helios_desktop.core.config.secrets import Secrets
@@ -29,7 +28,6 @@ from helios_desktop.core.sources.address import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.helios.rest import RestCall
 from helios_desktop.core.sources.helios.subscription import subscribe_frame
-from helios_desktop.core.system.crash_log import CrashLog
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK
@@ -157,7 +155,7 @@ class FakeHost:
         self.profiles = Profiles(folder)
         self.secrets = Secrets(lambda: None)
         self.settings = LiveSettings(SettingsFile(folder))
-        self.faults = CrashLog(folder / "faults")
+        self._journals = folder / "journals"
         self.demo: DemoAccess | None = None
         self.demos = 0
         self.targets: list[ClusterConfig] = []
@@ -168,22 +166,9 @@ class FakeHost:
         self.waiting: tuple[Profile, ...] = ()
         self.asked: list[tuple[str, OpenCluster | Profile | None]] = []
 
-    def machine(self) -> Machine:
-        """Give one on which all is well, without Qt being asked."""
-        windows = WindowFacts(qt="6", platform="offscreen", has_display=True, draws=True)
-        return Machine(
-            versions,
-            lambda: windows,
-            self.secrets,
-            self.settings.file,
-            self.profiles,
-            self.faults.folder.parent / "journals",
-            self.faults,
-        )
-
     def journal_of(self, profile: Profile) -> Path:
         """Return a file of the test."""
-        return self.faults.folder.parent / "journals" / f"{profile.id}.journal"
+        return self._journals / f"{profile.id}.journal"
 
     async def start_demo(self) -> str | None:
         """Count it."""

@@ -99,7 +99,6 @@ async def _main(
             journals=journals,
             scratch=Path(folder),
             limits=lambda: _limits(settings),
-            faults=None if is_offscreen else faults,
         )
         reopening = Reopening(program, LastOpenFile(journals.parent / LAST_OPEN))
         windows = Windows(app, program, reopening, layout, settings, theme)

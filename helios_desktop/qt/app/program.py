@@ -20,7 +20,6 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.recorded import watch
 from helios_desktop.core.recordings.opening import Opener
 from helios_desktop.core.recordings.replay import Replay
-from helios_desktop.core.system.crash_log import CrashLog
 
 
 class Program:
@@ -29,7 +28,6 @@ class Program:
     demo_options: for the demo cluster, the next time it is started
     scratch: a temporary folder, which the caller removes
     limits:  the retention settings; called by the threads that write journals
-    faults:  the crash reports; if not given, there are none
     """
 
     def __init__(
@@ -42,7 +40,6 @@ class Program:
         journals: Path,
         scratch: Path,
         limits: Callable[[], RetentionLimits] = RetentionLimits,
-        faults: CrashLog | None = None,
     ) -> None:
         self.profiles = profiles
         self.secrets = secrets
@@ -51,7 +48,6 @@ class Program:
         self.demo_options = demo_options
         self.journals = journals
         self.scratch = scratch
-        self.faults = faults or CrashLog(scratch / "faults")
         self._limits = limits
         self._opener = Opener(scratch)
 

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from itertools import count
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from PySide6.QtCore import QSettings
 from PySide6.QtWidgets import QApplication
@@ -15,7 +15,6 @@ from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.journal.recording import RecordingError
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.monitor.recorded import saved_journal
-from helios_desktop.core.system.crash_log import CrashLog
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.session_restore import Reopening
@@ -23,9 +22,6 @@ from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.window.appearance import Appearance
 from helios_desktop.qt.window.main_window import MainWindow
-
-if TYPE_CHECKING:
-    from helios_desktop.cli.diagnostics import Machine
 
 _GEOMETRY_KEY: Final = "geometry"
 """Position and size of the first window. Another window with the same ones would cover it."""
@@ -76,18 +72,6 @@ class WindowHost:
     def secrets(self) -> Secrets:
         """The saved passwords and tokens."""
         return self._program.secrets
-
-    @property
-    def faults(self) -> CrashLog:
-        """The crash reports."""
-        return self._program.faults
-
-    def machine(self) -> "Machine":
-        """Return what a bug report describes."""
-        from helios_desktop.cli.targets import this_machine  # noqa: PLC0415 - loads much that no start needs
-
-        program = self._program
-        return this_machine(program.secrets, self.settings.file, program.profiles, program.journals, program.faults)
 
     def journal_of(self, profile: Profile) -> Path:
         """Return where a saved cluster is recorded."""

@@ -57,7 +57,6 @@ from helios_desktop.qt.window.actions import window_actions
 from helios_desktop.qt.window.all_clusters import AllClusters
 from helios_desktop.qt.window.appearance import Appearance
 from helios_desktop.qt.window.compact_strip import CompactStrip
-from helios_desktop.qt.window.crash_reports import CrashReportController
 from helios_desktop.qt.window.layout import MINIMUM, restore_geometry, save_geometry, tab_stops, window_title
 from helios_desktop.qt.window.panels import Panels
 from helios_desktop.qt.window.start_page import StartPage
@@ -122,7 +121,6 @@ class MainWindow(QMainWindow):
         self.managing = SettingsController(
             host, self, self._tasks, worn, self._connecting, self._list_profiles, self.say
         )
-        self.reporting = CrashReportController(host, self, self._tasks, worn)
         self._reaching = ConnectionActions(self._connecting, self.pacer.refresh)
         self.recorded = HistoryController(
             host,
@@ -156,7 +154,6 @@ class MainWindow(QMainWindow):
         self._apply_time_style(self._looks.times)
         host.settings.expect(("shortcuts",), tuple(action.id for action in self.commands))
         self._follow_settings()
-        self.reporting.show_new()
         self.show_monitor(None)
 
     # What the program calls
@@ -411,7 +408,7 @@ class MainWindow(QMainWindow):
     def parts(self) -> tuple[QWidget, ...]:
         """Everything in the window, in reading order."""
         panels = self.panels
-        above = (self.rail, panels.header, panels.banner, self.reporting.notice, self.welcome, self.all_clusters)
+        above = (self.rail, panels.header, panels.banner, self.welcome, self.all_clusters)
         return (*above, *panels.in_order)
 
     def dragEnterEvent(self, event: QDragEnterEvent) -> None:
@@ -439,7 +436,7 @@ class MainWindow(QMainWindow):
     def _apply_theme(self, theme: Theme) -> None:
         apply_style_sheet(self, theme)
         self.view.set_look(theme, self.view.times)
-        for part in (self.managing, self.reporting, self.strip, self.commanding):
+        for part in (self.managing, self.strip, self.commanding):
             part.set_theme(theme)
         self.pacer.refresh()
 
@@ -487,7 +484,7 @@ class MainWindow(QMainWindow):
             layout.setSpacing(0)
         row.addWidget(self.rail)
         row.addLayout(column, 1)
-        for above in (self.panels.header, self.panels.banner, self.reporting.notice):
+        for above in (self.panels.header, self.panels.banner):
             column.addWidget(above)
         column.addWidget(self.pages, 1)
         self.panels.add_history(self.recorded.history)
@@ -555,7 +552,6 @@ class MainWindow(QMainWindow):
             *self.panels.graph_actions.offers(),
             *self._looks.offers(),
             *self.managing.offers(),
-            *self.reporting.offers(),
             *self.clusters.offers(),
             *self.panels.header.bell.offers(),
             *window_actions(self, self._host.quit),

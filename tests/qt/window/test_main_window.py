@@ -541,7 +541,7 @@ async def test_a_window_that_is_gone_leaves_nothing_behind(
 
 async def test_whoever_looks_for_a_report_finds_that_of_the_incident_first(watching: MainWindow) -> None:
     titles = [entry.title for entry in action_entries(watching.commands)]
-    assert [title for title in titles if "report" in title] == ["Incident report…", "Create bug report…"]
+    assert [title for title in titles if "report" in title] == ["Incident report…"]
 
 
 @pytest.mark.parametrize(

@@ -41,12 +41,10 @@ from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.window.all_clusters import AllClusters
 from helios_desktop.qt.window.banner import Banner
 from helios_desktop.qt.window.compact_strip import CompactStrip
-from helios_desktop.qt.window.crash_reports import FaultNotice
 from helios_desktop.qt.window.header import Header
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.window.node_tiles import NodeTiles
 from helios_desktop.qt.window.quality_dialog import QualityDialog
-from helios_desktop.qt.window.report_dialog import ReportDialog
 from helios_desktop.qt.window.side_panel import SidePanel
 from helios_desktop.qt.window.wall import WallDisplay
 from helios_desktop.qt.window.welcome import Welcome
@@ -264,11 +262,6 @@ _RESULTS: Final = (
 )
 
 
-async def _faults(stage: Stage) -> QWidget:
-    stage.window.reporting.notice.show_new(2)
-    return stage.window.reporting.notice
-
-
 SHOWN: Final = (
     Panel(FRAME, "Window", MainWindow, _of(lambda stage: stage.window), ALL | WHOLE),
     # A laptop at 200 %.
@@ -311,6 +304,4 @@ SHOWN: Final = (
     Panel(DIALOGS, "Threshold", ThresholdDialog, _threshold, frozenset({"live"})),
     Panel(DIALOGS, "Values", ValuesDialog, _opened("graphs.table", ValuesDialog), SOME),
     Panel(DIALOGS, "Recorded history", HistoryTable, _history_table, SOME),
-    Panel(DIALOGS, "Bug report", ReportDialog, _opened("report.make", ReportDialog), frozenset({"live"})),
-    Panel(FRAME, "Crash reports", FaultNotice, _faults, frozenset({"live"})),
 )
