@@ -36,7 +36,7 @@ from helios_desktop.cli.options import (
 )
 from helios_desktop.cli.output import ExitCode
 from helios_desktop.core.export.events_file import Format
-from helios_desktop.core.journal.database import RECORDING_SUFFIX
+from helios_desktop.core.journal.paths import RECORDING_SUFFIX
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import PERIODIC_TYPES, Severity
 from helios_desktop.core.model.timestamps import NS

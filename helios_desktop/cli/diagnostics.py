@@ -25,11 +25,12 @@ from msgspec.structs import replace
 from helios_desktop.core.config.saved_clusters import ProfileError, Profiles
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
-from helios_desktop.core.journal.database import SUFFIX, size_of
+from helios_desktop.core.journal.paths import SUFFIX
 from helios_desktop.core.journal.retention import GIB, free_bytes
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.sources.check import Finding, Outcome, note, ok, skipped
 from helios_desktop.core.system.crash_log import CrashLog, files_in
+from helios_desktop.core.system.files import size_of
 from helios_desktop.core.system.system_libraries import install_command, missing_libraries
 from helios_desktop.core.system.version import DISTRIBUTION, program_version
 

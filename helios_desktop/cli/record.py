@@ -11,16 +11,8 @@ from helios_desktop.cli.options import RecordOptions
 from helios_desktop.cli.output import CommandError, CommandResult, ExitCode, ProgressLine, print_message, run_job
 from helios_desktop.cli.watch import EventCounters, Watch
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.journal.database import (
-    FAILURES,
-    beside,
-    has_put_back,
-    move_existing,
-    open_journal,
-    reason_of,
-    remove,
-    remove_lock,
-)
+from helios_desktop.core.journal.database import open_journal
+from helios_desktop.core.journal.errors import FAILURES, reason_of
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.journal.recording import (
@@ -46,6 +38,7 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.recorded import run_of
 from helios_desktop.core.recordings.saving import Maker, save
 from helios_desktop.core.system.atomic_file import ExportError, check_writable
+from helios_desktop.core.system.files import beside, has_put_back, move_existing, remove, remove_lock
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.version import program_version
 

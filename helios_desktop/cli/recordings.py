@@ -37,7 +37,7 @@ from helios_desktop.core.export.meta import notes_record, span_record, states_of
 from helios_desktop.core.export.source import EVERYTHING, EventSource, SourceReader
 from helios_desktop.core.journal.bulk_reader import Passage, snapshot
 from helios_desktop.core.journal.copying import Within
-from helios_desktop.core.journal.database import DamagedError, size_of
+from helios_desktop.core.journal.errors import DamagedError
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.reader import LAST, Extent, JournalReader, RunRow
 from helios_desktop.core.journal.recording import (
@@ -56,6 +56,7 @@ from helios_desktop.core.recordings.saving import Maker, Rebuilt, merge, rebuild
 from helios_desktop.core.recordings.state_at import EmptyError, known_ns, state_then
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, InstantError, resolve
 from helios_desktop.core.system.atomic_file import IsCancelled, Progress, in_background
+from helios_desktop.core.system.files import size_of
 from helios_desktop.core.system.version import program_version
 
 T = TypeVar("T")

@@ -24,7 +24,7 @@ from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.saved_clusters import Profiles
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
-from helios_desktop.core.journal.database import journal_folder
+from helios_desktop.core.journal.paths import journal_folder
 from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.monitor.alerting import ClusterAlerting, notifying
 from helios_desktop.core.monitor.clock import make_clock

@@ -16,11 +16,11 @@ from typing import Any, Final, TypeVar
 from PySide6.QtCore import QObject, Qt, QTimer, Signal
 
 from helios_desktop.core.cluster.event_log import EventLog
-from helios_desktop.core.journal.database import DamagedError, is_cancelled
+from helios_desktop.core.journal.errors import DamagedError, SchemaError
 from helios_desktop.core.journal.reader import JournalReader, JournalRow
-from helios_desktop.core.journal.schema import SchemaError
 from helios_desktop.core.model.event import Event, summary
 from helios_desktop.core.model.event_filter import PatternError
+from helios_desktop.core.system.threads import is_cancelled
 
 T = TypeVar("T")
 FAILURES: Final = (sqlite3.Error, OSError, SchemaError, DamagedError)

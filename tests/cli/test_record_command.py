@@ -15,13 +15,13 @@ from helios_desktop.cli import record as record_module
 from helios_desktop.cli.options import RecordOptions
 from helios_desktop.cli.output import CommandError, ExitCode
 from helios_desktop.cli.record import RecordedCluster, record
-from helios_desktop.core.journal.database import JournalLock
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.recording import MANIFEST, read_manifest
 from helios_desktop.core.journal.writer import Item, RecordingGap, Writer
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.sources.failures import explain
 from helios_desktop.core.system import atomic_file
+from helios_desktop.core.system.files import WriterLock
 from tests.cli.scripted import STATUS, OutputStream, cluster_of, phase
 
 
@@ -95,7 +95,7 @@ async def test_file_of_another_recording_process_is_not_replaced(
     began: str,
 ) -> None:
     path = tmp_path / "a.helios"
-    lock = JournalLock(path)
+    lock = WriterLock(path)
     assert lock.acquire()
     if began == "before":
         path.write_text("recorded by another")

@@ -18,7 +18,7 @@ import numpy.typing as npt
 from msgspec import Meta, Struct
 from msgspec.structs import replace
 
-from helios_desktop.core.journal.database import DamagedError, wrong_type_error
+from helios_desktop.core.journal.errors import DamagedError, wrong_type_error
 from helios_desktop.core.model.event import Event, StoredFact, restore_fact, store_fact, summary
 from helios_desktop.core.model.event_filter import may_begin, seen_text, tokens
 from helios_desktop.core.model.event_types import Severity, current_name

@@ -41,7 +41,8 @@ from helios_desktop.core.journal.block import (
     severity_of_facet,
     summary_of,
 )
-from helios_desktop.core.journal.database import DamagedError, GuardedConnection, check_types, open_to_read
+from helios_desktop.core.journal.database import GuardedConnection, check_types, open_to_read
+from helios_desktop.core.journal.errors import DamagedError
 from helios_desktop.core.journal.notes import COLUMNS, Note
 from helios_desktop.core.journal.writer import RecordingGap
 from helios_desktop.core.model.event import Event

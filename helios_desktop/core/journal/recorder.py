@@ -9,11 +9,13 @@ import sqlite3
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, suppress
+from contextvars import Context
 from pathlib import Path
 from typing import Final
 
 from helios_desktop.core.journal import notes as rows
-from helios_desktop.core.journal.database import BUSY_S, FAILURES, is_damage, open_journal, reason_of
+from helios_desktop.core.journal.database import BUSY_S, open_journal
+from helios_desktop.core.journal.errors import FAILURES, is_damage, reason_of
 from helios_desktop.core.journal.notes import Note, PutNote, RemoveNote
 from helios_desktop.core.journal.recording import RecordingError, check_recording, unreadable
 from helios_desktop.core.journal.retention import Retention, RetentionLimits
@@ -162,7 +164,9 @@ def remove_note(path: Path, note_id: int) -> None:
 
 @contextmanager
 def _writing(path: Path) -> Iterator[sqlite3.Connection]:
-    check_recording(path)
+    Context().run(
+        check_recording, path
+    )  # in a context of its own, so that a note is saved even if its job is cancelled
     try:
         resolved = resolve_output(path)
         connection = sqlite3.connect(f"{resolved.as_uri()}?mode=rw", uri=True, timeout=BUSY_S)

@@ -18,31 +18,25 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from helios_desktop.core.journal.database import (
+from helios_desktop.core.journal.database import open_recording, open_to_read
+from helios_desktop.core.journal.errors import (
     FAILURES,
-    PARTS,
     PRIMARY_CODE,
-    RECORDING_SUFFIX,
-    WAL_SUFFIX,
+    AlteredSchemaError,
     DamagedError,
     Failure,
+    SchemaError,
     SeparateWalError,
-    beside,
     damage_reason,
-    has_put_back,
     is_damage,
-    is_locked,
-    move_existing,
-    open_recording,
-    open_to_read,
     reason_of,
-    remove,
 )
+from helios_desktop.core.journal.paths import RECORDING_SUFFIX
 from helios_desktop.core.journal.reader import JournalReader, RunRow
-from helios_desktop.core.journal.schema import AlteredSchemaError, SchemaError
 from helios_desktop.core.journal.writer import Writer
 from helios_desktop.core.model.observation import Int64
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.system.files import PARTS, WAL_SUFFIX, beside, has_put_back, is_locked, move_existing, remove
 
 MANIFEST: Final = "manifest"
 """Its key in `meta`. A journal has no manifest, because it grows."""

@@ -13,18 +13,13 @@ from typing import Any, Final
 
 from helios_desktop.core.journal.block import KINDS, MAX_ROWS, KindNumber, encode_block, readable_observations
 from helios_desktop.core.journal.copying import copy_gaps
-from helios_desktop.core.journal.database import (
-    DamagedError,
-    GuardedConnection,
-    check_types,
-    open_damaged,
-    open_recording,
-    size_of,
-)
+from helios_desktop.core.journal.database import GuardedConnection, check_types, open_damaged, open_recording
+from helios_desktop.core.journal.errors import DamagedError
 from helios_desktop.core.journal.recording import MANIFEST, Manifest, decode_manifest
 from helios_desktop.core.journal.schema import unaltered_tables
 from helios_desktop.core.journal.writer import INSERT_BLOCK, RecordingGap
 from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.system.files import size_of
 
 DAMAGED: Final = "damaged"
 """The reason of gaps that stand for lost observations. Programs read it, so it never changes."""

@@ -17,7 +17,7 @@ from typing import Final
 import msgspec
 
 from helios_desktop.core.journal.age import Span, count_expired
-from helios_desktop.core.journal.database import LowDiskSpaceError
+from helios_desktop.core.journal.errors import LowDiskSpaceError
 from helios_desktop.core.model.timestamps import NS
 
 _log = logging.getLogger(__name__)

@@ -11,6 +11,8 @@ from contextlib import closing, suppress
 from functools import cache
 from typing import Final
 
+from helios_desktop.core.journal.errors import AlteredSchemaError, SchemaError
+
 APPLICATION_ID: Final = 0x48_45_4C_49
 """“HELI”, the `application_id` in the header of the file. `file` and this program recognise it."""
 
@@ -170,17 +172,6 @@ _STATISTICS: Final = frozenset(
 _SCHEMA: Final = "SELECT type, name, tbl_name, sql FROM sqlite_schema"
 _Entry = tuple[str, str, str, str | None]
 """Type, name, table and SQL of a row of `sqlite_schema`."""
-
-
-class SchemaError(Exception):
-    """The file belongs to another program or a later version. The message is a clause that does not name the file."""
-
-
-class AlteredSchemaError(SchemaError):
-    """The file has tables, views, triggers or indexes that this program does not create."""
-
-    def __init__(self) -> None:
-        super().__init__("another program changed its tables")
 
 
 def version() -> int:

@@ -17,24 +17,23 @@ from enum import Enum, auto
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from helios_desktop.core.journal.database import (
+from helios_desktop.core.journal.database import open_journal
+from helios_desktop.core.journal.errors import (
     FAILURES,
     AlreadyRecordingError,
+    AlteredSchemaError,
     Failure,
-    JournalLock,
-    inode_of,
+    SchemaError,
     is_damage,
-    open_journal,
-    quarantine,
     reason_of,
-    size_of,
 )
 from helios_desktop.core.journal.notes import PutNote, RemoveNote
+from helios_desktop.core.journal.paths import quarantine
 from helios_desktop.core.journal.retention import Retention
-from helios_desktop.core.journal.schema import AlteredSchemaError, SchemaError
 from helios_desktop.core.journal.writer import Checkpoint, Item, NewRun, RecordingGap, Writer
 from helios_desktop.core.model.event import RecordedObservation
 from helios_desktop.core.model.observation import Kind, Observation
+from helios_desktop.core.system.files import WriterLock, inode_of, size_of
 
 MAX_BYTES: Final = 64 * 1024 * 1024
 ITEM_BYTES: Final = 400
@@ -256,7 +255,7 @@ class WriterThread:
         self._queue = queue
         self._retention = retention
         self._connect = connect
-        self._lock = JournalLock(path)
+        self._lock = WriterLock(path)
         self._is_ending = threading.Event()
         self._connection: sqlite3.Connection | None = None
         self._writer: Writer | None = None

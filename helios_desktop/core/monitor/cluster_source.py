@@ -10,6 +10,7 @@ from helios_desktop.core.cluster.series import SeriesBook
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.writer_thread import RecordingStatus
+from helios_desktop.core.recordings.replay import Replay
 
 
 class ClusterSource(Protocol):
@@ -56,3 +57,10 @@ class ClusterSource(Protocol):
 def environment_of(cluster: ClusterSource) -> str:
     """Return the environment label: DEMO for simulated data, otherwise the one that the user chose, which can be ""."""
     return "DEMO" if cluster.state.is_simulated else cluster.target.environment
+
+
+def opened_recording(shown: ClusterSource | None, live: ClusterSource | None) -> Replay | None:
+    """Return the replay that is shown if it is of an opened file; None if it is the history of the live cluster."""
+    if isinstance(shown, Replay) and (live is None or live.history != shown.history):
+        return shown
+    return None

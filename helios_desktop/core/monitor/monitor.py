@@ -32,7 +32,7 @@ from helios_desktop.core.cluster.projection import ClusterProjection, Listener, 
 from helios_desktop.core.cluster.series import SamplesError, SeriesBook, book_of
 from helios_desktop.core.cluster.state import ClusterState, ObserverState, find_reporters
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.journal.database import FAILURES
+from helios_desktop.core.journal.errors import FAILURES
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.journal.recording import RecordingError

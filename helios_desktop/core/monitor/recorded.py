@@ -11,7 +11,7 @@ from typing import Final
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.journal.database import DEMO, SUFFIX, in_thread, is_locked, journal_path, remove, remove_lock
+from helios_desktop.core.journal.paths import DEMO, SUFFIX, journal_path
 from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.journal.recording import RecordingError, opened
 from helios_desktop.core.journal.retention import RetentionLimits
@@ -21,7 +21,9 @@ from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor, Relay
 from helios_desktop.core.recordings.fetching import fetch_history
 from helios_desktop.core.sources.credentials import RefusedPasswords
+from helios_desktop.core.system.files import is_locked, remove, remove_lock
 from helios_desktop.core.system.tasks import in_background
+from helios_desktop.core.system.threads import in_thread
 from helios_desktop.core.system.version import program_version
 
 

@@ -14,7 +14,8 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
 
-from helios_desktop.core.journal.database import RECORDING_SUFFIX, in_thread, open_journal
+from helios_desktop.core.journal.database import open_journal
+from helios_desktop.core.journal.paths import RECORDING_SUFFIX
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.writer import NOT_FETCHED, RecordingGap
 from helios_desktop.core.model.observation import Cause
@@ -22,6 +23,7 @@ from helios_desktop.core.recordings.saving import insert
 from helios_desktop.core.sources.failures import CallError
 from helios_desktop.core.sources.helios.rest import MAX_RECORDING_NS
 from helios_desktop.core.sources.source import Download
+from helios_desktop.core.system.threads import in_thread
 
 _ATTEMPTS: Final = 5
 _log = logging.getLogger(__name__)

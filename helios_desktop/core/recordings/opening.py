@@ -1,6 +1,5 @@
 """Opens a recording for replay, and repairs a copy of it if that is necessary."""
 
-import asyncio
 import sqlite3
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -8,7 +7,8 @@ from pathlib import Path
 from typing import Final
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.journal.database import FAILURES, RECORDING_SUFFIX, DamagedError
+from helios_desktop.core.journal.errors import FAILURES, DamagedError
+from helios_desktop.core.journal.paths import RECORDING_SUFFIX
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.recording import Manifest, RecordingError, open_reader, read_manifest, unreadable
 from helios_desktop.core.journal.search import first_led_ns
@@ -19,6 +19,7 @@ from helios_desktop.core.recordings.saving import Maker, needs_rebuild, rebuild
 from helios_desktop.core.recordings.state_at import EmptyError
 from helios_desktop.core.sources.address import Address, AddressError, parse_address
 from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.system.threads import in_thread
 from helios_desktop.core.system.version import program_version
 
 _MAX_CHECKED_BYTES: Final = 256 * 1024 * 1024
@@ -54,7 +55,7 @@ class Opener:
 
         The replay begins when the leader and the members are known. Raises `RecordingError`.
         """
-        found = await asyncio.to_thread(self._find_readable, path, now_ns)
+        found = await in_thread(lambda: self._find_readable(path, now_ns))
         try:
             return await open_replay(found.path, target_of(found.manifest, path), found.at_ns), found.sentence
         except EmptyError:

@@ -14,7 +14,6 @@ from helios_desktop.core.cluster.projection import Listener
 from helios_desktop.core.cluster.series import SeriesBook
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.journal.database import in_thread
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import event_after, event_before
 from helios_desktop.core.journal.writer_thread import RecordingStatus
@@ -22,9 +21,9 @@ from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.recordings.state_at import EmptyError, ReplayPosition, goes_on, place_at
 from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.core.system.threads import in_thread
 
 FRAME_S: Final = 1 / 30
 """The time between two updates while playing."""
@@ -269,7 +268,7 @@ async def open_replay(path: Path, target: ClusterConfig, at_ns: int | None = Non
             raise
         return reader, position, span_ns[0], max(span_ns)
 
-    reader, position, first_ns, last_ns = await asyncio.to_thread(load)
+    reader, position, first_ns, last_ns = await in_thread(load)
     return Replay(reader, target, position, first_ns if at_ns is None else at_ns, first_ns, last_ns)
 
 
@@ -278,10 +277,3 @@ def _span_of(reader: JournalReader) -> tuple[int, int]:
     if span_ns is None:
         raise EmptyError
     return span_ns
-
-
-def opened_recording(shown: ClusterSource | None, live: ClusterSource | None) -> Replay | None:
-    """Return the replay that is shown if it is of an opened file; None if it is the history of the live cluster."""
-    if isinstance(shown, Replay) and (live is None or live.history != shown.history):
-        return shown
-    return None

@@ -41,7 +41,8 @@ from helios_desktop.core.journal.copying import (
     slice_from,
     stretches,
 )
-from helios_desktop.core.journal.database import FAILURES, beside, is_damage, open_journal, remove
+from helios_desktop.core.journal.database import open_journal
+from helios_desktop.core.journal.errors import FAILURES, AlteredSchemaError, is_damage
 from helios_desktop.core.journal.notes import put
 from helios_desktop.core.journal.reader import CheckpointRow, JournalReader
 from helios_desktop.core.journal.recording import (
@@ -60,7 +61,6 @@ from helios_desktop.core.journal.recording import (
     unwritable,
 )
 from helios_desktop.core.journal.recovery import copy_readable
-from helios_desktop.core.journal.schema import AlteredSchemaError
 from helios_desktop.core.journal.writer import Writer
 from helios_desktop.core.model import event, messages, observation, topics
 from helios_desktop.core.model.event_types import EVENT_TYPES
@@ -73,6 +73,7 @@ from helios_desktop.core.recordings.reprocess import (
     write_again,
 )
 from helios_desktop.core.sources.helios import codec, subscription
+from helios_desktop.core.system.files import beside, remove
 
 _PROTOCOL_MODULES: Final = (event, observation, codec, messages, topics, subscription, state)
 _REWRITE_STEP: Final = 1_000

@@ -9,8 +9,8 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import IO, Final, Self, TypeVar
 
-from helios_desktop.core.journal import database
-from helios_desktop.core.journal.database import LOCK, PARTS, beside, is_locked
+from helios_desktop.core.system import threads
+from helios_desktop.core.system.files import LOCK, PARTS, beside, is_locked
 from helios_desktop.core.system.root import keep_permissions, resolve_output
 
 T = TypeVar("T")
@@ -170,7 +170,7 @@ async def in_background(
         return is_task_cancelled or is_cancelled()
 
     def run() -> T:
-        database.is_cancelled.set(should_stop)  # a context variable, so it is set for this thread only
+        threads.is_cancelled.set(should_stop)  # a context variable, so it is set for this thread only
         return work(report_progress, should_stop)
 
     thread = asyncio.create_task(asyncio.to_thread(run))

@@ -17,8 +17,8 @@ from logging.handlers import WatchedFileHandler
 from pathlib import Path
 from typing import Final
 
-from helios_desktop.core.journal.database import inode_of
 from helios_desktop.core.system.crash_log import error_text
+from helios_desktop.core.system.files import inode_of
 
 LEVELS: Final = ("debug", "info", "warning", "error")
 MAX_BYTES: Final = 1_000_000

@@ -15,8 +15,8 @@ from helios_desktop.cli.targets import why_no_demo
 from helios_desktop.core.config.cluster_config import ClusterConfig, kept_credentials
 from helios_desktop.core.config.saved_clusters import Profile, ProfileError
 from helios_desktop.core.config.text_file import write_whole
-from helios_desktop.core.journal.database import in_thread
 from helios_desktop.core.monitor.fleet import OpenCluster
+from helios_desktop.core.system.threads import in_thread
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.connect.targets import TargetError, make_target, unsaved_profile
 

@@ -10,10 +10,11 @@ from PySide6.QtGui import QPainter, QPaintEvent
 
 from helios_desktop.core.cluster.health import Health, age_text, assess
 from helios_desktop.core.config.saved_clusters import Profile
-from helios_desktop.core.journal.database import SUFFIX, size_of
+from helios_desktop.core.journal.paths import SUFFIX
 from helios_desktop.core.journal.recording import RecordingError, opened, read_manifest
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.recordings.state_at import state_at
+from helios_desktop.core.system.files import size_of
 from helios_desktop.qt.style.icons import draw_symbol
 from helios_desktop.qt.style.measures import MARGIN, OUTDENT
 from helios_desktop.qt.view import ViewContext

@@ -11,17 +11,18 @@ from PySide6.QtWidgets import QWidget
 
 from helios_desktop.core.cluster.diff import FactChange
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.journal.database import FAILURES, in_thread
+from helios_desktop.core.journal.errors import FAILURES
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.recording import unreadable
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.sentences import plural
-from helios_desktop.core.monitor.cluster_source import ClusterSource
-from helios_desktop.core.recordings.replay import Replay, opened_recording
+from helios_desktop.core.monitor.cluster_source import ClusterSource, opened_recording
+from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.core.recordings.state_at import NOW, Comparison, EmptyError, compare, telling_event
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, Instant, InstantError
 from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.core.system.threads import in_thread
 from helios_desktop.qt.history.changes_dialog import ChangesDialog
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.widgets.dialogs import bring_up

@@ -12,7 +12,7 @@ from PySide6.QtCore import Qt
 from PySide6.QtGui import QKeyEvent
 from PySide6.QtWidgets import QDialog, QPlainTextEdit, QPushButton, QWidget
 
-from helios_desktop.core.journal.database import FAILURES, in_thread
+from helios_desktop.core.journal.errors import FAILURES
 from helios_desktop.core.journal.notes import MAX_CHARACTERS, Note, new_note, tidy_text
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.recorder import add_note, remove_note
@@ -21,6 +21,7 @@ from helios_desktop.core.model.event import summary
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.core.system.threads import in_thread
 from helios_desktop.qt.history.notes_dialog import NotesDialog, note_about
 from helios_desktop.qt.style.style_sheet import PAD
 from helios_desktop.qt.widgets.dialogs import ModalDialog, bring_up, show_dialog

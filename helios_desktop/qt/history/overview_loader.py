@@ -9,11 +9,11 @@ from typing import NamedTuple
 from PySide6.QtCore import QObject, Signal
 
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.journal.database import DamagedError, inode_of, reason_of
+from helios_desktop.core.journal.errors import DamagedError, SchemaError, reason_of
 from helios_desktop.core.journal.notes import Note
-from helios_desktop.core.journal.schema import SchemaError
 from helios_desktop.core.recordings.overview import Survey, Surveyor
 from helios_desktop.core.recordings.state_at import EmptyError
+from helios_desktop.core.system.files import inode_of
 
 
 class OverviewRequest(NamedTuple):

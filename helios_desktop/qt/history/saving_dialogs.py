@@ -11,11 +11,10 @@ from typing import Final
 from PySide6.QtCore import Qt
 from PySide6.QtWidgets import QButtonGroup, QCheckBox, QRadioButton, QWidget
 
-from helios_desktop.core.journal.database import RECORDING_SUFFIX
+from helios_desktop.core.journal.paths import RECORDING_SUFFIX
 from helios_desktop.core.journal.recording import CancelledError, Manifest, RecordingError
 from helios_desktop.core.model.sentences import plural
-from helios_desktop.core.monitor.cluster_source import ClusterSource
-from helios_desktop.core.recordings.replay import opened_recording
+from helios_desktop.core.monitor.cluster_source import ClusterSource, opened_recording
 from helios_desktop.core.recordings.saving import Maker, save
 from helios_desktop.core.system.atomic_file import (
     BREATH_S,

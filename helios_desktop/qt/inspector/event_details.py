@@ -12,13 +12,14 @@ from PySide6.QtCore import Signal
 from helios_desktop.core.cluster.event_log import AROUND_NS, Neighbour, Relation, near_in
 from helios_desktop.core.export.changes import change_rows
 from helios_desktop.core.export.event_json import event_record
-from helios_desktop.core.journal.database import FAILURES, in_thread
+from helios_desktop.core.journal.errors import FAILURES
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.event import Event, Incident
 from helios_desktop.core.model.event_types import explanation
 from helios_desktop.core.model.sentences import as_sentence
 from helios_desktop.core.recordings.state_at import EventContext, event_context
 from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.core.system.threads import in_thread
 from helios_desktop.qt.event_rows import row_of
 from helios_desktop.qt.inspector.advice import Step, incident_steps
 from helios_desktop.qt.inspector.details_page import (

@@ -17,12 +17,13 @@ from helios_desktop.core.cluster.series import SeriesKey
 from helios_desktop.core.cluster.state import ClusterState, Role
 from helios_desktop.core.export.incident_story import STORY_TYPES, RecordedPart, compared, read_story
 from helios_desktop.core.export.incident_story import lines as story_lines
-from helios_desktop.core.journal.database import FAILURES, in_thread
+from helios_desktop.core.journal.errors import FAILURES
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.recordings.state_at import EmptyError, state_then
 from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.core.system.threads import in_thread
 from helios_desktop.qt.inspector.advice import cluster_steps
 from helios_desktop.qt.inspector.details_page import (
     DetailLine,

@@ -11,8 +11,8 @@ from PySide6.QtGui import QPainter, QPaintEvent, QResizeEvent, QShowEvent
 from PySide6.QtWidgets import QHBoxLayout, QMenu, QScrollArea, QVBoxLayout, QWidget
 
 from helios_desktop.core.config.saved_clusters import Profile
-from helios_desktop.core.journal.database import in_thread
 from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.core.system.threads import in_thread
 from helios_desktop.qt.clusters.saved_clusters import (
     RecordingRow,
     SavedClusterRow,

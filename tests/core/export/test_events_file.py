@@ -16,11 +16,11 @@ import pytest
 from helios_desktop.core.export.events_file import Format, Wanted, meta_path, write_export, zone_name
 from helios_desktop.core.export.source import EVERYTHING, EventSource
 from helios_desktop.core.journal.bulk_reader import BLOCK
-from helios_desktop.core.journal.database import LOCK, PARTS, JournalLock
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.system.atomic_file import ExportCancelled, ExportError, check_writable
+from helios_desktop.core.system.files import LOCK, PARTS, WriterLock
 from tests.core.export.story import NS, START_NS, frame, write_journal
 
 EventsOf = Callable[..., list[Event]]
@@ -302,7 +302,7 @@ def test_export_does_not_overwrite_its_source(recording: Path, tmp_path: Path, e
 
 
 def test_export_does_not_overwrite_an_open_recording(recording: Path, tmp_path: Path) -> None:
-    live, lock = tmp_path / "live.helios", JournalLock(tmp_path / "live.helios")
+    live, lock = tmp_path / "live.helios", WriterLock(tmp_path / "live.helios")
     live.write_text("recorded by another")
     assert lock.acquire()
     with pytest.raises(ExportError, match="is being written by another process"):

@@ -8,17 +8,18 @@ from pathlib import Path
 import pytest
 
 from helios_desktop.core.journal import database
-from helios_desktop.core.journal.database import is_damage, open_journal
+from helios_desktop.core.journal.database import open_journal
+from helios_desktop.core.journal.errors import AlteredSchemaError, is_damage
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.journal.recording import RecordingError, opened
-from helios_desktop.core.journal.schema import AlteredSchemaError
 from helios_desktop.core.journal.search import latest_events
 from helios_desktop.core.journal.writer_thread import Opening, RecorderRun
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.recordings.overview import Surveyor
 from helios_desktop.core.recordings.saving import Maker, rebuild
 from helios_desktop.core.recordings.state_at import place_at
+from helios_desktop.core.system import threads
 from tests.fixtures.journals import hostile
 
 ENDLESS = "WITH RECURSIVE n (x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM n) SELECT count(*) FROM n"
@@ -162,14 +163,14 @@ def test_query_is_interrupted_when_its_job_is_cancelled(recording: Path, monkeyp
     monkeypatch.setattr(database, "_STEPS_PER_BYTE", 2**60)
     asked = iter((False, False))
     with JournalReader(recording) as reader:
-        database.is_cancelled.set(lambda: next(asked, True))
+        threads.is_cancelled.set(lambda: next(asked, True))
         try:
             with pytest.raises(sqlite3.OperationalError, match="interrupted"):
                 reader.connection.execute(ENDLESS).fetchone()
             with pytest.raises(sqlite3.OperationalError, match="interrupted"):
                 reader.runs()
         finally:
-            database.is_cancelled.set(lambda: False)
+            threads.is_cancelled.set(lambda: False)
 
 
 def test_query_that_takes_more_steps_than_the_file_allows_is_damage(recording: Path) -> None:

@@ -13,7 +13,8 @@ from typing import Final
 
 import pytest
 
-from helios_desktop.core.journal.database import AlreadyRecordingError, LowDiskSpaceError, open_journal
+from helios_desktop.core.journal.database import open_journal
+from helios_desktop.core.journal.errors import AlreadyRecordingError, LowDiskSpaceError
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.recorder import CHECKPOINT_EVERY, Recorder
 from helios_desktop.core.journal.recording import BETWEEN_RUNS, find_manifest

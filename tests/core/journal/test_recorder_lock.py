@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from helios_desktop.core.journal.database import JournalLock
 from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.journal.writer_thread import Opening
+from helios_desktop.core.system.files import WriterLock
 from tests.core.journal.recording import a_run, read, recording, until
 from tests.core.journal.test_recorder_kill import victims
 
@@ -57,12 +57,12 @@ async def test_recorder_can_be_closed_after_open_was_cancelled(tmp_path: Path) -
     opening.cancel()
     await asyncio.wait({opening})
     assert await recorder.close() == 0
-    assert JournalLock(recorder.path).acquire()
+    assert WriterLock(recorder.path).acquire()
 
 
 def test_lock_is_acquired_again_if_its_file_was_deleted(tmp_path: Path) -> None:
     path = tmp_path / "a.journal"
-    first, second = JournalLock(path), JournalLock(path)
+    first, second = WriterLock(path), WriterLock(path)
     assert first.acquire()
     assert first.acquire()
     assert not second.acquire()
@@ -77,4 +77,4 @@ def test_lock_is_acquired_again_if_its_file_was_deleted(tmp_path: Path) -> None:
 def test_lock_in_an_impossible_folder_is_an_error(tmp_path: Path) -> None:
     (tmp_path / "folder").write_text("a file in its place")
     with pytest.raises(OSError, match="folder"):
-        JournalLock(tmp_path / "folder" / "a.journal").acquire()
+        WriterLock(tmp_path / "folder" / "a.journal").acquire()

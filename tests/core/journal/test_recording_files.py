@@ -11,11 +11,13 @@ from pathlib import Path
 import pytest
 
 from helios_desktop.core.journal.bulk_reader import Passage
-from helios_desktop.core.journal.database import DamagedError, JournalLock, open_journal, open_recording
+from helios_desktop.core.journal.database import open_journal, open_recording
+from helios_desktop.core.journal.errors import DamagedError
 from helios_desktop.core.journal.recording import RecordingError, check_recording, new_recording, open_reader, reading
 from helios_desktop.core.journal.schema import version
 from helios_desktop.core.journal.writer import Writer
 from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.system.files import WriterLock
 from tests.core.journal.stream import ObservationStream
 
 
@@ -232,7 +234,7 @@ def test_existing_file_is_restored_if_it_cannot_be_replaced(tmp_path: Path, monk
 def test_active_journal_is_not_replaced(tmp_path: Path) -> None:
     target = tmp_path / "new.helios"
     target.write_text("what is recorded")
-    lock = JournalLock(target)
+    lock = WriterLock(target)
     assert lock.acquire()
     with pytest.raises(RecordingError, match="is being written by another process"), new_recording(target):
         pass

@@ -12,7 +12,8 @@ from typing import Final
 import pytest
 from msgspec.structs import replace
 
-from helios_desktop.core.journal.database import LowDiskSpaceError, open_journal, reason_of
+from helios_desktop.core.journal.database import open_journal
+from helios_desktop.core.journal.errors import LowDiskSpaceError, reason_of
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.retention import GIB, SPARE_PAGES, Retention, RetentionLimits
 from helios_desktop.core.journal.writer import NewRun, RecordingGap, Writer

@@ -10,7 +10,9 @@ import pytest
 
 from helios_desktop.core.journal import schema
 from helios_desktop.core.journal.bulk_reader import Passage
-from helios_desktop.core.journal.database import DamagedError, open_journal, open_to_read, quarantine
+from helios_desktop.core.journal.database import open_journal, open_to_read
+from helios_desktop.core.journal.errors import DamagedError
+from helios_desktop.core.journal.paths import quarantine
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.writer import NewRun, Writer
 from helios_desktop.core.model.event_filter import EventFilter

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.journal.database import JournalLock, open_journal
+from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.notes import new_note
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.recorder import add_note
@@ -19,6 +19,7 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.recorded import KEPT_DEMOS, journal_of, remove_old_demos, watch
 from helios_desktop.core.sources.address import parse_address
 from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.system.files import WriterLock
 from helios_gateway.gateway import Embedded, embedded_gateway
 
 
@@ -54,7 +55,7 @@ async def test_a_cluster_with_a_locked_journal_is_recorded_after_the_lock_is_rel
     async with embedded_gateway(seed=4, is_calm=True, speed=5) as gateway:
         target = target_of(gateway)
         journal = journal_of(target, tmp_path)
-        lock = JournalLock(journal)
+        lock = WriterLock(journal)
         assert lock.acquire()
         task, monitors = start(target, tmp_path, messages)
         await until(lambda: bool(monitors) and monitors[0].state.leader is not None)

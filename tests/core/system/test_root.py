@@ -13,10 +13,11 @@ from typing import Final
 import pytest
 
 from helios_desktop.core.config.text_file import FileError, read_whole, write_whole
-from helios_desktop.core.journal.database import JournalLock, open_journal
+from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.monitor.notifications import _DeliveryError, _run
 from helios_desktop.core.system import root
 from helios_desktop.core.system.atomic_file import AtomicFile
+from helios_desktop.core.system.files import WriterLock
 from helios_desktop.core.system.root import UntrustedError, check_opened, is_trusted, resolve_output, use_own_folders
 from helios_gateway.accounts.account_database import AccountDatabase, AccountFileError
 from helios_gateway.accounts.accounts import AccountRole
@@ -130,7 +131,7 @@ async def test_files_of_another_user_decide_nothing(tmp_path: Path, home: Path) 
         (lambda path: write_whole(path, "new"), "out"),
         (open_journal, "out"),
         (open_journal, "out-wal"),
-        (lambda path: JournalLock(path).acquire(), "out.lock"),
+        (lambda path: WriterLock(path).acquire(), "out.lock"),
         (lambda path: AccountDatabase(path).add("ada", "hash", AccountRole("admin")), "out"),
     ],
 )

@@ -13,7 +13,7 @@ from typing import Final
 
 import pytest
 
-from helios_desktop.core.journal.database import FAILURES
+from helios_desktop.core.journal.errors import FAILURES
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.writer import NOT_FETCHED
 from helios_desktop.core.model.observation import Kind, Observation

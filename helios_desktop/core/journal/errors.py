@@ -1,0 +1,132 @@
+"""What can go wrong with a journal or a recording, and the reason in words."""
+
+import errno
+import sqlite3
+from typing import Final
+
+from helios_desktop.core.system.root import UntrustedError
+
+
+class SchemaError(Exception):
+    """The file belongs to another program or a later version. The message is a clause that does not name the file."""
+
+
+class AlteredSchemaError(SchemaError):
+    """The file has tables, views, triggers or indexes that this program does not create."""
+
+    def __init__(self) -> None:
+        super().__init__("another program changed its tables")
+
+
+PRIMARY_CODE: Final = 0xFF
+"""Masks the primary part of an extended result code (SQLite, "Result and Error Codes")."""
+
+_DAMAGE: Final = frozenset(
+    {sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB, sqlite3.SQLITE_INTERRUPT, sqlite3.SQLITE_TOOBIG}
+)
+"""SQLite reports the last two for a file that contains an impossible size."""
+
+
+class DamagedError(Exception):
+    """The file is damaged. The message is a clause that does not name the file."""
+
+
+class SeparateWalError(OSError):
+    """Part of the file's contents is in its write-ahead log, which SQLite cannot read in a read-only folder."""
+
+    def __init__(self) -> None:
+        super().__init__(errno.EROFS, "part of it is in a separate log file, and its folder is read-only")
+
+
+def wrong_type_error() -> DamagedError:
+    """Return the error for a value of the wrong type."""
+    return DamagedError("a value in it has the wrong type")
+
+
+class LowDiskSpaceError(OSError):
+    """The free disk space is below the limit. The message is a clause."""
+
+    def __init__(self, clause: str) -> None:
+        super().__init__(errno.ENOSPC, clause)
+
+
+class AlreadyRecordingError(OSError):
+    """Another process records this cluster."""
+
+    def __init__(self) -> None:
+        super().__init__(errno.EBUSY, "another process is recording this cluster")
+
+
+Failure = sqlite3.Error | OSError | DamagedError | SchemaError
+
+FAILURES: Final = (sqlite3.Error, OSError, DamagedError, SchemaError)
+"""All errors that opening and writing a file can raise."""
+
+
+def is_damage(error: Failure) -> bool:
+    """Return whether the file is damaged, so that writing to it again is useless."""
+    return isinstance(error, DamagedError) or _code(error) in _DAMAGE or _is_broken_text(error)
+
+
+def damage_reason(error: Failure) -> str:
+    """Return what is damaged, as a clause. Only for errors for which `is_damage` is true."""
+    # Python's message contains the statement and the text.
+    if _is_broken_text(error):
+        return "it has invalid text"
+    if _code(error) in {sqlite3.SQLITE_INTERRUPT, sqlite3.SQLITE_TOOBIG}:
+        return "it contains an impossible size"
+    return str(error)
+
+
+def reason_of(error: Failure) -> str:
+    """Return the reason as a clause, such as “disk full”."""
+    if isinstance(error, SchemaError):
+        return str(error)
+    if is_damage(error):
+        return "the file is damaged"
+    if isinstance(error, LowDiskSpaceError | AlreadyRecordingError | SeparateWalError | UntrustedError):
+        return str(error.strerror)
+    if isinstance(error, OSError):
+        return _errno_reason(error)
+    match _code(error):
+        case sqlite3.SQLITE_FULL:
+            return "disk full"
+        case sqlite3.SQLITE_READONLY:
+            return "the disk is read-only"
+        case sqlite3.SQLITE_CANTOPEN:
+            return "the file cannot be opened"
+        case sqlite3.SQLITE_PERM | sqlite3.SQLITE_AUTH:
+            return "permission denied"
+        case sqlite3.SQLITE_BUSY | sqlite3.SQLITE_LOCKED:
+            return "another program has locked the file"
+        case sqlite3.SQLITE_IOERR if getattr(error, "sqlite_errorcode", None) == sqlite3.SQLITE_IOERR_WRITE:
+            # SQLite reports an exceeded quota and a broken disk in the same way.
+            return "write error: the disk is failing, or a quota is exceeded"
+        case sqlite3.SQLITE_IOERR:
+            return "disk error"
+        case _:
+            return str(error)
+
+
+def _code(error: Failure) -> int | None:
+    code = getattr(error, "sqlite_errorcode", None)
+    return None if code is None else code & PRIMARY_CODE
+
+
+def _is_broken_text(error: Failure) -> bool:
+    """Return whether a text is not UTF-8. Python itself raises this error, so it has no SQLite result code."""
+    return isinstance(error, sqlite3.OperationalError) and _code(error) is None
+
+
+def _errno_reason(error: OSError) -> str:
+    match error.errno:
+        case errno.ENOSPC | errno.EDQUOT:
+            return "disk full"
+        case errno.EROFS:
+            return "the disk is read-only"
+        case errno.EACCES | errno.EPERM:
+            return "permission denied"
+        case errno.ENOENT | errno.ENOTDIR | errno.EEXIST:
+            return "the folder does not exist"
+        case _:
+            return error.strerror or str(error)

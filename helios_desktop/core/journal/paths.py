@@ -1,0 +1,53 @@
+"""Where journals are, and what journals and recordings are named."""
+
+import hashlib
+import re
+import time
+import unicodedata
+from pathlib import Path
+from typing import Final
+
+import platformdirs
+
+from helios_desktop.core.system.files import PARTS, rename
+
+SUFFIX: Final = ".journal"
+RECORDING_SUFFIX: Final = ".helios"
+DEMO: Final = "demo"
+_APPLICATION: Final = "helios-desktop"
+_UNSAFE: Final = re.compile(r"[^a-z0-9.-]+")
+_MAX_NAME_LENGTH: Final = 60
+
+
+def journal_folder() -> Path:
+    """Return the folder for journals in the user's data folder. It may not exist yet."""
+    return Path(platformdirs.user_data_dir(_APPLICATION, appauthor=False)) / "journals"
+
+
+def journal_path(cluster: str, folder: Path | None = None) -> Path:
+    """Return the path of a cluster's journal.
+
+    `cluster` is the id of a saved cluster, `scheme-host-port` of an address, or begins with `DEMO`. Each has its own
+    file, even if the file system ignores case.
+    """
+    plain = unicodedata.normalize("NFKD", cluster).lower()
+    name = _UNSAFE.sub("-", plain).strip("-.")[:_MAX_NAME_LENGTH]
+    if name != cluster:
+        name = f"{name}-{hashlib.sha256(cluster.encode('utf-8', 'surrogatepass')).hexdigest()[:8]}"
+    return (folder or journal_folder()) / (name + SUFFIX)
+
+
+def quarantine(path: Path) -> Path:
+    """Rename a damaged file and its log, and return the new name. No connection may be open.
+
+    Raises OSError. Then the file keeps its name.
+    """
+    stamp, number = time.strftime("%Y%m%dT%H%M%S"), 0
+    while True:
+        ending = f"-{number}" if number else ""
+        aside = path.with_name(f"{path.stem}-damaged-{stamp}{ending}{path.suffix}")
+        if not any(Path(f"{aside}{part}").exists() for part in PARTS):
+            break
+        number += 1
+    rename(path, aside)
+    return aside
