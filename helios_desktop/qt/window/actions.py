@@ -11,7 +11,6 @@ from helios_desktop.qt.commands.actions import (
     ActionContext,
     MenuSection,
     a_demo,
-    something_live,
     something_shown,
 )
 
@@ -103,17 +102,6 @@ def window_actions(window: "MainWindow", quit_program: Callable[[], None]) -> It
         needs=shown,
         is_on=window.wall.isVisible,
         synonyms="tv kiosk big screen dashboard",
-    )
-    yield Action(
-        "strip.show",
-        "Alwa&ys-on-top bar",
-        lambda: window.strip.setVisible(not window.strip.isVisible()),
-        MenuSection.WINDOW,
-        "Ctrl+T",
-        "A small window above all others with cluster health, leader, latency and data age",
-        needs=something_live,
-        is_on=window.strip.isVisible,
-        synonyms="mini overlay compact",
     )
     yield Action("window.close", "Clos&e this window", partial(_close, window), MenuSection.PROGRAM, "Ctrl+W")
     yield Action("program.quit", "&Quit", quit_program, MenuSection.PROGRAM, "Ctrl+Q", synonyms="exit")

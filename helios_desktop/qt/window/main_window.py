@@ -56,7 +56,6 @@ from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.actions import window_actions
 from helios_desktop.qt.window.all_clusters import AllClusters
 from helios_desktop.qt.window.appearance import Appearance
-from helios_desktop.qt.window.compact_strip import CompactStrip
 from helios_desktop.qt.window.layout import MINIMUM, restore_geometry, save_geometry, tab_stops, window_title
 from helios_desktop.qt.window.panels import Panels
 from helios_desktop.qt.window.start_page import StartPage
@@ -117,7 +116,6 @@ class MainWindow(QMainWindow):
         self.clusters = Clusters(
             host, self._connecting, self._tasks, show=self.show_cluster, show_all=self.show_all_clusters
         )
-        self.strip = CompactStrip(worn, self)
         self.managing = SettingsController(
             host, self, self._tasks, worn, self._connecting, self._list_profiles, self.say
         )
@@ -146,7 +144,7 @@ class MainWindow(QMainWindow):
             keep=lambda shortcuts: self.managing.put(("shortcuts",), shortcuts.keys),
         )
         self.commands = self.commanding.commands
-        self._news = UpdateNotifier(self.pacer, self.strip.pacer)
+        self._news = UpdateNotifier(self.pacer)
         self._build()
         apply_style_sheet(self, worn)
         self._connect_signals()
@@ -177,7 +175,6 @@ class MainWindow(QMainWindow):
         before, self._live = self._live, monitor
         if self.recorded.replay is not None and _is_successor(monitor, before):
             self.recorded.set_source(self._shown, monitor)
-            self.strip.show_monitor(monitor)
         else:
             self._show(monitor)
 
@@ -285,7 +282,6 @@ class MainWindow(QMainWindow):
         self.view.show(watched)
         self._reaching.set_monitor(controls)
         self.recorded.set_source(watched, self._live)
-        self.strip.show_monitor(self._live)
         demo = self._host.demo if controls is not None else None
         if demo is not None and watched is not None and watched.history is not None:
             # The next start of the demo is another cluster, so the start page lists what was recorded of this one.
@@ -380,7 +376,6 @@ class MainWindow(QMainWindow):
         self._settings.sync()
         for dialog in self.findChildren(QDialog):
             dialog.close()
-        self.strip.close()
         self._closed.set()
         event.ignore()
         self.hide()
@@ -436,7 +431,7 @@ class MainWindow(QMainWindow):
     def _apply_theme(self, theme: Theme) -> None:
         apply_style_sheet(self, theme)
         self.view.set_look(theme, self.view.times)
-        for part in (self.managing, self.strip, self.commanding):
+        for part in (self.managing, self.commanding):
             part.set_theme(theme)
         self.pacer.refresh()
 
@@ -512,7 +507,6 @@ class MainWindow(QMainWindow):
         header.sign_in_requested.connect(self._reaching.sign_in)
         header.show_requested.connect(partial(self.panels.timeline.jump_to_problem, 0))
         header.cluster.clicked.connect(self._open_menu)
-        self.strip.opened.connect(self.bring_up)
         self.commands.explain(self.panels.timeline.header.search, "timeline.find")
         self.panels.banner.reconnect_requested.connect(self._reaching.reconnect)
         self.panels.banner.sign_in_requested.connect(self._reaching.sign_in)

@@ -40,7 +40,6 @@ from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.window.all_clusters import AllClusters
 from helios_desktop.qt.window.banner import Banner
-from helios_desktop.qt.window.compact_strip import CompactStrip
 from helios_desktop.qt.window.header import Header
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.window.node_tiles import NodeTiles
@@ -188,11 +187,6 @@ async def _alerts(stage: Stage) -> QWidget:
     return bell.list
 
 
-async def _strip(stage: Stage) -> QWidget:
-    stage.window.strip.show()
-    return stage.window.strip
-
-
 async def _palette(stage: Stage) -> QWidget:
     palette = stage.window.commanding.palette
     palette.open()
@@ -276,7 +270,6 @@ SHOWN: Final = (
     Panel(FRAME, "Header", Header, _of(lambda stage: stage.window.panels.header)),
     Panel(FRAME, "Banner", Banner, _of(lambda stage: stage.window.panels.banner)),
     Panel(FRAME, "History", HistoryBar, _of(lambda stage: stage.window.recorded.history)),
-    Panel(FRAME, "Always-on-top bar", CompactStrip, _strip, ALL - {"empty", "replay"}),
     Panel(PANELS, "Nodes", NodeTiles, _of(lambda stage: stage.window.panels.nodes)),
     Panel(PANELS, "Graphs", GraphsPanel, _of(lambda stage: stage.window.panels.charts)),
     Panel(PANELS, "Timeline", TimelinePanel, _of(lambda stage: stage.window.panels.timeline)),
