@@ -22,7 +22,7 @@ DISTRIBUTIONS = ("helios-desktop", *bundled_distributions())
 PROGRAMS = {"helios-desktop": "helios_desktop/__main__.py", "helios-gateway": "server/helios_gateway/__main__.py"}
 
 # Imported by some dependency, but never used here.
-EXCLUDED = ["IPython", "matplotlib", "pyarrow", "pytest", "scipy", "setuptools", "tkinter"]
+EXCLUDED = ["IPython", "matplotlib", "pytest", "scipy", "setuptools", "tkinter"]
 
 # The hook for Qt loads it into every process, although the gateway and most commands do not need it, and the wheel of
 # PySide6 works without the hook. The other hook is for `multiprocessing`, which is not used.

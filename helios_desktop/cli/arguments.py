@@ -458,7 +458,7 @@ def _export(arguments: list[str]) -> Options:
         choices=[kind.value for kind in Format],
         default=Format.EVENTS.value,
         help=(
-            "events (JSON Lines, the default), csv, log (plain lines, as the Go client logs them), parquet, or "
+            "events (JSON Lines, the default), csv, log (plain lines, as the Go client logs them), or "
             "frames (the received messages, unchanged)"
         ),
     )

@@ -38,7 +38,7 @@ LOOK: Final = "--probe-display"
 """The hidden option of `doctor` that makes a process write its `WindowFacts` as JSON (`cli/run_command.py`)."""
 PROBE_TIMEOUT_S: Final = 20.0
 KEYRING_TIMEOUT_S: Final = 10.0
-_OPTIONAL: Final = frozenset({"gui", "parquet", "uvloop"})
+_OPTIONAL: Final = frozenset({"gui", "uvloop"})
 """Optional dependencies that the program can use."""
 _PACKAGE_NAME: Final = re.compile(r"[A-Za-z0-9._-]+")
 _EXTRA: Final = re.compile(r"extra == ['\"](\w+)['\"]")

@@ -11,7 +11,7 @@ from helios_desktop.cli.output import CommandError, ExitCode, StopReason, print_
 from helios_desktop.cli.record import RecordedCluster, record_live
 from helios_desktop.cli.recordings import resolve_range
 from helios_desktop.cli.tail import unknown_types_warning
-from helios_desktop.core.export.events_file import Format, Wanted, check_format, write_export
+from helios_desktop.core.export.events_file import Format, Wanted, write_export
 from helios_desktop.core.export.source import EventSource
 from helios_desktop.core.journal.recording import RecordingError
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
@@ -44,8 +44,6 @@ async def export(
     if warning:
         err.write(warning + "\n")
     try:
-        if file_format is not None:
-            check_format(file_format)
         check_writable(path)
     except ExportError as error:
         raise CommandError(ExitCode.FAILURE, str(error)) from None

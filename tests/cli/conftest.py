@@ -16,7 +16,7 @@ from tests.cli.scripted import OutputStream
 WINDOWS = WindowFacts(
     qt="6.10.2", platform="xcb", has_display=True, screens=(Screen(1920, 1080, 2.0), Screen(1280, 800, 1.0)), draws=True
 )
-VERSIONS = Versions("0.1.0", "CPython 3.12.1", "Linux", {"aiohttp": "3.13", "pyarrow": ""}, frozenset({"aiohttp"}))
+VERSIONS = Versions("0.1.0", "CPython 3.12.1", "Linux", {"aiohttp": "3.13", "uvloop": ""}, frozenset({"aiohttp"}))
 
 
 @pytest.fixture

@@ -60,10 +60,10 @@ async def test_qt_problem_has_a_next_step(
 
 
 async def test_missing_package_is_named(machine: Machine) -> None:
-    lacking = replace(VERSIONS, needed=frozenset({"aiohttp", "pyarrow"}))
+    lacking = replace(VERSIONS, needed=frozenset({"aiohttp", "uvloop"}))
     result = (await results_by_step(replace(machine, versions=lambda: lacking)))[DiagnosticStep.VERSIONS]
     assert result.outcome is Outcome.FAILED
-    assert "Missing: pyarrow." in result.text
+    assert "Missing: uvloop." in result.text
 
 
 def test_versions_has_the_packages_of_this_program() -> None:

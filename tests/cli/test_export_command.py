@@ -4,9 +4,7 @@ import asyncio
 import io
 import json
 import signal
-import sys
 from datetime import UTC
-from importlib.util import find_spec
 from pathlib import Path
 
 import pytest
@@ -20,8 +18,6 @@ from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, TimeOfDay
 from tests.cli.scripted import STATUS, cluster_of, phase
 from tests.core.export.story import NS, START_NS, story, write_journal
-
-OF_LINES = [kind for kind in Format if kind is not Format.PARQUET]
 
 
 async def run(
@@ -50,7 +46,7 @@ def recording(tmp_path: Path) -> Path:
     return path
 
 
-@pytest.mark.parametrize("file_format", OF_LINES)
+@pytest.mark.parametrize("file_format", Format)
 async def test_live_export_contains_the_received_messages(
     tmp_path: Path, err: io.StringIO, file_format: Format
 ) -> None:
@@ -111,28 +107,7 @@ async def test_unwritable_path_is_found_before_recording(tmp_path: Path, err: io
     assert not hasattr(cluster, "monitor")
 
 
-async def test_missing_format_package_is_found_before_recording(
-    tmp_path: Path, err: io.StringIO, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setitem(sys.modules, "pyarrow", None)
-    cluster = cluster_of(phase(Phase.LIVE))
-    with pytest.raises(CommandError, match="pyarrow"):
-        await run(cluster, tmp_path / "out", err, file_format=Format.PARQUET, for_s=600)
-    assert not hasattr(cluster, "monitor")
-
-
-@pytest.mark.parametrize(
-    "file_format",
-    [
-        *OF_LINES,
-        pytest.param(
-            Format.PARQUET,
-            marks=pytest.mark.skipif(
-                find_spec("pyarrow") is None, reason="pyarrow, of the extra parquet, is not installed"
-            ),
-        ),
-    ],
-)
+@pytest.mark.parametrize("file_format", Format)
 async def test_recording_is_exported_in_each_format(
     recording: Path, tmp_path: Path, err: io.StringIO, file_format: Format
 ) -> None:

@@ -120,16 +120,3 @@ def test_new_files_are_private_with_any_umask(shell: Shell, tmp_path: Path) -> N
     assert done.returncode == 0, done.stderr
     created = [recording, table, *shell.home.rglob("*")]
     assert [path for path in created if path.stat().st_mode & 0o077] == []
-
-
-def test_recording_is_exported_as_parquet(shell: Shell, tmp_path: Path) -> None:
-    parquet = pytest.importorskip("pyarrow.parquet", reason="pyarrow, of the extra parquet, is not installed")
-    recording, path = tmp_path / "a.helios", tmp_path / "out.parquet"
-    assert shell.run("record", "--demo", "--speed", "5", "--for", "2", "--out", str(recording)).returncode == 0
-    types = ("--type", "status,latency")
-    done = shell.run("export", str(recording), "--format", "parquet", "--out", str(path), *types)
-    assert done.returncode == 0, done.stderr
-    counts = info_of(shell, recording)["by_type"]
-    table = parquet.read_table(path, columns=["type", "reported_by"])
-    assert table.num_rows == counts["status"] + counts.get("latency", 0)
-    assert "status" in table["type"].to_pylist()

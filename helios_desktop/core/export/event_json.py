@@ -19,8 +19,6 @@ from helios_desktop.core.sources.helios.codec import decode
 _ENVELOPE: Final = frozenset({"type", "timestamp", "data"})
 """The documented keys of a message."""
 
-_FRAME: Final = Kind.FRAME  # used for each event, and Python 3.11 is slow to look up enum members
-_encode: Final = msgspec.json.Encoder().encode
 _decode_json: Final[Callable[[str], Any]] = msgspec.json.Decoder().decode
 
 
@@ -32,7 +30,7 @@ def event_record(event: Event) -> dict[str, object]:
     observations that it was inferred from, oldest first; and with it `interval`, in which the event happened.
     """
     received_at = format_timestamp(event.at_ns)
-    data, _encoded, extra = event_data(event)
+    data, extra = event_data(event)
     record: dict[str, object] = {
         "type": event.type,
         "severity": event.severity.name.lower(),
@@ -53,19 +51,12 @@ def event_record(event: Event) -> dict[str, object]:
     return record
 
 
-def event_data(event: Event) -> tuple[Any, bytes, dict[str, Any]]:
-    """Return `data`, the same as JSON, and `extra`, which is empty if the gateway sent nothing else."""
+def event_data(event: Event) -> tuple[Any, dict[str, Any]]:
+    """Return `data` and `extra`, which is empty if the gateway sent nothing else."""
     data: Any = event.body.record()
     if event.body.__class__ is StateChange and event.node:
         data = {"node_id": event.node, **data}  # the message itself does not name the node
-    encoded = _encode(data)
-    if event.observation.kind is _FRAME and event.body.__class__ is not CustomMetrics:
-        # Many messages have exactly the documented keys. Comparing the texts is much faster than comparing the values.
-        text = event.observation.text
-        start = f'{{"type":"{event.type}","timestamp":"{event.timestamp}","data":{encoded.decode()}'
-        if text.startswith(start) and text[len(start) :] == "}":
-            return data, encoded, {}
-    return data, encoded, _extra(event, data)
+    return data, _extra(event, data)
 
 
 def evidence_record(observation: Observation) -> dict[str, object]:

@@ -4,32 +4,26 @@ Events are read and written in small blocks, so memory use does not depend on th
 written at all.
 """
 
-import csv
-import io
 import json
 import re
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from datetime import UTC, datetime, tzinfo
 from enum import StrEnum
-from functools import lru_cache
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
 import msgspec
 
-from helios_desktop.core.export.documented import documented_message
-from helios_desktop.core.export.event_json import event_data, event_record
+from helios_desktop.core.export.csv_columns import BYTE_ORDER_MARK, csv_head, csv_line
+from helios_desktop.core.export.event_json import event_record
 from helios_desktop.core.export.meta import meta_record, read_meta
-from helios_desktop.core.export.parquet_file import ParquetFile, check_parquet
 from helios_desktop.core.export.source import EVERYTHING, EventSource, SourceReader
-from helios_desktop.core.journal.block import plain_event
-from helios_desktop.core.journal.bulk_reader import RecordedMessage, RecordingCounts
+from helios_desktop.core.journal.bulk_reader import RecordingCounts
 from helios_desktop.core.journal.recording import RecordingError
-from helios_desktop.core.model.event import Event, summary
+from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
-from helios_desktop.core.model.event_types import severity_of
 from helios_desktop.core.model.json_codec import UNREADABLE
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.timestamps import NS, format_timestamp
@@ -43,38 +37,12 @@ from helios_desktop.core.system.atomic_file import (
 
 T = TypeVar("T")
 
-BYTE_ORDER_MARK: Final = "\ufeff"
-"""The start of a CSV file. Without it, Excel does not read UTF-8."""
-CSV_COLUMNS: Final = (
-    "time",
-    "timestamp",
-    "received_at",
-    "reported_by",
-    "node",
-    "type",
-    "severity",
-    "derived",
-    "summary",
-    "data",
-    "extra",
-)
-_FORMULA_STARTS: Final = frozenset("=+-@\t\r\n\uff1d\uff0b\uff0d\uff20")
-"""The last four are the full-width forms of the first four, which Excel also accepts (OWASP)."""
-_SPECIAL_STARTS: Final = _FORMULA_STARTS | frozenset("0123456789")
-_CONVERTED: Final = re.compile(
-    r"(?!(?:0|[1-9]\d{0,10})\Z)\d+(?:[.,:/-]\d+){0,2}(?:e[+-]?\d+)?", re.IGNORECASE | re.ASCII
-)
-"""Names that a spreadsheet would change into a date or another number, such as 1-2, 0012, 12e3 or 16 digits."""
-_IS_QUOTED: Final = re.compile('[",\r\n]').search
-_MAX_CELL_LENGTH: Final = 32_767
-"""Excel splits a row that has a longer cell."""
 
 _GO_ESCAPES: Final = {"<": "\\u003c", ">": "\\u003e", "&": "\\u0026", "\u2028": "\\u2028", "\u2029": "\\u2029"}
 _GO_ESCAPED: Final = re.compile("[<>&\u2028\u2029]")
 _GO_EXPONENT_FROM: Final = 1e21
 
 _encode: Final = msgspec.json.Encoder().encode
-_encode_lines: Final = msgspec.json.Encoder().encode_lines
 _encode_sorted: Final = msgspec.json.Encoder(order="sorted").encode
 _decode: Final[Callable[[str], Any]] = msgspec.json.Decoder().decode
 
@@ -94,7 +62,6 @@ class Format(StrEnum):
     EVENTS = "events"  # JSON Lines, one event per line
     CSV = "csv"  # for spreadsheets
     LOG = "log"  # as the documented Go client logs events
-    PARQUET = "parquet"  # typed columns
     FRAMES = "frames"  # JSON Lines, one raw observation per line
 
     @property
@@ -142,12 +109,9 @@ def json_line(value: object, *, is_ascii: bool = False) -> str:
 
 
 def event_line(event: Event, file_format: Format, zone: tzinfo | None) -> str:
-    """Return one line of the file. Parquet has no lines, so its preview is the CSV line.
-
-    A `zone` of None is local time.
-    """
+    """Return one line of the file. A `zone` of None is local time."""
     match file_format:
-        case Format.CSV | Format.PARQUET:
+        case Format.CSV:
             return csv_line(event, zone)
         case Format.LOG:
             return log_line(event, zone)
@@ -168,107 +132,6 @@ def frame_line(observation: Observation) -> str:
         "status": observation.status if is_rest else None,
     }
     return json_line(record)
-
-
-def csv_head() -> str:
-    """Return the header line of a CSV file."""
-    return table_line(CSV_COLUMNS)
-
-
-def csv_line(event: Event, zone: tzinfo | None) -> str:
-    """Return the event as a row (RFC 4180) that a spreadsheet shows unchanged.
-
-    `time` has a format that every spreadsheet recognises. The other times also have the fraction and the UTC offset.
-    """
-    time, start, offset = _second_cells(event.at_ns // NS, zone)
-    received_at = f"{start}.{event.at_ns % NS:09d}{offset}"
-    _data, encoded, extra = event_data(event)
-    cells = (
-        time,
-        _csv_cell(event.timestamp) or received_at,
-        received_at,
-        _name_cells(event.observer, event.node, event.type),
-        "true" if event.is_derived else "false",
-        _csv_cell(_name_cell(summary(event))),
-        _csv_cell(encoded.decode()),
-        _csv_cell(_encode(extra).decode()) if extra else "",
-    )
-    return ",".join(cells) + "\r\n"
-
-
-def _csv_lines(events: Sequence[Event | RecordedMessage], zone: tzinfo | None) -> str:
-    """Return the rows of several events, the same as `csv_line`.
-
-    Most are messages with nothing but documented keys. Their data is exported as it is, and their summary is stored.
-    """
-    messages = [None if isinstance(event, Event) else documented_message(event[1].text) for event in events]
-    bodies = _encode_lines([message and message.data for message in messages]).decode().replace('"', '""').split("\n")
-    lines: list[str] = []
-    second = None
-    for event, message, body in zip(events, messages, bodies, strict=False):  # after the last body is an empty line
-        if isinstance(event, Event):
-            lines.append(csv_line(event, zone))
-            continue
-        stored, observation = event
-        text = stored.summary
-        if message is None or text is None or len(body) > _MAX_CELL_LENGTH:
-            lines.append(csv_line(plain_event(observation, stored.facet.node), zone))
-            continue
-        timestamp = message.timestamp
-        if "," in timestamp or '"' in timestamp or timestamp[:1] in _FORMULA_STARTS or not timestamp.isprintable():
-            timestamp = _csv_cell(timestamp)
-        if '"' in text or text[:1] in _SPECIAL_STARTS or not text.isprintable():
-            text = _csv_cell(_name_cell(text))
-        elif "," in text:
-            text = f'"{text}"'
-        data = f'"{body}"' if '"' in body else body
-        at_ns = stored.at_ns
-        if at_ns // NS != second:
-            second = at_ns // NS
-            time, start, offset = _second_cells(second, zone)
-        received_at = f"{start}.{at_ns % NS:09d}{offset}"
-        event_type, node, observer, *_severity = stored.facet
-        names = _name_cells(observer, node, event_type)
-        lines.append(f"{time},{timestamp or received_at},{received_at},{names},false,{text},{data},\r\n")
-    return "".join(lines)
-
-
-@lru_cache(maxsize=16)
-def _second_cells(second: int, zone: tzinfo | None) -> tuple[str, str, str]:
-    """Return the time for a spreadsheet, the RFC 3339 time without fraction and offset, and the offset."""
-    text = datetime.fromtimestamp(second, UTC).astimezone(zone).isoformat()
-    return text[:19].replace("T", " "), text[:19], "Z" if zone is UTC else text[19:]
-
-
-@lru_cache(maxsize=256)
-def _name_cells(observer: str, node: str, event_type: str) -> str:
-    names = [_csv_cell(_name_cell(name)) for name in (observer, node, event_type)]
-    return ",".join((*names, severity_of(event_type).name.lower()))
-
-
-def _name_cell(name: str) -> str:
-    return f"'{name}" if name[:1].isdecimal() and _CONVERTED.fullmatch(name) else name
-
-
-def _csv_cell(text: str) -> str:
-    """Return a cell like `_cell`, quoted if necessary. Python's `csv` needs five times as long for that."""
-    if len(text) > _MAX_CELL_LENGTH or text[:1] in _FORMULA_STARTS:
-        text = _cell(text)
-    return '"' + text.replace('"', '""') + '"' if _IS_QUOTED(text) else text
-
-
-def _cell(text: str) -> str:
-    """Return a text that Excel neither cuts into two rows nor executes as a formula."""
-    if len(text) > _MAX_CELL_LENGTH:
-        text = text[: _MAX_CELL_LENGTH - 2] + "…"
-    return f"'{text}" if text[:1] in _FORMULA_STARTS else text
-
-
-def table_line(cells: tuple[str, ...], delimiter: str = ",") -> str:
-    """Return the cells as a line for spreadsheets. An apostrophe keeps a cell from being executed as a formula."""
-    line = io.StringIO(newline="")
-    csv.writer(line, delimiter=delimiter).writerow([_cell(cell) for cell in cells])
-    return line.getvalue()
 
 
 def log_line(event: Event, zone: tzinfo | None) -> str:
@@ -341,12 +204,6 @@ def count_events(
         return _Job(progress, is_cancelled).last_count(reader.count_events()).total
 
 
-def check_format(file_format: Format) -> None:
-    """Raise `ExportError` if a package for this format is missing, before any data is collected for it."""
-    if file_format is Format.PARQUET:
-        check_parquet()
-
-
 def meta_path(path: Path) -> Path:
     """Return the path of the metadata file for a format without a metadata line."""
     return path.with_name(path.name + ".meta.json")
@@ -369,7 +226,6 @@ def write_export(
         check_not_source(path, source.path)
         if not wanted.format.has_meta_line:
             check_not_source(meta_path(path), source.path)
-    check_format(wanted.format)
     with reading(source, wanted.chosen) as reader:
         job = _Job(progress, is_cancelled)
         counts = job.last_count(reader.count_events() if wanted.format.is_of_events else reader.count_observations())
@@ -430,7 +286,7 @@ def _write_files(path: Path, reader: SourceReader, wanted: Wanted, meta: str, to
             meta_file = stack.enter_context(AtomicFile(meta_path(path)))
             meta_file.write(meta)
             files.insert(0, meta_file)
-        written = _write_rows(target, reader, wanted, meta, total, job)
+        written = _write_rows(target, reader, wanted, total, job)
         for file in files:
             file.sync()
         job.update(1.0)
@@ -439,34 +295,16 @@ def _write_files(path: Path, reader: SourceReader, wanted: Wanted, meta: str, to
     return written
 
 
-def _write_rows(target: AtomicFile, reader: SourceReader, wanted: Wanted, meta: str, total: int, job: _Job) -> int:
+def _write_rows(target: AtomicFile, reader: SourceReader, wanted: Wanted, total: int, job: _Job) -> int:
+    if wanted.format is Format.CSV:
+        target.write(BYTE_ORDER_MARK + csv_head())
+    if wanted.format.is_of_events:
+        blocks = ([event_line(event, wanted.format, wanted.zone) for event in block] for block in reader.events())
+    else:
+        blocks = ([frame_line(observation) for observation in block] for block in reader.observations())
     written = 0
-
-    def write_all(blocks: Iterator[Sequence[T]], write: Callable[[Sequence[T]], None]) -> None:
-        nonlocal written
-        for block in blocks:
-            write(block)
-            written += len(block)
-            job.update(written / max(1, total))
-
-    def write_events(events: Sequence[Event]) -> None:
-        target.write("".join([event_line(event, wanted.format, wanted.zone) for event in events]))
-
-    def write_csv(events: Sequence[Event | RecordedMessage]) -> None:
-        target.write(_csv_lines(events, wanted.zone))
-
-    def write_observations(observations: Sequence[Observation]) -> None:
-        target.write("".join([frame_line(observation) for observation in observations]))
-
-    match wanted.format:
-        case Format.PARQUET:
-            with ParquetFile(target.file, meta.rstrip()) as table:
-                write_all(reader.events(), table.write)
-        case Format.FRAMES:
-            write_all(reader.observations(), write_observations)
-        case Format.CSV:
-            target.write(BYTE_ORDER_MARK + csv_head())
-            write_all(reader.recorded(), write_csv)
-        case _:
-            write_all(reader.events(), write_events)
+    for lines in blocks:
+        target.write("".join(lines))
+        written += len(lines)
+        job.update(written / max(1, total))
     return written

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Final, TypeVar
 
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.journal.bulk_reader import BLOCK, Passage, RecordedMessage, RecordingCounts, snapshot
+from helios_desktop.core.journal.bulk_reader import BLOCK, Passage, RecordingCounts, snapshot
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.recording import opened
 from helios_desktop.core.model.event import Event
@@ -92,12 +92,6 @@ class SourceReader:
         """Yield the events in blocks, oldest first. A block can be empty."""
         if self._file_events is not None:
             yield from self._file_events.events()
-        yield from _blocks(self._unsaved)
-
-    def recorded(self) -> Iterator[Sequence[Event | RecordedMessage]]:
-        """Yield the events like `events`, but without decoding recorded ones that are only a received message."""
-        if self._file_events is not None:
-            yield from self._file_events.recorded()
         yield from _blocks(self._unsaved)
 
     def count_observations(self) -> Iterator[RecordingCounts]:

@@ -8,7 +8,7 @@ from PySide6.QtCore import QAbstractTableModel, QModelIndex, QPoint, QPointF, QR
 from PySide6.QtGui import QCursor, QGuiApplication, QKeySequence, QPainter, QPixmap, QShortcut
 from PySide6.QtWidgets import QDoubleSpinBox, QHeaderView, QMenu, QPushButton, QWidget
 
-from helios_desktop.core.export.events_file import table_line
+from helios_desktop.core.export.csv_columns import table_line
 from helios_desktop.qt.commands.actions import Action, MenuSection, something_shown
 from helios_desktop.qt.graphs.definitions import LATENCY, METRIC, LatencySource, latency_sources
 from helios_desktop.qt.graphs.graph import GraphRow

@@ -19,12 +19,11 @@ from PySide6.QtWidgets import (
     QWidget,
 )
 
+from helios_desktop.core.export.csv_columns import CSV_COLUMNS, csv_head
 from helios_desktop.core.export.events_file import (
     Format,
     Wanted,
-    check_format,
     count_events,
-    csv_head,
     event_line,
     first_events,
     first_observations,
@@ -90,7 +89,6 @@ class ExportDialog(WritingDialog):
                 Format.CSV: "CSV",
                 Format.EVENTS: "JSON Lines",
                 Format.LOG: "Log",
-                Format.PARQUET: "Parquet",
                 Format.FRAMES: "Raw messages",
             }
         )
@@ -165,10 +163,10 @@ class ExportDialog(WritingDialog):
             self.preview_note.clear()
             return
         self._row_size = sum(map(len, lines)) / max(1, len(lines))
-        is_table = file_format in (Format.CSV, Format.PARQUET)
+        is_table = file_format is Format.CSV
         self.preview.setPlainText(_as_table(lines) if is_table and lines else "".join(lines).rstrip())
         self.write.setEnabled(bool(lines) and not self.is_writing)
-        self.copy.setEnabled(bool(lines) and file_format is not Format.PARQUET)
+        self.copy.setEnabled(bool(lines))
         self._show_size()
         if not lines:
             self.preview.setPlainText("Nothing to export: no events match the filter.")
@@ -177,7 +175,6 @@ class ExportDialog(WritingDialog):
         source = source_of(self._source)
 
         def read(_progress: Progress, is_cancelled: IsCancelled) -> list[str]:
-            check_format(file_format)
             if not file_format.is_of_events:
                 return [frame_line(one) for one in first_observations(source, chosen, most, is_cancelled)]
             return [event_line(event, file_format, zone) for event in first_events(source, chosen, most, is_cancelled)]
@@ -193,9 +190,8 @@ class ExportDialog(WritingDialog):
             return
         shown = min(count, _PREVIEW_ROWS)
         note = f"first {shown} of {count_text(count)} rows"
-        if self.format in (Format.CSV, Format.PARQUET):
-            columns = len(csv_head().split(","))
-            note = f"{note}, {len(_COLUMNS)} of {columns} columns"
+        if self.format is Format.CSV:
+            note = f"{note}, {len(_COLUMNS)} of {len(CSV_COLUMNS)} columns"
         self.preview_note.setText(note if self.format.is_of_events else "")
         text = (
             f"{count_text(count)} event, about {bytes_text(round(count * self._row_size))}"

@@ -83,9 +83,9 @@ class TimelinePanel(QWidget):
                 "E&xport events…",
                 self.header.export.click,
                 MenuSection.RECORDINGS,
-                tip="Write events to a CSV, JSON or Parquet file",
+                tip="Write events to a CSV, JSON or log file",
                 needs=something_shown,
-                synonyms="csv json parquet download",
+                synonyms="csv json download",
             ),
             *self._copying.offers(),
         )

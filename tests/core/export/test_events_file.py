@@ -7,7 +7,6 @@ import os
 import resource
 from collections.abc import Callable, Iterator
 from datetime import UTC, tzinfo
-from importlib.util import find_spec
 from pathlib import Path
 from typing import Any
 
@@ -24,9 +23,6 @@ from helios_desktop.core.system.files import LOCK, PARTS, WriterLock
 from tests.core.export.story import NS, START_NS, frame, write_journal
 
 EventsOf = Callable[..., list[Event]]
-WITHOUT_ARROW = pytest.mark.skipif(find_spec("pyarrow") is None, reason="pyarrow is not installed")
-FORMATS = [pytest.param(kind, marks=WITHOUT_ARROW if kind is Format.PARQUET else ()) for kind in Format]
-TEXT_FORMATS = [kind for kind in Format if kind is not Format.PARQUET]
 EXPORTED_NS = 1_705_314_700_000_000_000
 
 
@@ -112,7 +108,7 @@ def test_csv_and_log_have_a_metadata_file(tmp_path: Path, many: list[Event], fil
     assert len(rows) == len(many) + (file_format is Format.CSV)
 
 
-@pytest.mark.parametrize("file_format", TEXT_FORMATS)
+@pytest.mark.parametrize("file_format", Format)
 def test_export_without_events_is_a_valid_file(tmp_path: Path, file_format: Format) -> None:
     assert write(tmp_path / "out", [], file_format) == 0
     assert (tmp_path / "out").read_text().count("\n") == (file_format is not Format.LOG)
@@ -143,7 +139,7 @@ def test_time_zone_name() -> None:
     assert "(+" in zone_name(None, START_NS) or "(-" in zone_name(None, START_NS)
 
 
-@pytest.mark.parametrize("file_format", FORMATS)
+@pytest.mark.parametrize("file_format", Format)
 def test_progress_rises_to_one(tmp_path: Path, many: list[Event], file_format: Format) -> None:
     reported: list[float] = []
     write(tmp_path / "out", many, file_format, progress=reported.append)
@@ -152,7 +148,7 @@ def test_progress_rises_to_one(tmp_path: Path, many: list[Event], file_format: F
     assert reported[-1] == 1.0
 
 
-@pytest.mark.parametrize("file_format", FORMATS)
+@pytest.mark.parametrize("file_format", Format)
 def test_cancelled_export_leaves_the_old_file(tmp_path: Path, many: list[Event], file_format: Format) -> None:
     path = tmp_path / "out"
     path.write_text("old")
@@ -199,7 +195,7 @@ def small_disk() -> Iterator[None]:
     resource.setrlimit(resource.RLIMIT_FSIZE, before)
 
 
-@pytest.mark.parametrize("file_format", FORMATS)
+@pytest.mark.parametrize("file_format", Format)
 def test_full_disk_is_an_error_and_leaves_the_old_file(
     tmp_path: Path, many: list[Event], file_format: Format, small_disk: None
 ) -> None:

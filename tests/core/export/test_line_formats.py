@@ -12,11 +12,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from helios_desktop.core.export.csv_columns import CSV_COLUMNS, csv_head, csv_line
 from helios_desktop.core.export.events_file import (
-    CSV_COLUMNS,
     Format,
-    csv_head,
-    csv_line,
     event_line,
     json_line,
     log_line,

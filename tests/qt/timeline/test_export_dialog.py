@@ -4,7 +4,6 @@ import asyncio
 import json
 import os
 import random
-import sys
 from collections.abc import AsyncIterator
 from pathlib import Path
 
@@ -179,17 +178,6 @@ async def test_frames_are_written_as_they_were_received(qtbot: QtBot, replay: Re
     dialog.start()
     await settled()
     assert dialog.message.text() == f"Exported 121 raw messages to {path}"
-
-
-async def test_a_format_whose_package_is_missing_says_so(
-    qtbot: QtBot, monitor: Monitor, monkeypatch: pytest.MonkeyPatch, until: Until
-) -> None:
-    monkeypatch.setitem(sys.modules, "pyarrow", None)
-    dialog = dialog_of(qtbot, monitor)
-    dialog.formats.buttons[Format.PARQUET].click()
-    await until(lambda: ".[parquet]" in preview_of(dialog))
-    assert not dialog.write.isEnabled()
-    await settled()
 
 
 async def test_a_folder_that_is_not_there_is_said_inline_and_another_try_is_possible(
