@@ -55,7 +55,7 @@ def format_timestamp(at_ns: int, digits: int = 9) -> str:
     # Not `fromtimestamp`, which ends in the year 3000 on Windows.
     text = (_EPOCH + timedelta(0, seconds)).strftime("%Y-%m-%dT%H:%M:%S")
     if digits:
-        text += f".{fraction:09d}"[:digits]
+        text += f".{fraction:09d}"[: digits + 1]
     return text + "Z"
 
 
