@@ -3,27 +3,26 @@
 import asyncio
 import logging
 import os
-import secrets
 import signal
 import socket
 import sys
 import time
-from collections.abc import AsyncIterator, Callable, Coroutine, Iterator, Mapping
-from contextlib import AbstractAsyncContextManager, asynccontextmanager, contextmanager
+from collections.abc import Callable, Coroutine, Iterator, Mapping
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Final
 
 import msgspec
 
+from helios_desktop.cli.main import tune
 from helios_desktop.core.system.tasks import run_until_first_end
 from helios_gateway import logs
 from helios_gateway.accounts.account_database import AccountFile, AccountFileError, DemoOrStoredAccounts, default_path
 from helios_gateway.admission.access import AccessRules
 from helios_gateway.admission.certificates import CertificateError, Certificates
-from helios_gateway.admission.connections import Port
+from helios_gateway.admission.connections import Port, PortError
 from helios_gateway.admission.rates import is_loopback
-from helios_gateway.backend import ClusterBackend
-from helios_gateway.config import RELOADABLE_KEYS, ClusterSettings, Config, KeyPath, ServerSettings
+from helios_gateway.config import RELOADABLE_KEYS, Config, KeyPath, ServerSettings
 from helios_gateway.config_reading import (
     ANY_ADDRESS,
     ConfigError,
@@ -33,9 +32,8 @@ from helios_gateway.config_reading import (
     check_exposure,
     value_of,
 )
-from helios_gateway.demo.simulated import SimulatedCluster
-from helios_gateway.demo.simulation.simulation import Simulation
 from helios_gateway.gateway import Gateway, GatewayOptions
+from helios_gateway.recorder.observed_cluster import SourceError, open_clusters
 
 _SEND_TIMEOUT_S: Final = 0.1
 _PINGS_PER_DEADLINE: Final = 2
@@ -43,26 +41,8 @@ _PINGS_PER_DEADLINE: Final = 2
 _SHUTDOWN_S: Final = 5.0
 """Time limit for everything after the clients have disconnected."""
 _log = logging.getLogger(__name__)
-
-OpenClusters = Callable[[ClusterSettings], AbstractAsyncContextManager[Mapping[str, ClusterBackend]]]
-"""Returns the clusters to serve, by name. Raises `SourceError`."""
-
-
-class SourceError(Exception):
-    """A real cluster cannot be watched. The text is a message for the user."""
-
-
-@asynccontextmanager
-async def open_simulated(
-    settings: ClusterSettings, kind: type[SimulatedCluster] = SimulatedCluster
-) -> AsyncIterator[Mapping[str, ClusterBackend]]:
-    """Return the simulated cluster."""
-    if settings.sources:
-        raise SourceError("this program can only serve a simulated cluster: start helios-gateway instead")
-    seed = secrets.randbits(32) if settings.seed is None else settings.seed
-    simulation = Simulation(seed=seed, nodes=settings.nodes, is_calm=settings.no_faults)
-    description = f"a simulated cluster of {settings.nodes} nodes, seed {seed}, speed {settings.speed:g}"
-    yield {"": kind(simulation, now_ns=time.time_ns, speed=settings.speed, description=description)}
+START_ERRORS: Final = (PortError, SourceError, AccountFileError, CertificateError)
+"""Why a gateway with a valid configuration cannot start. Their texts are messages for the user."""
 
 
 class SystemdNotifier:
@@ -255,12 +235,13 @@ def check_files(loaded: LoadedConfig) -> Config:
     return loaded.config
 
 
-def serve(config: Config, read_config: Callable[[], Config], open_clusters: OpenClusters = open_simulated) -> bool:
+def serve(config: Config, read_config: Callable[[], Config], secrets: Mapping[str, str]) -> bool:
     """Serve until SIGINT or SIGTERM, and return True. If the gateway fails, return False.
 
-    `read_config` reloads the configuration on SIGHUP. Raises `PortError`, `SourceError`, and the errors of
-    `check_files`.
+    `read_config` reloads the configuration on SIGHUP. `secrets` are the environment variables with passwords and
+    tokens. Raises `START_ERRORS`.
     """
+    tune()
     logs.configure(config.log.level, config.log.format)
     file = AccountFile(_accounts_path(config))
     try:
@@ -270,33 +251,33 @@ def serve(config: Config, read_config: Callable[[], Config], open_clusters: Open
         if not accounts.is_demo():
             file.load()
         with asyncio.Runner(loop_factory=_loop_factory()) as runner:
-            return runner.run(_serve(config, read_config, accounts, open_clusters))
+            return runner.run(_serve(config, read_config, accounts, secrets))
     finally:
         file.close()
         logs.reset()
 
 
 async def _serve(
-    config: Config, read_config: Callable[[], Config], accounts: DemoOrStoredAccounts, open_clusters: OpenClusters
+    config: Config, read_config: Callable[[], Config], accounts: DemoOrStoredAccounts, secrets: Mapping[str, str]
 ) -> bool:
-    async with open_clusters(config.cluster) as clusters:
-        certificates = _certificates(config)
-        gateway = Gateway(clusters, _options(config, accounts, certificates))
-        service = GatewayService(
-            gateway, config, read_config=read_config, certificates=certificates, notifier=SystemdNotifier(os.environ)
-        )
+    clusters = await open_clusters(config.cluster, secrets)
+    certificates = _certificates(config)
+    gateway = Gateway(clusters, _options(config, accounts, certificates))
+    service = GatewayService(
+        gateway, config, read_config=read_config, certificates=certificates, notifier=SystemdNotifier(os.environ)
+    )
 
-        def announce() -> None:
-            if accounts.is_demo():
-                demo = "the demo accounts admin/admin123 (admin) and viewer/viewer123"
-                _print_status(config, f"no accounts are configured: serving {demo} on loopback")
-            for cluster in clusters.values():
-                _print_status(config, cluster.description)
-            for node, port in gateway.ports.items():
-                url = _public_url(port, config.server)
-                _print_status(config, f"gateway of {node} at {url}" if node else f"open {url} in a browser")
+    def announce() -> None:
+        if accounts.is_demo():
+            demo = "the demo accounts admin/admin123 (admin) and viewer/viewer123"
+            _print_status(config, f"no accounts are configured: serving {demo} on loopback")
+        for cluster in clusters.values():
+            _print_status(config, cluster.description)
+        for node, port in gateway.ports.items():
+            url = _public_url(port, config.server)
+            _print_status(config, f"gateway of {node} at {url}" if node else f"open {url} in a browser")
 
-        return await service.run(announce)
+    return await service.run(announce)
 
 
 def _options(config: Config, accounts: DemoOrStoredAccounts, certificates: Certificates | None) -> GatewayOptions:

@@ -145,7 +145,7 @@ def shell(tmp_path: Path, loaded_program: subprocess.Popen[str]) -> Shell:
 @contextmanager
 def _gateway(*arguments: str) -> Iterator[str]:
     process = subprocess.Popen(
-        [sys.executable, "-m", "helios_gateway.cli", "--port", "0", *arguments],
+        [sys.executable, "-m", "helios_gateway", "--port", "0", *arguments],
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
         text=True,

@@ -120,7 +120,7 @@ def test_gateway_port_in_use() -> None:
         held.listen()
         port = held.getsockname()[1]
         done = subprocess.run(
-            [sys.executable, "-m", "helios_gateway.cli", "--port", str(port)],
+            [sys.executable, "-m", "helios_gateway", "--port", str(port)],
             capture_output=True,
             text=True,
             timeout=180,

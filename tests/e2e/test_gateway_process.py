@@ -18,7 +18,7 @@ import aiohttp
 import pytest
 import trustme
 
-COMMAND = [sys.executable, "-W", "error", "-m", "helios_gateway.cli"]
+COMMAND = [sys.executable, "-W", "error", "-m", "helios_gateway"]
 DEADLINE_S = 180.0
 DEMO = {"username": "admin", "password": "admin123"}
 

@@ -118,9 +118,5 @@ def test_commands_write_no_control_characters_from_clusters(shell: Shell, hostil
 def test_gateway_writes_no_control_characters_from_arguments(
     capsys: pytest.CaptureFixture[str], arguments: tuple[str, ...]
 ) -> None:
-    try:
-        code: object = cli.main(arguments)
-    except SystemExit as ended:
-        code = ended.code
-    assert code == 2
+    assert cli.main(arguments) == 2
     assert CONTROL.findall("".join(capsys.readouterr())) == []

@@ -2,6 +2,9 @@
 
 import os
 import socket
+import subprocess
+import sys
+from pathlib import Path
 
 import pytest
 
@@ -16,20 +19,20 @@ from helios_gateway.cli import main
         (["--host", "example.com"], "or use a loopback address"),
         (["--port", "70000"], "invalid port number 70000"),
         (["--node", "all", "--port", "65534"], "choose a --port up to 65533"),
-        (["--port", "http"], "invalid int value: 'http'"),
+        (["--port", "http"], "'--port': 'http' is not a valid integer"),
         (["--nodes", "0"], "choose 1 to 9"),
         (["--node", "node4"], "no node 'node4': --node must be one of node1, node2, node3, or all"),
         (["--speed", "99"], "choose 1 to 50"),
         (["--speed", "nan"], "choose 1 to 50"),
-        (["--colour"], "unrecognized arguments: --colour"),
+        (["--colour"], "No such option"),
+        (["serve"], "No such command 'serve'"),
+        (["--config", "a.toml", "user", "list"], "--config does not apply to `helios-gateway user`"),
     ],
 )
 def test_wrong_argument_prints_one_line_and_exits_with_2(
     arguments: list[str], says: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    with pytest.raises(SystemExit) as ended:
-        main(arguments)
-    assert ended.value.code == 2
+    assert main(arguments) == 2
     result = capsys.readouterr().err
     assert says in result
     assert result.count("\n") == 1
@@ -51,6 +54,15 @@ def test_new_files_are_private_whatever_the_umask_was(arguments: list[str]) -> N
     os.umask(0)
     main(arguments)
     assert os.umask(0o077) == 0o077
+
+
+@pytest.mark.parametrize("arguments", [["--help"], ["user", "list"]])
+def test_help_and_accounts_do_not_load_the_service(arguments: list[str], tmp_path: Path) -> None:
+    command = [sys.executable, "-X", "importtime", "-m", "helios_gateway", *arguments]
+    done = subprocess.run(command, capture_output=True, text=True, env=os.environ | {"XDG_DATA_HOME": str(tmp_path)})
+    modules = {line.rpartition("|")[2].strip() for line in done.stderr.splitlines()}
+    assert "click" in modules
+    assert not modules & {"aiohttp", "numpy", "helios_gateway.service"}
 
 
 def test_silent_client_is_disconnected_within_60_seconds() -> None:

@@ -132,7 +132,7 @@ async def test_command_prints_its_addresses_and_exits_cleanly(number: signal.Sig
     process = await asyncio.create_subprocess_exec(
         sys.executable,
         "-m",
-        "helios_gateway.cli",
+        "helios_gateway",
         "--port",
         "0",
         "--node",
@@ -163,7 +163,7 @@ async def test_closed_standard_output_does_not_stop_the_command() -> None:
     process = await asyncio.create_subprocess_exec(
         sys.executable,
         "-m",
-        "helios_gateway.cli",
+        "helios_gateway",
         "--port",
         str(port),
         stdout=writing,

@@ -6,8 +6,8 @@ import logging
 import math
 import random
 import time
-from collections.abc import AsyncIterator, Callable, Mapping, Sequence
-from contextlib import asynccontextmanager, suppress
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
@@ -58,8 +58,8 @@ from helios_gateway.backend import (
     SharedMessage,
 )
 from helios_gateway.config import ClusterSettings
+from helios_gateway.demo.simulation.simulation import Simulation
 from helios_gateway.recorder.overview import Overview, WatchedSimulation
-from helios_gateway.service import SourceError, open_simulated
 
 if TYPE_CHECKING:
     from helios_gateway.recorder.nats.stream import NatsAccess, SharedStream
@@ -70,18 +70,17 @@ SAMPLES_NS: Final = 900 * NS
 _log = logging.getLogger(__name__)
 
 
-@asynccontextmanager
-async def open_clusters(
-    settings: ClusterSettings, environment: Mapping[str, str]
-) -> AsyncIterator[Mapping[str, ClusterBackend]]:
+class SourceError(Exception):
+    """A real cluster cannot be watched. The text is a message for the user."""
+
+
+async def open_clusters(settings: ClusterSettings, environment: Mapping[str, str]) -> Mapping[str, ClusterBackend]:
     """Return the clusters by name, or the simulated one if there are no sources. Raises `SourceError`.
 
     While real clusters are served, they are recorded, and alerts are sent, as the settings of this user say.
     """
     if not settings.sources:
-        async with open_simulated(settings, WatchedSimulation) as simulated:
-            yield simulated
-        return
+        return {"": _simulated(settings)}
     profiles, secrets = Profiles(), Secrets()
     nats = await _find_nats(settings.nats, secrets) if settings.nats else None
     clusters: dict[str, ClusterBackend] = {}
@@ -100,7 +99,14 @@ async def open_clusters(
         if target.name in clusters:
             raise SourceError(f"two clusters are called {target.name}: save one of them under another name")
         clusters[target.name] = ObservedCluster(target, SettingsFile(), nats)
-    yield clusters
+    return clusters
+
+
+def _simulated(settings: ClusterSettings) -> WatchedSimulation:
+    seed = random.SystemRandom().getrandbits(32) if settings.seed is None else settings.seed
+    simulation = Simulation(seed=seed, nodes=settings.nodes, is_calm=settings.no_faults)
+    description = f"a simulated cluster of {settings.nodes} nodes, seed {seed}, speed {settings.speed:g}"
+    return WatchedSimulation(simulation, now_ns=time.time_ns, speed=settings.speed, description=description)
 
 
 async def _find_nats(servers: str, secrets: Secrets) -> "NatsAccess":

@@ -90,7 +90,7 @@ def test_own_home_is_used_until_another_user_has_a_folder_in_it(tmp_path: Path, 
 
 
 @as_root
-@pytest.mark.parametrize("module", ["helios_desktop", "helios_gateway.__main__"])
+@pytest.mark.parametrize("module", ["helios_desktop", "helios_gateway"])
 def test_both_programs_ignore_the_folders_of_another_user(tmp_path: Path, home: Path, module: str) -> None:
     variables = {"HOME": str(tmp_path), "XDG_STATE_HOME": str(home)}
     done = subprocess.run([sys.executable, "-m", module, "--help"], env=variables, capture_output=True, check=True)

@@ -114,7 +114,7 @@ class SharingGateway(_Process):
         (self._folder / "gateway.toml").write_text(text, "utf-8")
 
     def _command(self) -> Sequence[str]:
-        return [sys.executable, "-m", "helios_gateway.__main__", "--config", str(self._folder / "gateway.toml")]
+        return [sys.executable, "-m", "helios_gateway", "--config", str(self._folder / "gateway.toml")]
 
     def start(self) -> None:
         """Start the gateway. It knows none of its earlier tokens."""

@@ -54,12 +54,14 @@ Command = Callable[..., None]
 
 
 @pytest.fixture
-def command(file: AccountFile, passwords: Held) -> Command:
+def command(file: AccountFile, passwords: Held, monkeypatch: pytest.MonkeyPatch) -> Command:
     """`helios-gateway user`, with a password where it asks for one."""
+    monkeypatch.setattr("sys.stdin.isatty", lambda: True)
+    monkeypatch.setattr("helios_gateway.accounts.user_command.Passwords", lambda: passwords)
 
     def run(*arguments: str, password: str = SECRET) -> None:
-        given = [*arguments, "--accounts", str(file.path)]
-        assert cli.manage_accounts(given, lambda _: password, passwords) == 0
+        monkeypatch.setattr("getpass.getpass", lambda _prompt: password)
+        assert cli.main(["user", *arguments, "--accounts", str(file.path)]) == 0
 
     return run
 

@@ -47,8 +47,7 @@ from helios_gateway.demo.simulation.faults import Start, Stop, Transfer
 from helios_gateway.demo.simulation.simulation import Simulation
 from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.recorder import observed_cluster
-from helios_gateway.recorder.observed_cluster import ObservedCluster
-from helios_gateway.service import SourceError
+from helios_gateway.recorder.observed_cluster import ObservedCluster, SourceError
 from helios_gateway.sockets.hub import WHOLE_CLUSTER
 from tests.core.journal.checks import check_whole
 from tests.e2e.attacks.test_attacks_on_tokens import forgeries
@@ -379,8 +378,7 @@ async def test_page_says_why_a_cluster_was_never_reached(tmp_path: Path, monkeyp
 
 async def test_incomplete_login_does_not_name_options_of_another_program() -> None:
     with pytest.raises(SourceError, match=r"http://127\.0\.0\.1:9 is incomplete: save the cluster with its username"):
-        async with observed_cluster.open_clusters(ClusterSettings(sources=("http://127.0.0.1:9",)), {}):
-            pass
+        await observed_cluster.open_clusters(ClusterSettings(sources=("http://127.0.0.1:9",)), {})
 
 
 @pytest.mark.parametrize("path", ["", "/clusters/orders"])

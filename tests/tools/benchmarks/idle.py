@@ -55,7 +55,7 @@ sys.exit(desktop.run(options, CrashLog(), is_offscreen=False, opened=opened))
 def measure(is_tiny: bool) -> list[Figure]:
     """Shares of one core, over `SECONDS` each."""
     times_s = (0, 1) if is_tiny else (SETTLED_S, SECONDS)
-    gateway = [sys.executable, "-m", "helios_gateway.cli", "--port", "0", "--node", "all", "--seed", "7", "--no-faults"]
+    gateway = [sys.executable, "-m", "helios_gateway", "--port", "0", "--node", "all", "--seed", "7", "--no-faults"]
     with (
         subprocess.Popen(gateway, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as served,
         ThreadPoolExecutor() as both,

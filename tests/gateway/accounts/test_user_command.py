@@ -34,8 +34,12 @@ class ScriptedTerminal:
 
 
 @pytest.fixture
-def terminal() -> ScriptedTerminal:
-    return ScriptedTerminal()
+def terminal(monkeypatch: pytest.MonkeyPatch) -> ScriptedTerminal:
+    scripted = ScriptedTerminal()
+    monkeypatch.setattr("sys.stdin.isatty", lambda: True)
+    monkeypatch.setattr("getpass.getpass", scripted)
+    monkeypatch.setattr("helios_gateway.accounts.user_command.Passwords", lambda: CHEAP)
+    return scripted
 
 
 @pytest.fixture
@@ -55,10 +59,7 @@ def run(terminal: ScriptedTerminal, database: AccountDatabase, capsys: pytest.Ca
 
     def running(*arguments: str) -> tuple[int, str, str]:
         place = ["--accounts", str(database.path)] if arguments else []
-        try:
-            code = cli.manage_accounts([*arguments, *place], terminal, CHEAP)
-        except SystemExit as ended:
-            code = int(str(ended.code))
+        code = cli.main(["user", *arguments, *place])
         result = capsys.readouterr()
         return code, result.out, result.err
 
@@ -121,24 +122,24 @@ def test_password_and_role_can_be_changed(run: Run, add: Callable[..., None], da
 @pytest.mark.parametrize(
     ("arguments", "says"),
     [
-        ([], "arguments are required: COMMAND"),
-        (["remove", "ada"], "invalid choice: 'remove'"),
-        (["add"], "arguments are required: NAME"),
+        ([], "Missing command"),
+        (["remove", "ada"], "No such command 'remove'"),
+        (["add"], "Missing argument 'NAME'"),
         (["add", "a b"], "invalid username 'a b': a username cannot contain spaces"),
         (["add", "\x1b[2J"], "a username cannot contain spaces or control characters"),
         (["add", "x" * 65], "a username must have 1 to 64 characters, not 65"),
-        (["add", "eve", "--role", "king"], "invalid choice: 'king'"),
+        (["add", "eve", "--role", "king"], "'king' is not one of 'admin'"),
         (
             ["add", "eve", "--password", SECRET],
-            "unrecognized arguments: --password; to set a password, enter it when asked",
+            "no such option --password; to set a password, enter it when asked",
         ),
         (
             ["add", "eve", f"--password={SECRET}"],
-            "unrecognized arguments: --password; to set a password, enter it when asked",
+            "no such option --password; to set a password, enter it when asked",
         ),
-        (["add", "eve", SECRET], "unrecognized arguments; to set a password, enter it when asked"),
-        (["role", "ada"], "arguments are required: ROLE"),
-        (["role", "ada", "king"], "invalid choice: 'king'"),
+        (["add", "eve", SECRET], "too many arguments; to set a password, enter it when asked"),
+        (["role", "ada"], "Choose from: admin, user, readonly"),
+        (["role", "ada", "king"], "'king' is not one of 'admin'"),
     ],
 )
 def test_wrong_user_command_prints_one_line_and_exits_with_2(
@@ -219,14 +220,12 @@ def test_list_without_a_file_explains_how_to_create_it(run: Run, database: Accou
     assert not database.path.exists()
 
 
-def test_ctrl_c_at_the_prompt_prints_no_traceback(
-    database: AccountDatabase, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_ctrl_c_at_the_prompt_prints_no_traceback(run: Run, monkeypatch: pytest.MonkeyPatch) -> None:
     def interrupted(_prompt: str) -> str:
         raise KeyboardInterrupt
 
-    assert cli.manage_accounts(["add", "ada", "--accounts", str(database.path)], interrupted, CHEAP) == 1
-    assert capsys.readouterr().err == "helios-gateway: no password entered; nothing was changed\n"
+    monkeypatch.setattr("getpass.getpass", interrupted)
+    assert run("add", "ada") == (1, "", "helios-gateway: no password entered; nothing was changed\n")
 
 
 @pytest.mark.skipif(sys.platform == "win32" or os.geteuid() != 0, reason="only root can change the owner of a file")
@@ -241,13 +240,14 @@ def test_account_file_that_root_creates_belongs_to_the_user_of_its_folder(
 
 
 def test_default_account_file_is_in_the_user_data_directory(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+    terminal: ScriptedTerminal, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path))
     monkeypatch.setenv("LOCALAPPDATA", str(tmp_path))
     assert cli.main(["user", "list"]) == 1
     assert str(default_path()) in capsys.readouterr().err
-    assert cli.manage_accounts(["add", "ada"], lambda _prompt: SECRET, CHEAP) == 0
+    terminal.answers = [SECRET, SECRET]
+    assert cli.main(["user", "add", "ada"]) == 0
     result = f"Added ada as a reader (readonly) to {default_path()}\n"
     result += "This is the first account, so the demo accounts are now disabled\n"
     assert capsys.readouterr().out == result
@@ -255,7 +255,7 @@ def test_default_account_file_is_in_the_user_data_directory(
 
 def test_without_a_terminal_no_password_is_asked(tmp_path: Path) -> None:
     ended = subprocess.run(
-        [sys.executable, "-m", "helios_gateway.cli", "user", "add", "ada", "--accounts", str(tmp_path / "a")],
+        [sys.executable, "-m", "helios_gateway", "user", "add", "ada", "--accounts", str(tmp_path / "a")],
         input=f"{SECRET}\n{SECRET}\n",
         capture_output=True,
         text=True,
@@ -275,7 +275,7 @@ def test_password_is_not_echoed_on_a_terminal(tmp_path: Path) -> None:
     terminal, its_end = pty.openpty()
     arguments = ["user", "add", "ada", "--accounts", str(database.path)]
     command = subprocess.Popen(
-        [sys.executable, "-m", "helios_gateway.cli", *arguments],
+        [sys.executable, "-m", "helios_gateway", *arguments],
         stdin=its_end,
         stdout=its_end,
         stderr=its_end,

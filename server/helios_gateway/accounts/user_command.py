@@ -1,0 +1,194 @@
+"""`helios-gateway user`, which manages the accounts. A running gateway applies changes within a second."""
+
+import getpass
+import sys
+from collections.abc import Iterator, Sequence
+from contextlib import closing, contextmanager
+from pathlib import Path
+from typing import Final
+
+import click
+
+from helios_gateway.accounts.account_database import AccountDatabase, AccountFileError, StoredAccount, default_path
+from helios_gateway.accounts.accounts import MAX_PASSWORD_BYTES, AccountRole, Passwords, password_error, username_error
+
+_LINE_END_BYTES: Final = 2
+_PASSWORD_HINT: Final = "to set a password, enter it when asked, or use --password-file FILE"  # noqa: S105 - no password
+_WITH_ARTICLE: Final = {
+    AccountRole.ADMIN: "an admin",
+    AccountRole.USER: "a user",
+    AccountRole.READONLY: "a reader (readonly)",
+}
+_ROLE: Final = click.Choice([role.value for role in AccountRole])
+_FILE: Final = click.Path(readable=False, path_type=Path)
+
+
+class _Command(click.Command):
+    """Does not repeat unexpected arguments in its errors, because one of them may be a password."""
+
+    allow_extra_args = True
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        try:
+            extra = super().parse_args(ctx, args)
+        except click.NoSuchOption as error:
+            if not error.option_name.startswith("--password"):
+                raise
+            raise click.UsageError(f"no such option {error.option_name}; {_PASSWORD_HINT}") from None
+        if extra and not ctx.resilient_parsing:
+            raise click.UsageError(f"too many arguments; {_PASSWORD_HINT}")
+        return extra
+
+
+def _check_username(context: click.Context, _parameter: click.Parameter, name: str) -> str:
+    if not context.resilient_parsing and (problem := username_error(name)):
+        raise click.UsageError(f"invalid username {name[:64]!r}: {problem}")
+    return name
+
+
+_name_argument = click.argument("name", callback=_check_username)
+_accounts_option = click.option(
+    "--accounts",
+    type=_FILE,
+    metavar="FILE",
+    default=default_path,
+    help="Account file (default: accounts.sqlite in the user's data directory, ~/.local/share/helios-gateway).",
+)
+_password_option = click.option(
+    "--password-file", type=_FILE, metavar="FILE", help="Read the password from this file instead of asking for it."
+)
+
+
+@click.group(no_args_is_help=False)
+def user() -> None:
+    """Manage the accounts that can log in to the gateway."""
+
+
+@user.command("list", cls=_Command)
+@_accounts_option
+def list_accounts(accounts: Path) -> None:
+    """List the accounts and their roles."""
+    with _opened(accounts) as database:
+        print(_table(database.list_accounts()) or f"No accounts in {accounts}")
+
+
+@user.command(cls=_Command)
+@_name_argument
+@click.option("--role", type=_ROLE, default="readonly", help="Role of the account (default: readonly).")
+@_password_option
+@_accounts_option
+def add(name: str, role: str, password_file: Path | None, accounts: Path) -> None:
+    """Add an account. The first one disables the demo accounts permanently."""
+    with _opened(accounts) as database:
+        is_first = not database.exists()
+        # Check this before asking for a password.
+        if not is_first and database.find(name) is not None:
+            raise click.ClickException(
+                f"{accounts} already has an account {name}: change it with passwd, role, disable or enable"
+            )
+        database.add(name, _new_hash(name, password_file), AccountRole(role))
+    print(f"Added {name} as {_WITH_ARTICLE[AccountRole(role)]} to {accounts}")
+    if is_first and accounts == default_path():
+        print("This is the first account, so the demo accounts are now disabled")
+    elif is_first:
+        print("If the gateway uses another file, set `file` under [accounts] in its configuration")
+
+
+@user.command(cls=_Command)
+@_name_argument
+@_password_option
+@_accounts_option
+def passwd(name: str, password_file: Path | None, accounts: Path) -> None:
+    """Change a password, and log the user out."""
+    with _opened(accounts) as database:
+        if database.find(name) is None:
+            raise click.ClickException(f"{accounts} has no account {name}: see `helios-gateway user list`")
+        database.set_hash(name, _new_hash(name, password_file))
+    print(f"Changed the password of {name}, who must log in again")
+
+
+@user.command("role", cls=_Command)
+@_name_argument
+@click.argument("role", type=_ROLE)
+@_accounts_option
+def set_role(name: str, role: str, accounts: Path) -> None:
+    """Change the role of an account, and log the user out."""
+    with _opened(accounts) as database:
+        database.set_role(name, AccountRole(role))
+    print(f"{name} is now {_WITH_ARTICLE[AccountRole(role)]}, and must log in again")
+
+
+@user.command(cls=_Command)
+@_name_argument
+@_accounts_option
+def disable(name: str, accounts: Path) -> None:
+    """Disable an account, and log the user out."""
+    with _opened(accounts) as database:
+        database.set_disabled(name, is_disabled=True)
+    print(f"Disabled {name}, and logged the user out")
+
+
+@user.command(cls=_Command)
+@_name_argument
+@_accounts_option
+def enable(name: str, accounts: Path) -> None:
+    """Enable a disabled account."""
+    with _opened(accounts) as database:
+        database.set_disabled(name, is_disabled=False)
+    print(f"Enabled {name}")
+
+
+@contextmanager
+def _opened(path: Path) -> Iterator[AccountDatabase]:
+    try:
+        with closing(AccountDatabase(path)) as database:
+            yield database
+    except AccountFileError as error:
+        raise click.ClickException(str(error)) from None
+
+
+def _new_hash(name: str, password_file: Path | None) -> str:
+    password = _enter_password(name) if password_file is None else _read_password(password_file)
+    if problem := password_error(password):
+        raise click.ClickException(f"{problem}; nothing was changed")
+    return Passwords().hash(password)
+
+
+def _enter_password(name: str) -> str:
+    """Ask for a password without echoing it, and again if it is valid."""
+    if not sys.stdin.isatty():
+        raise click.ClickException("cannot ask for the password without a terminal: use --password-file FILE")
+    try:
+        password = getpass.getpass(f"Password for {name}: ")
+        if not password_error(password) and getpass.getpass("Repeat the password: ") != password:
+            raise click.ClickException("the passwords do not match; nothing was changed")
+    except (EOFError, KeyboardInterrupt):
+        raise click.ClickException("no password entered; nothing was changed") from None
+    return password
+
+
+def _read_password(path: Path) -> str:
+    """Return the password in a file, without the end of the line."""
+    try:
+        with path.open("rb") as file:
+            raw = file.read(MAX_PASSWORD_BYTES + _LINE_END_BYTES + 1)
+        if len(raw) > MAX_PASSWORD_BYTES + _LINE_END_BYTES:
+            raise click.ClickException(f"the password file {path} is too long: {password_error(raw.decode('latin-1'))}")
+        text = raw.decode()
+    except OSError as error:
+        raise click.ClickException(f"cannot read the password file {path}: {error.strerror}") from None
+    except UnicodeDecodeError:
+        raise click.ClickException(f"the password file {path} is not valid UTF-8") from None
+    password = text.removesuffix("\n").removesuffix("\r")
+    if not all(sign.isprintable() for sign in password):
+        raise click.ClickException(f"the password file {path} has more than one line, or control characters")
+    return password
+
+
+def _table(accounts: Sequence[StoredAccount]) -> str:
+    width = max((len(stored.account.username) for stored in accounts), default=0)
+    lines = []
+    for stored in accounts:
+        note = "disabled" if stored.is_disabled else ""
+        lines.append(f"{stored.account.username:{width}}  {stored.account.role:8}  {note}".rstrip())
+    return "\n".join(lines)
