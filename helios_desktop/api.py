@@ -16,12 +16,9 @@ from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Final
 
-from helios_desktop.cli.options import SourceOptions
-from helios_desktop.cli.output import CommandError
-from helios_desktop.cli.source import MissingLoginError, resolve_target
-from helios_desktop.cli.watch import FirstConnection
 from helios_desktop.core.cluster.health import ClusterHealth, Health, MemberHealth, Reachability, Reason, assess
 from helios_desktop.core.cluster.state import Role
+from helios_desktop.core.config.resolve import MissingLoginError, ResolveError, SourceOptions, resolve_target
 from helios_desktop.core.config.saved_clusters import Profiles
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.export.event_json import event_record
@@ -29,6 +26,7 @@ from helios_desktop.core.model.event import Event, Incident, IncidentCause
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.core.monitor.first_connection import FirstConnection
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.system.tasks import in_background
 
@@ -147,7 +145,7 @@ async def connect(
         )
     except MissingLoginError:
         raise ConnectError(f"The login at {source} is incomplete: pass username and password, or a token.") from None
-    except CommandError as error:
+    except ResolveError as error:
         raise ConnectError(str(error)) from None
     monitor = Monitor(target, now_ns=make_clock(), rng=random.SystemRandom(), wall_ns=time.time_ns)
     async with in_background(monitor.run(), "monitor") as running:
@@ -173,4 +171,4 @@ async def _wait_until_connected(monitor: Monitor) -> None:
     finally:
         remove_listener()
     if first.failure is not None:
-        raise ConnectError(str(first.failure))
+        raise ConnectError(first.failure.sentence)

@@ -21,20 +21,19 @@ from helios_desktop.cli.options import (
     CheckOptions,
     Command,
     CopyOptions,
-    DemoOptions,
     DoctorOptions,
     ExportOptions,
     FetchOptions,
     InfoOptions,
     Options,
     RecordOptions,
-    SourceOptions,
     TailOptions,
     TimeRange,
     WindowOptions,
     command_like,
 )
 from helios_desktop.cli.output import ExitCode
+from helios_desktop.core.config.resolve import SourceOptions
 from helios_desktop.core.export.events_file import Format
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX
 from helios_desktop.core.model.event_filter import EventFilter
@@ -43,9 +42,9 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, Instant, InstantError, parse_instant, parse_span
 from helios_desktop.core.sources.address import is_link
 from helios_desktop.core.system.log_file import LEVELS
-from helios_desktop.core.system.version import print_version
+from helios_desktop.core.system.version import PROGRAM, print_version
+from helios_gateway.demo_cluster import DemoOptions
 
-PROGRAM: Final = "helios-desktop"
 _MAX_NODES: Final = 9
 _MAX_SPEED: Final = 50.0
 _MAX_SIDE: Final = 16_384

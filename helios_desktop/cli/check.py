@@ -18,12 +18,11 @@ from helios_desktop.cli.output import (
     Output,
     StopReason,
     caught_signals,
-    exit_code_for,
     is_utf_8,
     print_message,
-    printable,
     write_all,
 )
+from helios_desktop.cli.watch import exit_code_for
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.settings import AlertSettings
 from helios_desktop.core.config.settings_file import SettingsFile
@@ -35,6 +34,7 @@ from helios_desktop.core.monitor.notifications import Notifier, TargetResult, ta
 from helios_desktop.core.sources.check import STATUS_WITHIN_S, CheckResult, CheckStep, Outcome, check, step_name
 from helios_desktop.core.system.atomic_file import ExportError
 from helios_desktop.core.system.tasks import in_background
+from helios_desktop.core.system.terminal import printable
 
 _SIGNS: Final = {Outcome.OK: "✓", Outcome.FAILED: "✗", Outcome.SKIPPED: "–", Outcome.NOTE: "!"}
 _ASCII_SIGNS: Final = {Outcome.OK: "+", Outcome.FAILED: "x", Outcome.SKIPPED: "-", Outcome.NOTE: "!"}
@@ -81,18 +81,18 @@ async def check_all(
 async def _check_gateways(
     target: ClusterConfig, options: CheckOptions, now_ns: Callable[[], int], output: Output, *, has_unicode: bool
 ) -> ExitCode:
-    code = ExitCode.WELL
+    code = ExitCode.SUCCESS
     for address in target.addresses:
         if not options.as_json:
             output.write(printable(address.host_and_port))
         async with aclosing(check(target, address, now_ns=now_ns, watch_s=options.watch_s)) as results:
             async for result in results:
                 output.write(_check_line(result, as_json=options.as_json, has_unicode=has_unicode))
-                if result.outcome is Outcome.FAILED and code is ExitCode.WELL:
+                if result.outcome is Outcome.FAILED and code is ExitCode.SUCCESS:
                     # Whatever the cause is, the connection worked if only the status is missing.
                     is_connected = result.step is CheckStep.STATUS
                     code = ExitCode.NO_STATUS if is_connected else exit_code_for(result.cause)
-    if options.compares_data and code is ExitCode.WELL:
+    if options.compares_data and code is ExitCode.SUCCESS:
         if not options.as_json:
             output.write("Comparing the data of all members. This can take minutes.")
         monitor = Monitor(target, now_ns=now_ns, rng=random.SystemRandom())
@@ -130,7 +130,7 @@ async def _compare_data(monitor: Monitor, output: Output, *, as_json: bool, has_
     else:
         for line in result.lines:
             output.write(printable(line))
-    return ExitCode.WELL if result.is_same else ExitCode.FAILURE
+    return ExitCode.SUCCESS if result.is_same else ExitCode.FAILURE
 
 
 def _check_line(result: CheckResult, *, as_json: bool, has_unicode: bool) -> str:
@@ -143,7 +143,7 @@ def _check_line(result: CheckResult, *, as_json: bool, has_unicode: bool) -> str
 async def doctor(machine: Machine, *, as_json: bool, out: TextIO) -> int:
     """Check this machine and write one line per step to `out`. Returns the exit code, which is 1 if a step failed."""
     results = await _examine(machine, out, as_json=as_json)
-    return ExitCode.FAILURE if any(result.outcome is Outcome.FAILED for result in results) else ExitCode.WELL
+    return ExitCode.FAILURE if any(result.outcome is Outcome.FAILED for result in results) else ExitCode.SUCCESS
 
 
 async def create_bug_report(
@@ -171,7 +171,7 @@ async def create_bug_report(
     except ExportError as error:
         raise CommandError(ExitCode.FAILURE, str(error)) from None
     write_all(out, [f"Saved {options.path}. It was not sent: attach it to your report."])
-    return ExitCode.WELL
+    return ExitCode.SUCCESS
 
 
 def alert_settings(file: SettingsFile) -> AlertSettings:
@@ -197,7 +197,7 @@ async def send_test_alert(file: SettingsFile, *, as_json: bool, out: TextIO) -> 
             write_all(out, [json_line(record, is_ascii=not is_utf_8(out)).rstrip("\n")])
         else:
             write_all(out, [_step_lines(target_name(result.step), result, has_unicode=is_utf_8(out))])
-    return ExitCode.FAILURE if any(result.outcome is Outcome.FAILED for result in results) else ExitCode.WELL
+    return ExitCode.FAILURE if any(result.outcome is Outcome.FAILED for result in results) else ExitCode.SUCCESS
 
 
 async def _examine(machine: Machine, out: TextIO, *, as_json: bool) -> Sequence[DiagnosticResult]:

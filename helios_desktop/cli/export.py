@@ -49,7 +49,7 @@ async def export(
         raise CommandError(ExitCode.FAILURE, str(error)) from None
     write = _report_writer(options) if file_format is None else _events_writer(options, file_format, now_ns)
     if isinstance(source, Path):
-        count, code = await _export_recording(source, options, write, err), ExitCode.WELL
+        count, code = await _export_recording(source, options, write, err), ExitCode.SUCCESS
     else:
         count, code = await _export_live(source, options, write, err)
     if file_format is None:

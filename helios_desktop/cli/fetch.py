@@ -14,10 +14,10 @@ from helios_desktop.cli.output import (
     ExitCode,
     ProgressLine,
     caught_signals,
-    exit_code_for,
     run_job,
 )
 from helios_desktop.cli.record import SAVE_ERRORS, check_new_recording, print_saved
+from helios_desktop.cli.watch import exit_code_for
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.model.timestamps import NS, format_timestamp
@@ -82,7 +82,7 @@ async def fetch(target: ClusterConfig, options: FetchOptions, *, now_ns: Callabl
     )
     shutil.rmtree(folder)
     print_saved(path, manifest, err)
-    return ExitCode.WELL
+    return ExitCode.SUCCESS
 
 
 def find_range(options: FetchOptions, now_ns: int) -> tuple[int, int]:

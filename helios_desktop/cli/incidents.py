@@ -68,7 +68,7 @@ async def incidents_of_recording(
         print_message(err, "no incidents")
     format_row = _formatter(out, as_json=options.as_json, colour=colour)
     write_all(line_stream(out, options, colour=colour), map(format_row, rows))
-    return ExitCode.WELL
+    return ExitCode.SUCCESS
 
 
 def _read(path: Path, within: Within) -> list[IncidentRow]:

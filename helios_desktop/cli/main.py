@@ -2,33 +2,28 @@
 
 import asyncio
 import ctypes
-import gc
 import logging
 import os
 import sys
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import replace
-from typing import Final
 
-from helios_desktop.cli.arguments import PROGRAM, parse
+from helios_desktop.cli.arguments import parse
 from helios_desktop.cli.options import Command, Options, command_like
 from helios_desktop.cli.output import CommandError, ExitCode
-from helios_desktop.cli.source import take_secrets
-from helios_desktop.cli.targets import demo_cluster, named_target
+from helios_desktop.cli.targets import named_target
 from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.config.resolve import InvalidSourceError, ResolveError
 from helios_desktop.core.config.saved_clusters import Profiles
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.system.crash_log import CrashLog
 from helios_desktop.core.system.log_file import logging_to
+from helios_desktop.core.system.process import take_secrets, tune
+from helios_desktop.core.system.version import PROGRAM
+from helios_gateway.demo_cluster import demo_cluster
 
 _log = logging.getLogger(__name__)
-
-SWITCH_INTERVAL_S: Final = 0.001
-"""How long a thread keeps the interpreter while others wait. With Python's default of 5 ms, the event loop waits for
-the thread that writes the recording so often that it handles a quarter fewer messages."""
-GC_THRESHOLD: Final = 20_000
-"""How many new containers start a garbage collection. A message creates a few, and hardly ever a reference cycle."""
 
 
 def main(argv: Sequence[str] | None = None) -> int:
@@ -46,6 +41,9 @@ def main(argv: Sequence[str] | None = None) -> int:
             if options.command is Command.WINDOW:
                 return _open_window(options, faults)
             return asyncio.run(_run_command(options, faults))
+        except ResolveError as error:
+            _print_message(str(error))
+            return ExitCode.USAGE if isinstance(error, InvalidSourceError) else ExitCode.FAILURE
         except CommandError as error:
             _log.error("%s failed with exit code %d: %s", options.command, error.code, error)
             _print_message(str(error))
@@ -55,12 +53,6 @@ def main(argv: Sequence[str] | None = None) -> int:
             return ExitCode.FAILURE
         finally:
             _log.info("%s exited", options.command)
-
-
-def tune() -> None:
-    """Adjust the interpreter to this program."""
-    sys.setswitchinterval(SWITCH_INTERVAL_S)
-    gc.set_threshold(GC_THRESHOLD, 10, 10)
 
 
 def _print_message(message: str) -> None:

@@ -8,11 +8,13 @@ from enum import StrEnum
 from pathlib import Path
 from typing import Final
 
+from helios_desktop.core.config.resolve import SourceOptions
 from helios_desktop.core.export.events_file import Format
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.recordings.time_arguments import Instant
 from helios_desktop.core.sources.check import WATCH_S
 from helios_desktop.core.sources.registry import SOURCES
+from helios_gateway.demo_cluster import DemoOptions
 
 
 class Command(StrEnum):
@@ -59,45 +61,6 @@ class TimeRange:
 
 WHOLE_RECORDING: Final = TimeRange()
 ALL_EVENTS: Final = EventFilter()
-
-
-@dataclass(frozen=True)
-class SourceOptions:
-    """A cluster, and how to sign in.
-
-    is_demo: the simulated cluster of this program; `name` is empty then
-    name:    the name of a saved cluster, or addresses; "" if none is given
-    """
-
-    is_demo: bool = False
-    name: str = ""
-    username: str = ""
-    password_file: Path | None = None
-    token_file: Path | None = None
-    ca_file: Path | None = None
-    cert_file: Path | None = None
-    key_file: Path | None = None
-    tls_server_name: str = ""
-    allows_plain_text: bool = False
-
-    @property
-    def is_given(self) -> bool:
-        """Whether there is a cluster. If not, the window asks for one."""
-        return self.is_demo or bool(self.name)
-
-
-@dataclass(frozen=True)
-class DemoOptions:
-    """The cluster that `--demo` starts.
-
-    speed:   simulated seconds per second
-    is_calm: do not inject random faults
-    """
-
-    nodes: int = 3
-    seed: int | None = None
-    speed: float = 1.0
-    is_calm: bool = False
 
 
 @dataclass(frozen=True)

@@ -10,15 +10,11 @@ from enum import Enum, IntEnum, auto
 from types import FrameType
 from typing import Any, Final, TextIO, TypeVar
 
-from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.system.atomic_file import IsCancelled, Progress, in_background
+from helios_desktop.core.system.process import exit_signals
 from helios_desktop.core.system.terminal import escaped, unescaped
 
 _WAKE_UP_INTERVAL_S: Final = 0.2
-# Windows has neither SIGHUP nor SIGQUIT.
-_OPTIONAL_SIGNALS: Final = tuple(
-    signal.Signals[name] for name in ("SIGHUP", "SIGQUIT") if name in signal.Signals.__members__
-)
 _HANDLERS_AFTER_FIRST_SIGNAL: Final[dict[str, Any]] = {
     "SIGINT": signal.default_int_handler,
     # A closing terminal often sends it twice, and the files must still be finished.
@@ -29,7 +25,7 @@ _HANDLERS_AFTER_FIRST_SIGNAL: Final[dict[str, Any]] = {
 class ExitCode(IntEnum):
     """The exit codes of all commands. `--help` and docs/commands.md list them."""
 
-    WELL = 0
+    SUCCESS = 0
     FAILURE = 1  # a file error, or any other that has no code of its own
     USAGE = 2
     CANNOT_CONNECT = 3
@@ -38,24 +34,6 @@ class ExitCode(IntEnum):
     NO_STATUS = 6
     INTERRUPTED = 130  # Ctrl-C
     TERMINATED = 143
-
-
-_EXIT_CODES: Final = {
-    Cause.PLAIN_TEXT: ExitCode.USAGE,
-    Cause.BAD_CREDENTIALS: ExitCode.CREDENTIALS_REFUSED,
-    Cause.NOT_ADMIN: ExitCode.NOT_ADMIN,
-    Cause.LOGIN_EXPIRED: ExitCode.CREDENTIALS_REFUSED,
-    Cause.REVOKED: ExitCode.CREDENTIALS_REFUSED,
-    Cause.HUB_NOT_RUNNING: ExitCode.NO_STATUS,
-    Cause.RAFT_NOT_ENABLED: ExitCode.NO_STATUS,
-    Cause.NO_STATUS: ExitCode.NO_STATUS,
-    Cause.STATUS_BY_REST: ExitCode.NO_STATUS,
-}
-
-
-def exit_code_for(cause: Cause) -> ExitCode:
-    """Return the exit code if the first connection fails for this cause."""
-    return _EXIT_CODES.get(cause, ExitCode.CANNOT_CONNECT)
 
 
 class CommandError(Exception):
@@ -97,13 +75,7 @@ class CommandResult:
             case StopReason.CREDENTIALS_REFUSED:
                 return ExitCode.CREDENTIALS_REFUSED
             case _:
-                return ExitCode.WELL
-
-
-def exit_signals() -> tuple[signal.Signals, ...]:
-    """Return the signals that ask this process to exit. SIGHUP is not one of them under `nohup`, which ignores it."""
-    optional = (number for number in _OPTIONAL_SIGNALS if signal.getsignal(number) is not signal.SIG_IGN)
-    return (signal.SIGINT, signal.SIGTERM, *optional)
+                return ExitCode.SUCCESS
 
 
 @contextlib.contextmanager
@@ -211,11 +183,6 @@ def print_message(stream: TextIO, sentence: object) -> None:
 def is_utf_8(stream: TextIO) -> bool:
     """Return whether the stream can show all characters."""
     return (stream.encoding or "utf-8").lower() in {"utf-8", "utf8"}
-
-
-def printable(text: str) -> str:
-    """Return the text on one line, without characters that could control a terminal."""
-    return "".join(character if character.isprintable() else " " for character in text).strip()
 
 
 class ProgressLine:

@@ -4,7 +4,7 @@ from collections import deque
 from datetime import datetime
 from typing import Final, TextIO
 
-from helios_desktop.cli.output import Output, printable
+from helios_desktop.cli.output import Output
 from helios_desktop.cli.tail import Listener, line_start, print_live
 from helios_desktop.core.cluster.health import LOST, ClusterHealth, Health, MemberHealth, assess
 from helios_desktop.core.cluster.problems import IN_FLIGHT_LAG
@@ -13,7 +13,7 @@ from helios_desktop.core.model.event import Event, Incident, summary
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.system.terminal import escaped, unescaped
+from helios_desktop.core.system.terminal import escaped, printable, unescaped
 
 MAX_INCIDENTS: Final = 10
 _CLEAR: Final = "\x1b[H\x1b[2J"

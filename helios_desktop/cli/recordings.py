@@ -21,7 +21,6 @@ from helios_desktop.cli.output import (
     caught_signals,
     is_utf_8,
     print_message,
-    printable,
     run_job,
     write_all,
 )
@@ -57,6 +56,7 @@ from helios_desktop.core.recordings.state_at import EmptyError, known_ns, state_
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, InstantError, resolve
 from helios_desktop.core.system.atomic_file import IsCancelled, Progress, in_background
 from helios_desktop.core.system.files import size_of
+from helios_desktop.core.system.terminal import printable
 from helios_desktop.core.system.version import program_version
 
 T = TypeVar("T")
@@ -175,7 +175,7 @@ async def changes(path: Path, options: ChangesOptions, *, out: TextIO, err: Text
         write_all(out, [json_line(record, is_ascii=not is_utf_8(out)).rstrip("\n")])
     else:
         write_all(out, [printable(line) for line in _change_lines(before, after, times, options.zone)])
-    return ExitCode.WELL
+    return ExitCode.SUCCESS
 
 
 def _states_at(path: Path, times: Within) -> tuple[ClusterState, ClusterState]:
@@ -221,7 +221,7 @@ async def trim(options: CopyOptions, *, now_ns: int, err: TextIO) -> int:
         )
 
     print_saved(options.path, await _create(options, work, "writing", now_ns, err), err)
-    return ExitCode.WELL
+    return ExitCode.SUCCESS
 
 
 async def recover(options: CopyOptions, *, now_ns: int, err: TextIO) -> int:
@@ -243,7 +243,7 @@ async def recover(options: CopyOptions, *, now_ns: int, err: TextIO) -> int:
         )
         print_message(err, sentence)
     print_saved(options.path, rebuilt.manifest, err)
-    return ExitCode.WELL
+    return ExitCode.SUCCESS
 
 
 async def merge_recordings(options: CopyOptions, *, now_ns: int, err: TextIO) -> int:
@@ -269,7 +269,7 @@ async def merge_recordings(options: CopyOptions, *, now_ns: int, err: TextIO) ->
         )
         print_message(err, sentence)
     print_saved(options.path, merged, err)
-    return ExitCode.WELL
+    return ExitCode.SUCCESS
 
 
 def _event_count(recording: Path) -> int:
@@ -324,7 +324,7 @@ async def info(path: Path, options: InfoOptions, *, out: TextIO, err: TextIO) ->
         write_all(out, _info_lines(found, None))
     if found.integrity_errors:
         raise CommandError(ExitCode.FAILURE, str(unreadable(path, DamagedError(found.integrity_errors[0]))))
-    return ExitCode.WELL
+    return ExitCode.SUCCESS
 
 
 def _read(path: Path, progress: Progress, *, checks_integrity: bool) -> RecordingInfo:

@@ -8,16 +8,15 @@ from pathlib import Path
 
 import msgspec
 
-from helios_desktop.cli.arguments import PROGRAM
 from helios_desktop.cli.check import alert_settings, check_all, create_bug_report, doctor, send_test_alert
 from helios_desktop.cli.diagnostics import Screen, WindowFacts
 from helios_desktop.cli.export import export
 from helios_desktop.cli.incidents import incidents_of_recording, print_incidents
 from helios_desktop.cli.options import Command, DoctorOptions, Options
 from helios_desktop.cli.overview import show_overview
+from helios_desktop.cli.prompt import confirm, prompt_at
 from helios_desktop.cli.record import RecordedCluster, record
 from helios_desktop.cli.recordings import changes, info, merge_recordings, recover, tail_recording, trim
-from helios_desktop.cli.source import confirm, prompt_at
 from helios_desktop.cli.tail import tail
 from helios_desktop.cli.targets import this_machine
 from helios_desktop.core.config.cluster_config import ClusterConfig
@@ -28,9 +27,10 @@ from helios_desktop.core.journal.paths import journal_folder
 from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.monitor.alerting import ClusterAlerting, notifying
 from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.core.monitor.login_path import remember_login_path
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.system.crash_log import CrashLog
-from helios_desktop.qt.app.program import remember_login_path
+from helios_desktop.core.system.version import PROGRAM
 
 
 async def run_doctor(options: DoctorOptions, faults: CrashLog) -> int:

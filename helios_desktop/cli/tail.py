@@ -7,7 +7,7 @@ from functools import partial
 from typing import Final, TextIO
 
 from helios_desktop.cli.options import ALL_EVENTS, TailOptions
-from helios_desktop.cli.output import Output, StopReason, is_utf_8, print_message, printable
+from helios_desktop.cli.output import Output, StopReason, is_utf_8, print_message
 from helios_desktop.cli.watch import EventCounters, Watch, is_message
 from helios_desktop.core.export.event_json import event_record
 from helios_desktop.core.export.events_file import json_line
@@ -17,7 +17,7 @@ from helios_desktop.core.model.event_types import EVENT_TYPES, Severity
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.system.terminal import escaped, unescaped
+from helios_desktop.core.system.terminal import escaped, printable, unescaped
 
 SEVERITY_SIGNS: Final = {Severity.INFO: " ", Severity.NOTICE: "•", Severity.WARNING: "!", Severity.CRITICAL: "✖"}
 _COLOURS: Final = {

@@ -108,7 +108,7 @@ def command(context: click.Context, /, **options: Any) -> None:
 
 def _serve(options: Mapping[str, Any]) -> None:
     """Serve until SIGINT or SIGTERM, or only print or check the configuration."""
-    from helios_desktop.cli.source import take_secrets  # noqa: PLC0415 - slow
+    from helios_desktop.core.system.process import take_secrets  # noqa: PLC0415 - slow
     from helios_gateway import config_reading, service  # noqa: PLC0415 - slow
     from helios_gateway.admission.limits import raise_open_files  # noqa: PLC0415 - slow
 

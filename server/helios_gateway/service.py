@@ -14,7 +14,7 @@ from typing import Any, Final
 
 import msgspec
 
-from helios_desktop.cli.main import tune
+from helios_desktop.core.system.process import tune
 from helios_desktop.core.system.tasks import run_until_first_end
 from helios_gateway import logs
 from helios_gateway.accounts.account_database import AccountFile, AccountFileError, DemoOrStoredAccounts, default_path

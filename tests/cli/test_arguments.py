@@ -10,7 +10,6 @@ from helios_desktop.cli.options import (
     ChangesOptions,
     Command,
     CopyOptions,
-    DemoOptions,
     ExportOptions,
     InfoOptions,
     RecordOptions,
@@ -21,6 +20,7 @@ from helios_desktop.core.export.events_file import Format
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, TimeOfDay
+from helios_gateway.demo_cluster import DemoOptions
 
 NS = 1_000_000_000
 

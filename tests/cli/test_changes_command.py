@@ -28,7 +28,7 @@ def recorded(tmp_path: Path) -> Path:
 async def changes_text(path: Path, since: Instant, until: Instant | None, *, as_json: bool = False) -> str:
     out = io.StringIO()
     options = ChangesOptions(as_json, UTC, TimeRange(since, until))
-    assert await changes(path, options, out=out, err=io.StringIO()) == ExitCode.WELL
+    assert await changes(path, options, out=out, err=io.StringIO()) == ExitCode.SUCCESS
     return out.getvalue()
 
 

@@ -156,8 +156,8 @@ async def test_all_gateways_are_checked_and_first_failure_sets_exit_code(run: Ru
 @pytest.mark.parametrize(
     ("result", "code"),
     [
-        (passed(CheckStep.LIMIT), ExitCode.WELL),
-        (CheckResult(ONE, CheckStep.CLOCK, Outcome.NOTE, 0.0, "It is late."), ExitCode.WELL),
+        (passed(CheckStep.LIMIT), ExitCode.SUCCESS),
+        (CheckResult(ONE, CheckStep.CLOCK, Outcome.NOTE, 0.0, "It is late."), ExitCode.SUCCESS),
         (failing(CheckStep.LOGIN, Cause.PLAIN_TEXT), ExitCode.USAGE),
         (failing(CheckStep.TLS, Cause.TLS), ExitCode.CANNOT_CONNECT),
         (failing(CheckStep.CREDENTIALS, Cause.BAD_CREDENTIALS), ExitCode.CREDENTIALS_REFUSED),

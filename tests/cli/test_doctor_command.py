@@ -35,7 +35,7 @@ def test_doctor_options(capsys: pytest.CaptureFixture[str]) -> None:
 
 async def test_doctor_prints_a_line_per_step_and_hints_below(machine: Machine) -> None:
     out = io.StringIO()
-    assert await doctor(machine, as_json=False, out=out) == ExitCode.WELL
+    assert await doctor(machine, as_json=False, out=out) == ExitCode.SUCCESS
     lines = out.getvalue().splitlines()
     assert lines[0].startswith("✓ Versions ")
     assert "  Helios Desktop 0.1.0, " in lines[0]
@@ -70,7 +70,7 @@ async def test_bug_report_is_shown_before_the_confirmation(machine: Machine, tmp
         return not path.exists()
 
     options = BugReportOptions(path, shows_content=True)
-    assert await create_bug_report(machine, options, confirm=confirm, out=out) == ExitCode.WELL
+    assert await create_bug_report(machine, options, confirm=confirm, out=out) == ExitCode.SUCCESS
     assert "versions.json" in shown[0]
     assert '"aiohttp": "3.13"' in shown[0]
     with zipfile.ZipFile(path) as packed:
@@ -87,7 +87,7 @@ async def test_bug_report_without_terminal_needs_yes_option(machine: Machine, tm
     assert not path.exists()
     assert (
         await create_bug_report(machine, BugReportOptions(path, is_confirmed=True), confirm=None, out=out)
-        == ExitCode.WELL
+        == ExitCode.SUCCESS
     )
     assert path.exists()
 
@@ -104,7 +104,7 @@ async def test_test_alert_prints_a_line_per_target_and_sets_the_exit_code(machin
 
     out = io.StringIO()
     machine.settings.put(("alerts", "command"), command(""))
-    assert await send_test_alert(machine.settings, as_json=False, out=out) == ExitCode.WELL
+    assert await send_test_alert(machine.settings, as_json=False, out=out) == ExitCode.SUCCESS
     assert out.getvalue().startswith("✓ Command ")
     out = io.StringIO()
     machine.settings.put(("alerts", "command"), command("raise SystemExit(1)"))

@@ -51,7 +51,7 @@ async def test_live_export_contains_the_received_messages(
     tmp_path: Path, err: io.StringIO, file_format: Format
 ) -> None:
     path = tmp_path / "out"
-    assert await run(cluster_of(phase(Phase.LIVE), STATUS), path, err, file_format=file_format) == ExitCode.WELL
+    assert await run(cluster_of(phase(Phase.LIVE), STATUS), path, err, file_format=file_format) == ExitCode.SUCCESS
     text = path.read_text()
     assert "connection" in text
     assert "node1" in text
@@ -112,7 +112,7 @@ async def test_recording_is_exported_in_each_format(
     recording: Path, tmp_path: Path, err: io.StringIO, file_format: Format
 ) -> None:
     path = tmp_path / "out"
-    assert await run(recording, path, err, file_format=file_format, for_s=None) == ExitCode.WELL
+    assert await run(recording, path, err, file_format=file_format, for_s=None) == ExitCode.SUCCESS
     assert path.stat().st_size > 1000
     assert str(path) in err.getvalue()
 
@@ -151,7 +151,7 @@ async def test_report_of_recording_and_of_live_cluster(recording: Path, tmp_path
     for source, for_s in ((recording, None), (cluster_of(phase(Phase.LIVE), STATUS), 0.3)):
         path = tmp_path / "out.html"
         code = await run(source, path, err, file_format=None, for_s=for_s)
-        assert code == ExitCode.WELL
+        assert code == ExitCode.SUCCESS
         assert "</html>" in path.read_text()
         assert f"saved the report in {path}" in err.getvalue()
         path.unlink()

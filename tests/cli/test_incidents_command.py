@@ -48,7 +48,7 @@ async def show(path: Path, **options: Any) -> list[str]:
     code = await incidents_of_recording(
         path, TailOptions(**options), now_ns=0, out=out, err=io.StringIO(), colour=False
     )
-    assert code == ExitCode.WELL
+    assert code == ExitCode.SUCCESS
     return out.getvalue().splitlines()
 
 

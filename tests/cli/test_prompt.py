@@ -9,7 +9,7 @@ from typing import TextIO
 
 import pytest
 
-from helios_desktop.cli.source import ask_secret, confirm, prompt_at
+from helios_desktop.cli.prompt import ask_secret, confirm, prompt_at
 
 
 class Terminal(io.StringIO):

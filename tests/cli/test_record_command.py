@@ -37,7 +37,7 @@ def names_in(folder: Path) -> list[str]:
 
 async def test_recording_is_one_file_with_manifest(tmp_path: Path, err: io.StringIO) -> None:
     path = tmp_path / "a.helios"
-    assert await run(cluster_of(phase(Phase.LIVE), STATUS), path, err) == ExitCode.WELL
+    assert await run(cluster_of(phase(Phase.LIVE), STATUS), path, err) == ExitCode.SUCCESS
     assert names_in(tmp_path) == ["a.helios"]
     with JournalReader(path) as reader:
         assert MANIFEST in reader.meta()
@@ -81,7 +81,7 @@ async def test_existing_file_is_replaced_only_with_force(tmp_path: Path, err: io
     with pytest.raises(CommandError, match="--force"):
         await run(cluster_of(phase(Phase.LIVE), STATUS), path, err)
     assert path.read_text() == "old"
-    assert await run(cluster_of(phase(Phase.LIVE), STATUS), path, err, overwrites=True) == ExitCode.WELL
+    assert await run(cluster_of(phase(Phase.LIVE), STATUS), path, err, overwrites=True) == ExitCode.SUCCESS
     assert names_in(tmp_path) == ["a.helios"]
     with JournalReader(path) as reader:
         assert reader.extent().observations == 2
@@ -122,7 +122,7 @@ async def test_existing_file_stays_if_connection_fails(tmp_path: Path, err: io.S
 async def test_anonymised_recording_contains_no_host_names(tmp_path: Path, err: io.StringIO) -> None:
     path = tmp_path / "a.helios"
     cluster = cluster_of(phase(Phase.LIVE), STATUS, gateways="raft1.example.com:8443")
-    assert await run(cluster, path, err, is_anonymised=True) == ExitCode.WELL
+    assert await run(cluster, path, err, is_anonymised=True) == ExitCode.SUCCESS
     assert names_in(tmp_path) == ["a.helios"]
     with JournalReader(path) as reader:
         assert read_manifest(reader).is_anonymised

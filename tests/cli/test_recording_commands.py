@@ -57,7 +57,7 @@ async def test_tail_of_recording_has_the_same_lines_as_live(
     path, events = recorded
     for as_json in (False, True):
         shown = OutputStream()
-        assert await show(path, shown, err, as_json=as_json) == ExitCode.WELL
+        assert await show(path, shown, err, as_json=as_json) == ExitCode.SUCCESS
         format_line = line_formatter(out, as_json=as_json, colour=False)
         lines = shown.getvalue().splitlines()
         assert len(lines) == len(events)
@@ -125,7 +125,7 @@ async def test_closed_pipe_is_success_and_full_disk_is_an_error(
     recorded: tuple[Path, list[Event]], err: OutputStream
 ) -> None:
     path, _events = recorded
-    assert await show(path, OutputStream(breaks_with=errno.EPIPE), err) == ExitCode.WELL
+    assert await show(path, OutputStream(breaks_with=errno.EPIPE), err) == ExitCode.SUCCESS
     with pytest.raises(CommandError, match="Cannot write the output"):
         await show(path, OutputStream(breaks_with=errno.ENOSPC), err)
 
@@ -134,7 +134,7 @@ async def test_info_contents(recorded: tuple[Path, list[Event]], err: OutputStre
     path, events = recorded
     add_note(path, Note(1, START_NS + 30 * NS, None, None, "here it began", START_NS + 90 * NS))
     out = OutputStream()
-    assert await info(path, InfoOptions(True, True), out=out, err=err) == ExitCode.WELL
+    assert await info(path, InfoOptions(True, True), out=out, err=err) == ExitCode.SUCCESS
     record = json.loads(out.getvalue())
     assert (record["type"], record["events"], record["cluster"]) == ("info", len(events), "Test")
     assert record["by_type"]["malformed"] == 1
@@ -170,7 +170,7 @@ async def test_info_check_finds_damage_and_recover_saves_the_rest(
         await info(path, InfoOptions(False, True), out=out, err=err)
     assert caught.value.code == ExitCode.FAILURE
     whole = path.with_name("whole.helios")
-    assert await recover(CopyOptions((path,), whole), now_ns=START_NS, err=err) == ExitCode.WELL
+    assert await recover(CopyOptions((path,), whole), now_ns=START_NS, err=err) == ExitCode.SUCCESS
     assert extent_of(whole).events == len(events)
 
 
@@ -188,7 +188,7 @@ async def test_trim_creates_a_recording(recorded: tuple[Path, list[Event]], err:
     out = path.with_name("b.helios")
     bounds = TimeRange(TimeOfDay(10, 30, 20), BeforeEnd(20 * NS))
     since = TimeRange(since=BeforeEnd(int(20.5 * NS)))
-    assert await trim(CopyOptions((path,), out, since), now_ns=START_NS, err=err) == ExitCode.WELL
+    assert await trim(CopyOptions((path,), out, since), now_ns=START_NS, err=err) == ExitCode.SUCCESS
     extent = extent_of(out)
     assert extent.first_ns is not None
     assert extent.first_ns >= START_NS + 40 * NS
@@ -203,7 +203,7 @@ async def test_merged_parts_equal_the_original(recorded: tuple[Path, list[Event]
     middle_ns = START_NS + 20 * NS
     await trim(CopyOptions((path,), early, TimeRange(until=middle_ns)), now_ns=START_NS, err=err)
     await trim(CopyOptions((path,), late, TimeRange(since=middle_ns)), now_ns=START_NS, err=err)
-    assert await merge_recordings(CopyOptions((late, early), whole), now_ns=START_NS, err=err) == ExitCode.WELL
+    assert await merge_recordings(CopyOptions((late, early), whole), now_ns=START_NS, err=err) == ExitCode.SUCCESS
     assert extent_of(whole).events == len(events)
     assert "left out" not in err.getvalue()
     await merge_recordings(CopyOptions((whole, early), path.with_name("again.helios")), now_ns=START_NS, err=err)
@@ -239,11 +239,11 @@ async def test_empty_recording_is_not_damaged(tmp_path: Path, err: OutputStream)
     path = tmp_path / "x.helios"
     write_journal(path)
     out = OutputStream()
-    assert await info(path, InfoOptions(False, True), out=out, err=err) == ExitCode.WELL
+    assert await info(path, InfoOptions(False, True), out=out, err=err) == ExitCode.SUCCESS
     assert "no data" in out.getvalue()
     with pytest.raises(CommandError, match="is empty"):
         await show(path, out, err, bounds=TimeRange(since=BeforeEnd(NS)))
-    assert await show(path, out, err) == ExitCode.WELL
+    assert await show(path, out, err) == ExitCode.SUCCESS
 
 
 async def test_signal_cancels_a_job(err: OutputStream) -> None:

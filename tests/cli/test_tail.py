@@ -14,12 +14,12 @@ from helios_desktop.cli import watch
 from helios_desktop.cli.options import TailOptions
 from helios_desktop.cli.output import ExitCode
 from helios_desktop.cli.tail import tail
-from helios_desktop.cli.watch import FIRST_STATUS_TIMEOUT_S
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import PERIODIC_TYPES, Severity
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase, tick
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
+from helios_desktop.core.monitor.first_connection import FIRST_STATUS_TIMEOUT_S
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.failures import explain
 from tests.cli.scripted import OBSERVER, START_NS, STATUS, OutputStream, monitor_of, phase
@@ -36,7 +36,7 @@ async def run(
 
 async def test_tail_prints_one_line_per_event(out: OutputStream, err: OutputStream) -> None:
     code = await run(monitor_of(phase(Phase.LIVE), STATUS, PONG, "nonsense"), out, err)
-    assert code == ExitCode.WELL
+    assert code == ExitCode.SUCCESS
     lines = out.getvalue().splitlines()
     assert [kind in line for line, kind in zip(lines, ("  connection  ", "  status  "), strict=False)] == [True, True]
     assert sum("  pong  " in line for line in lines) == 1
@@ -135,7 +135,7 @@ async def test_tail_exits_if_the_first_connection_fails(
 async def test_tail_continues_if_only_one_gateway_fails(out: OutputStream, err: OutputStream) -> None:
     refused = phase(Phase.REJECTED, Cause.NOT_ADMIN, observer="other:1")
     monitor = monitor_of(refused, phase(Phase.LIVE), STATUS, gateways="gw:8080,other:1")
-    assert await run(monitor, out, err) == ExitCode.WELL
+    assert await run(monitor, out, err) == ExitCode.SUCCESS
     assert "connection_rejected" in out.getvalue()
 
 
@@ -163,7 +163,7 @@ async def test_tail_fails_if_time_is_over_before_the_first_status(out: OutputStr
 
 async def test_tail_without_status_subscription_needs_no_status(out: OutputStream, err: OutputStream) -> None:
     monitor = monitor_of(phase(Phase.LIVE), PONG, topics=frozenset({Topic.LATENCY}))
-    assert await run(monitor, out, err) == ExitCode.WELL
+    assert await run(monitor, out, err) == ExitCode.SUCCESS
 
 
 async def test_lost_and_rejected_connections_are_retried(
@@ -172,7 +172,7 @@ async def test_lost_and_rejected_connections_are_retried(
     monkeypatch.setattr(watch, "RETRY_INTERVAL_S", 0.001)
     lost, refused = phase(Phase.BACKOFF, Cause.SERVER_CLOSED), phase(Phase.REJECTED, Cause.NOT_ADMIN)
     monitor = monitor_of(phase(Phase.LIVE), STATUS, lost, refused, PONG)
-    assert await run(monitor, out, err) == ExitCode.WELL
+    assert await run(monitor, out, err) == ExitCode.SUCCESS
     assert "connection_lost" in out.getvalue()
     assert "connection_rejected" in out.getvalue()
     assert monitor.reconnects >= 1
@@ -199,14 +199,14 @@ async def test_refused_password_at_one_gateway_does_not_stop_the_others(
     live: list[Observation | str] = [phase(Phase.LIVE), STATUS]
     script = [refused, *live] if is_refused_first else [*live, refused]
     monitor = monitor_of(*script, PONG, gateways="gw:8080,other:1")
-    assert await run(monitor, out, err) == ExitCode.WELL
+    assert await run(monitor, out, err) == ExitCode.SUCCESS
     assert f"other:1: {WRONG_PASSWORD}" in err.getvalue()
     assert "2 messages" in err.getvalue()
 
 
 async def test_refused_rest_request_is_an_event(out: OutputStream, err: OutputStream) -> None:
     refused = phase(Phase.LIVE, Cause.REST_REFUSED, "latency, uptime")
-    assert await run(monitor_of(phase(Phase.LIVE), STATUS, refused), out, err) == ExitCode.WELL
+    assert await run(monitor_of(phase(Phase.LIVE), STATUS, refused), out, err) == ExitCode.SUCCESS
     [line] = [line for line in out.getvalue().splitlines() if "connection_rejected" in line]
     assert line.endswith("live: rest refused (latency, uptime)")
 
@@ -230,7 +230,7 @@ async def test_signal_stops_tail_with_a_summary(
 async def test_closed_pipe_is_not_an_error(err: OutputStream) -> None:
     assert (
         await run(monitor_of(phase(Phase.LIVE), STATUS), OutputStream(breaks_with=errno.EPIPE), err, for_s=None)
-        == ExitCode.WELL
+        == ExitCode.SUCCESS
     )
     assert err.getvalue() == ""
 

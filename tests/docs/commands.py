@@ -3,8 +3,9 @@
 import argparse
 from typing import Final
 
-from helios_desktop.cli.arguments import PROGRAM, add_source
+from helios_desktop.cli.arguments import add_source
 from helios_desktop.cli.output import ExitCode
+from helios_desktop.core.system.version import PROGRAM
 from helios_packaging.documents import CommandHelp, Option, commands, describe_option, visible_actions
 
 HEAD: Final = """\
@@ -18,7 +19,7 @@ Each command has `--help`, from which this page is generated, and `--log-level`,
 A live cluster or a recording. Each command with SOURCE in its heading also has these options.
 """
 CODES: Final = {
-    ExitCode.WELL: "success",
+    ExitCode.SUCCESS: "success",
     ExitCode.FAILURE: "file error or other failure",
     ExitCode.USAGE: "usage error",
     ExitCode.CANNOT_CONNECT: "cannot connect",

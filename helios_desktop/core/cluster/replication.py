@@ -26,7 +26,7 @@ SLOW_MS: Final = 100.0
 class LinkHealth(StrEnum):
     """How well entries are replicated over a link."""
 
-    WELL = "well"
+    SUCCESS = "well"
     LATE = "late"
     BROKEN = "broken"
     UNKNOWN = "unknown"
@@ -100,7 +100,7 @@ def commit_latency_ms(state: ClusterState) -> float | None:
     """
     voters = state.voters - {state.leader}
     links = (link for link in find_links(state) if link.source == state.leader and link.target in voters)
-    fit = (LinkHealth.WELL, LinkHealth.LATE)
+    fit = (LinkHealth.SUCCESS, LinkHealth.LATE)
     latencies = sorted(link.latency_ms for link in links if link.health in fit and link.latency_ms is not None)
     needed = len(state.voters) // 2
     return latencies[needed - 1] if 0 < needed <= len(latencies) else None
@@ -124,7 +124,7 @@ def _replication_links(leader: str, state: ClusterState, own: Mapping[str, Obser
         link = Link(
             leader,
             target,
-            LinkHealth.WELL,
+            LinkHealth.SUCCESS,
             lag=node.lag,
             lag_ns=node.lag_ns,
             latency=node.latency,
@@ -170,7 +170,9 @@ def _vote_links(candidate: str, state: ClusterState, gateway: ObserverState) -> 
         report = results.get(target)
         if report is None or report.reachable is None or gateway.report.peer_latency is None:
             continue  # it is unknown whether the candidate sends RPCs to this node
-        link = Link(candidate, target, LinkHealth.WELL, is_vote=True, reachability_ns=gateway.report.peer_latency.at_ns)
+        link = Link(
+            candidate, target, LinkHealth.SUCCESS, is_vote=True, reachability_ns=gateway.report.peer_latency.at_ns
+        )
         if not report.reachable:
             link = replace(link, health=LinkHealth.BROKEN, reason=_errors_text(report))
         yield link

@@ -59,3 +59,8 @@ def escaped_output() -> Iterator[None]:
         yield
     finally:
         sys.stdout, sys.stderr = before
+
+
+def printable(text: str) -> str:
+    """Return the text on one line, without characters that could control a terminal."""
+    return "".join(character if character.isprintable() else " " for character in text).strip()

@@ -21,3 +21,6 @@ def print_version() -> None:
     """Print name and version, as `--version` does. A closed pipe is not an error."""
     with suppress(OSError):
         print(f"{DISTRIBUTION} {program_version()}", flush=True)
+
+
+PROGRAM: Final = "helios-desktop"

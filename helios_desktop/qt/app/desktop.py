@@ -16,12 +16,11 @@ from PySide6.QtCore import QBuffer, QSettings
 from PySide6.QtGui import QImageWriter
 from PySide6.QtWidgets import QApplication
 
-from helios_desktop.cli import source
-from helios_desktop.cli.arguments import PROGRAM
 from helios_desktop.cli.options import Options, TailOptions
-from helios_desktop.cli.output import CommandError, ExitCode, exit_signals
-from helios_desktop.cli.targets import demo_cluster, named_target, why_no_demo
+from helios_desktop.cli.output import CommandError, ExitCode
+from helios_desktop.cli.targets import named_target
 from helios_desktop.core.config.cluster_config import limits_of
+from helios_desktop.core.config.resolve import ResolveError, resolve_target
 from helios_desktop.core.config.saved_clusters import Profiles
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
@@ -33,8 +32,10 @@ from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.system.atomic_file import AtomicFile
 from helios_desktop.core.system.crash_log import CrashLog
+from helios_desktop.core.system.process import exit_signals
 from helios_desktop.core.system.root import resolve_output
 from helios_desktop.core.system.tasks import Tasks, in_background
+from helios_desktop.core.system.version import PROGRAM
 from helios_desktop.qt import loop
 from helios_desktop.qt.app.notifications import Notifications
 from helios_desktop.qt.app.program import Program
@@ -45,6 +46,7 @@ from helios_desktop.qt.live_settings import LiveSettings, take_over
 from helios_desktop.qt.loop import first_paint
 from helios_desktop.qt.style.theme import DARK, LIGHT, load_fonts
 from helios_desktop.qt.window.main_window import MainWindow, window_settings
+from helios_gateway.demo_cluster import demo_cluster, why_no_demo
 
 LAST_OPEN: Final = "last_open.json"
 """The session file, next to the folder of the journals."""
@@ -70,7 +72,7 @@ def run(
     instance = None if is_offscreen else SingleInstance(journal_folder().parent)
     if instance is not None and instance.pass_on(OpenRequest.of(options)):
         print("Helios Desktop is already running, and opens this in its window.", file=sys.stderr)
-        return ExitCode.WELL
+        return ExitCode.SUCCESS
     load_fonts()
     gc.freeze()  # the modules stay until the end, so no collection has to look at them
     return loop.run(lambda: _main(options, app, faults, opened, instance), app, exit_signals())
@@ -129,7 +131,7 @@ async def _main(
             await notifications.close()
             await windows.close()
             await program.fleet.end()
-    return ExitCode.WELL
+    return ExitCode.SUCCESS
 
 
 async def _show(
@@ -183,7 +185,7 @@ async def _open_request(request: OpenRequest, program: Program, windows: Windows
             window = windows.show(await program.fleet.open_demo())
         elif request.source.name:
             # The user is not at the terminal of this process, so missing credentials are entered in the window.
-            target = await source.resolve_target(
+            target = await resolve_target(
                 request.source,
                 profiles=program.profiles,
                 secrets=program.secrets,
@@ -203,7 +205,7 @@ async def _open_request(request: OpenRequest, program: Program, windows: Windows
     except OSError as error:
         window = windows.bring_up()
         window.say(why_no_demo(error))
-    except (CommandError, RecordingError) as error:
+    except (ResolveError, RecordingError) as error:
         window = windows.bring_up()
         window.say(str(error))
     window.bring_up()

@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING
 
 from PySide6.QtWidgets import QApplication
 
-from helios_desktop.cli.arguments import PROGRAM
 from helios_desktop.core.model.event import Condition
 from helios_desktop.core.monitor.alerting import send_alert
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.monitor.notifications import Notifier
 from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.core.system.version import PROGRAM
 from helios_desktop.qt.alerts.alerting import Alerting, ClusterAlert
 from helios_desktop.qt.alerts.notifications import DesktopNotifications
 from helios_desktop.qt.alerts.tray import Tray

@@ -1,25 +1,20 @@
 """What all windows share: the saved clusters with their secrets, the open clusters, and the way to open recordings."""
 
-import contextlib
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from pathlib import Path
 
-from msgspec import structs
-
-from helios_desktop.cli.options import DemoOptions
-from helios_desktop.cli.targets import demo_cluster
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
-from helios_desktop.core.config.saved_clusters import ProfileError, Profiles
+from helios_desktop.core.config.saved_clusters import Profiles
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.journal.retention import RetentionLimits
-from helios_desktop.core.model.event import Event
-from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.monitor.fleet import Fleet, Say, Show
+from helios_desktop.core.monitor.login_path import remember_login_path
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.recorded import watch
 from helios_desktop.core.recordings.opening import Opener
 from helios_desktop.core.recordings.replay import Replay
+from helios_gateway.demo_cluster import DemoOptions, demo_cluster
 
 
 class Program:
@@ -66,27 +61,3 @@ class Program:
     async def _serve_demo(self) -> AsyncIterator[tuple[ClusterConfig, DemoAccess]]:
         async with demo_cluster(self.demo_options) as demo:
             yield demo.target(), demo.access
-
-
-def remember_login_path(monitor: Monitor, profiles: Profiles) -> None:
-    """Save the path of each successful login in the saved cluster that `monitor` watches, so that it is tried first.
-
-    If the gateways have different paths, the first one stays. If the file cannot be written, the next login only
-    takes longer.
-    """
-    profile_id, known = monitor.target.profile_id, monitor.target.login_path
-
-    def save_new_path(observation: Observation, _events: tuple[Event, ...]) -> None:
-        nonlocal known
-        if observation.kind is not Kind.CONNECTION:
-            return
-        paths = {observer.login_path for observer in monitor.state.observers.values()} - {""}
-        if len(paths) == 1 and known not in paths:
-            (known,) = paths
-            with contextlib.suppress(ProfileError):
-                profile = profiles.by_id(profile_id)
-                if profile is not None and profile.login_path != known:
-                    profiles.save(structs.replace(profile, login_path=known))
-
-    if profile_id:
-        monitor.listen(save_new_path)

@@ -11,7 +11,6 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from helios_desktop.cli.targets import why_no_demo
 from helios_desktop.core.config.cluster_config import ClusterConfig, kept_credentials
 from helios_desktop.core.config.saved_clusters import Profile, ProfileError
 from helios_desktop.core.config.text_file import write_whole
@@ -19,6 +18,7 @@ from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.connect.targets import TargetError, make_target, unsaved_profile
+from helios_gateway.demo_cluster import why_no_demo
 
 SUCCESS_AFTER_S: Final = 10.0
 """A start that runs for this long was successful."""

@@ -14,8 +14,10 @@ import msgspec
 from msgspec import Struct
 from PySide6.QtNetwork import QLocalServer, QLocalSocket
 
-from helios_desktop.cli.arguments import PROGRAM
-from helios_desktop.cli.options import DemoOptions, Options, SourceOptions
+from helios_desktop.cli.options import Options
+from helios_desktop.core.config.resolve import SourceOptions
+from helios_desktop.core.system.version import PROGRAM
+from helios_gateway.demo_cluster import DemoOptions
 
 RESPONSE_MS: Final = 2_000
 """If the first instance does not respond within this time, the second one starts normally."""

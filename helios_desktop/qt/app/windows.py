@@ -8,7 +8,6 @@ from typing import Final
 from PySide6.QtCore import QSettings
 from PySide6.QtWidgets import QApplication
 
-from helios_desktop.cli.targets import why_no_demo
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
 from helios_desktop.core.config.saved_clusters import Profile, Profiles
 from helios_desktop.core.config.secrets import Secrets
@@ -22,6 +21,7 @@ from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.window.appearance import Appearance
 from helios_desktop.qt.window.main_window import MainWindow
+from helios_gateway.demo_cluster import why_no_demo
 
 _GEOMETRY_KEY: Final = "geometry"
 """Position and size of the first window. Another window with the same ones would cover it."""

@@ -13,13 +13,11 @@ from typing import TYPE_CHECKING, Any, Final
 
 from msgspec.structs import replace
 
-from helios_desktop.cli.options import SourceOptions
-from helios_desktop.cli.output import CommandError
-from helios_desktop.cli.source import MissingLoginError, resolve_target
 from helios_desktop.core.cluster.health import is_state_old
 from helios_desktop.core.cluster.series import split_samples
 from helios_desktop.core.cluster.state import ObserverState, find_reporters
 from helios_desktop.core.config.cluster_config import ClusterConfig, limits_of
+from helios_desktop.core.config.resolve import MissingLoginError, ResolveError, SourceOptions, resolve_target
 from helios_desktop.core.config.saved_clusters import Profiles
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
@@ -94,7 +92,7 @@ async def open_clusters(settings: ClusterSettings, environment: Mapping[str, str
                 f"the login at {source} is incomplete: save the cluster with its username in profiles.toml, and its "
                 "password as the credential ID.password, or in HELIOS_PASSWORD"
             ) from None
-        except CommandError as error:
+        except ResolveError as error:
             raise SourceError(str(error)) from None
         if target.name in clusters:
             raise SourceError(f"two clusters are called {target.name}: save one of them under another name")

@@ -19,7 +19,7 @@ from tests.core.cluster.scene import NS, START_S, Scene, captured, keep
 
 SILENT = frozenset({"status", "status_update", "pong", "connection", "latency", "uptime"})
 LEADS = "ƒ leader_change node-3 is leader, term 1"
-WELL = "Healthy. node-3 is leader. Writes work, and the cluster tolerates 1 failure."
+SUCCESS = "Healthy. node-3 is leader. Writes work, and the cluster tolerates 1 failure."
 UNKNOWN_PEERS = "Unknown. node-3 is leader. Whether node-1 and node-2 respond is unknown."
 """The leader did not report when its peers responded."""
 NO_LEADER_REPORTED = "Unknown. No gateway reports a leader. Writes may still work."
@@ -40,11 +40,11 @@ class Scenario:
     story: list[str] = field(default_factory=lambda: [LEADS])
 
 
-STEADY = Scenario("node-3", THREE, WELL)
+STEADY = Scenario("node-3", THREE, SUCCESS)
 ERROR = "error adapter error"
 SCENARIOS = {
-    "custom_metrics_rest": Scenario("node-3", EMPTY, WELL, [LEADS, *[PUSHED_METRICS] * 12]),
-    "latency_broadcast": Scenario("node-3", EMPTY, WELL),
+    "custom_metrics_rest": Scenario("node-3", EMPTY, SUCCESS, [LEADS, *[PUSHED_METRICS] * 12]),
+    "latency_broadcast": Scenario("node-3", EMPTY, SUCCESS),
     "peer_added_removed": Scenario(
         "node-3",
         {**THREE, "node-4": "unreachable None None"},
@@ -79,7 +79,7 @@ SCENARIOS = {
         NO_LEADER_REPORTED,
         [],
     ),
-    "steady_leader_60s_query": Scenario("node-3", EMPTY, WELL),
+    "steady_leader_60s_query": Scenario("node-3", EMPTY, SUCCESS),
     "subscribe_partial_data": Scenario(
         "node-3",
         THREE,

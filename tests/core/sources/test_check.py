@@ -290,7 +290,7 @@ async def test_closing_the_check_closes_its_websocket_safely() -> None:
         assert gateway.calls[-1] == "GET /ws/cluster 101"
 
 
-@pytest.mark.parametrize("mode", [Mode.WELL, Mode.HUB_OFF])
+@pytest.mark.parametrize("mode", [Mode.SUCCESS, Mode.HUB_OFF])
 async def test_cancelled_check_leaves_no_connection_open(mode: Mode) -> None:
     async with RealGateway(mode=mode, first_status_s=0.3) as gateway:
         await checked(gateway.url, status_within_s=1.0)

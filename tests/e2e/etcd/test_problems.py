@@ -113,7 +113,7 @@ async def test_expiring_certificate_is_found_and_data_is_compared(
         assert (await monitor.compare_data()).is_same
     out = io.StringIO()
     options = CheckOptions(compares_data=True)
-    assert await check_all(monitor.target, options, now_ns=make_clock(), out=out, err=out) == ExitCode.WELL
+    assert await check_all(monitor.target, options, now_ns=make_clock(), out=out, err=out) == ExitCode.SUCCESS
     assert "The data of n1, n2 and n3 is the same at revision " in out.getvalue()
 
 

@@ -8,7 +8,7 @@ from PySide6.QtCore import QSettings
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.cli.arguments import parse
-from helios_desktop.cli.options import DemoOptions, SourceOptions
+from helios_desktop.core.config.resolve import SourceOptions
 from helios_desktop.core.config.saved_clusters import Profile, Profiles
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
@@ -21,6 +21,7 @@ from helios_desktop.qt.app.windows import Windows
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK
+from helios_gateway.demo_cluster import DemoOptions
 from tests.qt.recordings import Until
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", "does not support raise", extend=True)

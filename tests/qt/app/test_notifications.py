@@ -12,7 +12,6 @@ import pytest
 from PySide6.QtCore import QSettings
 from PySide6.QtWidgets import QApplication
 
-from helios_desktop.cli.options import DemoOptions
 from helios_desktop.core.config.saved_clusters import Profiles
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
@@ -24,6 +23,7 @@ from helios_desktop.qt.app.session_restore import LastOpenFile, Reopening
 from helios_desktop.qt.app.windows import Windows
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK
+from helios_gateway.demo_cluster import DemoOptions
 from tests.qt.alerts.test_alerting import lose_leader, recover, wait
 from tests.qt.recordings import Until, journal, written
 from tests.qt.scene import NS, Story

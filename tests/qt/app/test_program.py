@@ -5,7 +5,6 @@ from collections.abc import Callable
 from contextlib import AsyncExitStack
 from pathlib import Path
 
-from helios_desktop.cli.options import DemoOptions
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.saved_clusters import Profiles
 from helios_desktop.core.config.secrets import Secrets
@@ -16,6 +15,7 @@ from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.sources.address import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.qt.app.program import Program
+from helios_gateway.demo_cluster import DemoOptions
 from helios_gateway.gateway import Embedded, embedded_gateway
 
 

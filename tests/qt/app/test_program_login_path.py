@@ -8,10 +8,10 @@ import pytest
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.saved_clusters import Profiles
 from helios_desktop.core.model.observation import ConnectionChange, Phase, connection_observation, tick
+from helios_desktop.core.monitor.login_path import remember_login_path
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address import parse_addresses
 from helios_desktop.core.sources.credentials import Credentials
-from helios_desktop.qt.app.program import remember_login_path
 
 REAL, GUIDE = "/api/v1/auth/login", "/api/auth/login"
 BY_HAND = """\

@@ -10,7 +10,6 @@ import pytest
 from PySide6.QtCore import QEvent, QObject, QSettings, QTimer
 from PySide6.QtWidgets import QApplication, QWidget
 
-from helios_desktop.cli.options import DemoOptions
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.saved_clusters import Profiles
 from helios_desktop.core.config.secrets import Secrets
@@ -26,6 +25,7 @@ from helios_desktop.qt.app.windows import Windows
 from helios_desktop.qt.clusters.saved_clusters import recent_recordings
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK, LIGHT
+from helios_gateway.demo_cluster import DemoOptions
 from tests.qt.recordings import Until
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)

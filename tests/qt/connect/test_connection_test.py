@@ -24,7 +24,7 @@ from tests.tools.go_gateway.gateway import RealGateway
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
-WELL = CheckResult("", CheckStep.ADDRESS, Outcome.OK, 0.012, "The name is known.")
+SUCCESS = CheckResult("", CheckStep.ADDRESS, Outcome.OK, 0.012, "The name is known.")
 REFUSED = CheckResult(
     "", CheckStep.TLS, Outcome.FAILED, 2.5, "Nothing listens there.", "Check the port.", Cause.REFUSED
 )
@@ -118,7 +118,7 @@ async def test_steps_are_listed_before_the_test_and_filled_in_while_the_fields_s
     height = bench.dialog.height()
     bench.press()
     await until(lambda: bench.row(CheckStep.ADDRESS) == "Address, testing…")
-    bench.give(WELL)
+    bench.give(SUCCESS)
     await until(lambda: bench.row(CheckStep.ADDRESS) == "Address, The name is known., 12\N{NO-BREAK SPACE}ms")
     assert bench.row(CheckStep.TLS) == "TLS, testing…"
     for field in (bench.dialog.address, bench.dialog.password, bench.dialog.name, bench.dialog.accept_button):
@@ -133,7 +133,7 @@ async def test_steps_are_listed_before_the_test_and_filled_in_while_the_fields_s
 async def test_only_the_failed_step_is_explained_and_its_field_gets_the_focus(bench: Bench, until: Until) -> None:
     bench.fill()
     bench.press()
-    bench.give(WELL, replace(REFUSED, step=CheckStep.CREDENTIALS), SKIPPED, None)
+    bench.give(SUCCESS, replace(REFUSED, step=CheckStep.CREDENTIALS), SKIPPED, None)
     await until(lambda: not bench.test.is_running)
     failure = bench.test.failure
     assert failure.isVisible()
@@ -150,7 +150,7 @@ async def test_several_gateways_are_tested_one_after_the_other_and_the_first_fai
 ) -> None:
     bench.fill("localhost:1\nlocalhost:2\nlocalhost:3")
     bench.press()
-    bench.give(WELL, None, WELL, REFUSED, None, WELL, None)
+    bench.give(SUCCESS, None, SUCCESS, REFUSED, None, SUCCESS, None)
     await until(lambda: not bench.test.is_running)
     assert [address.name for _target, address in bench.asked] == ["localhost:1", "localhost:2", "localhost:3"]
     assert bench.test.title.accessibleName() == "Test of localhost:2"
@@ -163,7 +163,7 @@ async def test_several_gateways_are_tested_one_after_the_other_and_the_first_fai
 async def test_changing_a_field_clears_the_results(bench: Bench, until: Until, how: str) -> None:
     bench.fill()
     bench.press()
-    bench.give(WELL)
+    bench.give(SUCCESS)
     await until(lambda: bool(bench.test.results.get("localhost:8080")))
     match how:
         case "address":
@@ -184,7 +184,7 @@ async def test_changing_a_field_clears_the_results(bench: Bench, until: Until, h
 async def test_cancelled_test_ends_its_check_and_keeps_what_it_found(bench: Bench, until: Until) -> None:
     bench.fill()
     bench.press()
-    bench.give(WELL)
+    bench.give(SUCCESS)
     await until(lambda: bool(bench.test.results.get("localhost:8080")))
     assert bench.test.button.text() == "Cancel test"
     bench.press()
@@ -201,7 +201,7 @@ async def test_cancelled_test_ends_its_check_and_keeps_what_it_found(bench: Benc
 async def test_closing_the_dialog_ends_the_check_which_may_outlive_it(bench: Bench, until: Until, how: str) -> None:
     bench.fill()
     bench.press()
-    bench.give(WELL)
+    bench.give(SUCCESS)
     await until(lambda: bool(bench.test.results.get("localhost:8080")))
     bench.may_end.clear()
     match how:
@@ -223,7 +223,7 @@ async def test_a_test_saves_nothing_and_does_not_connect(bench: Bench, until: Un
     bench.fill()
     bench.dialog.name.setText("prod")
     bench.press()
-    bench.give(WELL, None)
+    bench.give(SUCCESS, None)
     await until(lambda: not bench.test.is_running)
     assert bench.dialog.isVisible()
     assert bench.dialog.answer is None

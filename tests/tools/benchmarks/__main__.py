@@ -9,7 +9,7 @@ import sys
 from collections.abc import Callable
 from typing import Final
 
-from helios_desktop.cli.main import tune
+from helios_desktop.core.system.process import tune
 from tests.docs import performance
 from tests.tools.benchmarks import day, gateway, hours, idle, recording, results, start, window
 from tests.tools.benchmarks.figure import Figure

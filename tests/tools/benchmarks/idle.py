@@ -22,7 +22,7 @@ SCREEN: Final = {"name": "idle", "x": 0, "y": 0, "width": 1440, "height": 900, "
 WINDOW: Final = """
 import os, sys, time
 from dataclasses import replace
-from helios_desktop.cli.main import tune
+from helios_desktop.core.system.process import tune
 from helios_desktop.qt import load_qt
 tune()
 load_qt()
@@ -30,7 +30,7 @@ from PySide6.QtCore import QTimer
 from helios_desktop.qt.app import desktop
 from helios_desktop.core.system.crash_log import CrashLog
 from helios_desktop.cli.arguments import parse
-from helios_desktop.cli.source import take_secrets
+from helios_desktop.core.system.process import take_secrets
 from helios_desktop.qt.graphs import time_range
 
 # The usual range of the graphs. In the first five minutes it is shorter, and they move faster.

@@ -41,7 +41,7 @@ app.exec()
 
 OURS = """
 import sys, time
-from helios_desktop.cli.main import tune
+from helios_desktop.core.system.process import tune
 from helios_desktop.qt import load_qt
 tune()
 load_qt()

@@ -7,12 +7,11 @@ from pathlib import Path
 from PySide6.QtCore import QSettings
 from PySide6.QtWidgets import QApplication
 
-from helios_desktop.cli.main import tune
-from helios_desktop.cli.options import DemoOptions
 from helios_desktop.core.config.saved_clusters import Profiles
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.core.system.process import tune
 from helios_desktop.qt import loop
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.session_restore import LastOpenFile, Reopening
@@ -20,6 +19,7 @@ from helios_desktop.qt.app.windows import WindowHost, Windows
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK, load_fonts
 from helios_desktop.qt.window.main_window import MainWindow
+from helios_gateway.demo_cluster import DemoOptions
 
 Measure = Callable[[MainWindow, WindowHost], Awaitable[object]]
 

@@ -22,6 +22,6 @@ async def serve(port: int, mode: Mode) -> None:
 if __name__ == "__main__":
     parser = argparse.ArgumentParser("python -m tests.tools.go_gateway", description=__doc__)
     parser.add_argument("--port", type=int, default=8443, help="0 for any")
-    parser.add_argument("--mode", type=Mode, choices=list(Mode), default=Mode.WELL)
+    parser.add_argument("--mode", type=Mode, choices=list(Mode), default=Mode.SUCCESS)
     options = parser.parse_args()
     asyncio.run(serve(options.port, options.mode))

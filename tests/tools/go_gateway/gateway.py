@@ -64,7 +64,7 @@ class RealGateway:
     def __init__(
         self,
         *,
-        mode: Mode = Mode.WELL,
+        mode: Mode = Mode.SUCCESS,
         port: int = 0,
         cadence_s: float | None = CADENCE_S,
         first_status_s: float = FIRST_STATUS_S,

@@ -6,7 +6,7 @@ from enum import StrEnum
 class Mode(StrEnum):
     """REST works in all modes, except where stated."""
 
-    WELL = "well"
+    SUCCESS = "well"
     HUB_OFF = "hub-off"  # 101, but no messages: `Gateway.Start` was not called
     RAFT_OFF = "raft-off"  # 101, pings answered, no data; REST says 503
     RAFT_DISABLED = "raft-disabled"  # the same, but REST's status says 500

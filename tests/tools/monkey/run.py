@@ -18,7 +18,6 @@ from PySide6.QtGui import QDesktopServices
 from PySide6.QtWidgets import QApplication, QWidget
 from shiboken6 import isValid
 
-from helios_desktop.cli.options import DemoOptions
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.saved_clusters import Profiles
 from helios_desktop.core.config.secrets import Secrets
@@ -31,6 +30,7 @@ from helios_desktop.qt.app.session_restore import LastOpenFile, Reopening
 from helios_desktop.qt.app.windows import Windows
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK
+from helios_gateway.demo_cluster import DemoOptions
 from helios_gateway.gateway import embedded_gateway
 from tests.tools.monkey.hand import Hand
 from tests.tools.monkey.pulse import Hang, Pulse

@@ -15,8 +15,7 @@ from aiohttp import web
 from aiohttp.test_utils import TestServer
 from packaging.requirements import Requirement
 
-from helios_desktop.cli.options import SourceOptions
-from helios_desktop.cli.source import resolve_target, take_secrets
+from helios_desktop.core.config.resolve import SourceOptions, resolve_target
 from helios_desktop.core.config.saved_clusters import Profiles
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.model.observation import Cause
@@ -26,6 +25,7 @@ from helios_desktop.core.sources.etcd.client import EtcdClient, Request
 from helios_desktop.core.sources.failures import MAX_DETAIL_CHARACTERS, CallError, Failure
 from helios_desktop.core.sources.helios.client import GatewayClient
 from helios_desktop.core.sources.helios.rest import LOGIN_PATHS
+from helios_desktop.core.system.process import take_secrets
 
 PASSWORD = 'Zq7x"w<\\ü  Kv9j&Yp3m'
 TOKEN = "AbCdEfGhIjKlMnOp.12"

@@ -4,7 +4,7 @@ import signal
 
 import pytest
 
-from helios_desktop.cli.output import exit_signals
+from helios_desktop.core.system.process import exit_signals
 
 
 @pytest.mark.skipif(not hasattr(signal, "SIGHUP"), reason="Windows has no hangup")

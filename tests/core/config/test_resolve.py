@@ -8,10 +8,8 @@ import pytest
 import trustme
 from msgspec.structs import replace
 
-from helios_desktop.cli.options import SourceOptions
-from helios_desktop.cli.output import CommandError, ExitCode
-from helios_desktop.cli.source import Prompt, resolve_target
 from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.config.resolve import InvalidSourceError, Prompt, ResolveError, SourceOptions, resolve_target
 from helios_desktop.core.config.saved_clusters import Profile, Profiles
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.model.topics import Topic
@@ -56,9 +54,9 @@ class User:
             allows_anonymous=self.allows_anonymous,
         )
 
-    async def refusal(self, name: str = "", **options: Any) -> CommandError:
+    async def refusal(self, name: str = "", **options: Any) -> ResolveError:
         """Return the error for a source, which must not contain the test password."""
-        with pytest.raises(CommandError) as caught:
+        with pytest.raises(ResolveError) as caught:
             await self.find(name, **options)
         assert "hunter2" not in str(caught.value)
         return caught.value
@@ -169,11 +167,11 @@ async def test_anonymous_target_needs_no_password_but_a_username_does(user: User
 
 async def test_missing_username_or_password_is_a_usage_error(user: User) -> None:
     nameless = await user.refusal("localhost:8080")
-    assert nameless.code is ExitCode.USAGE
+    assert isinstance(nameless, InvalidSourceError)
     assert "--user" in str(nameless)
     user.has_terminal = False
     silent = await user.refusal("localhost:8080", username="ops")
-    assert silent.code is ExitCode.USAGE
+    assert isinstance(silent, InvalidSourceError)
     assert "HELIOS_PASSWORD" in str(silent)
     user.environment["HELIOS_PASSWORD"] = "hunter2"
     assert "needs a username" in str(await user.refusal("localhost:8080"))
@@ -191,7 +189,7 @@ async def test_missing_username_or_password_is_a_usage_error(user: User) -> None
     ],
 )
 async def test_invalid_address_or_secret_in_url_is_refused(user: User, url: str) -> None:
-    assert (await user.refusal(url, username="ops")).code is ExitCode.USAGE
+    assert isinstance((await user.refusal(url, username="ops")), InvalidSourceError)
     assert user.questions == []
 
 
@@ -211,7 +209,7 @@ async def test_whether_a_host_is_local_depends_on_its_ip_address(
 async def test_unencrypted_secret_needs_permission(user: User, monkeypatch: pytest.MonkeyPatch, url: str) -> None:
     monkeypatch.setattr(socket, "getaddrinfo", lambda *_host, **_kind: [(0, 0, 0, "", ("10.0.0.1", 8080))])
     refusal = await user.refusal(url, username="ops")
-    assert refusal.code is ExitCode.USAGE
+    assert isinstance(refusal, InvalidSourceError)
     assert "--allow-plain-text" in str(refusal)
     assert user.questions == []
     assert (await user.find(url, username="ops", allows_plain_text=True)).allows_plain_text
@@ -223,14 +221,14 @@ async def test_unknown_saved_cluster_lists_the_existing_ones(user: User) -> None
     assert "There are no saved clusters" in str(await user.refusal("Prodction"))
     user.profiles.save(PROD)
     refusal = await user.refusal("Prodction")
-    assert refusal.code is ExitCode.USAGE
+    assert isinstance(refusal, InvalidSourceError)
     assert "Saved clusters: Production" in str(refusal)
 
 
 async def test_invalid_profiles_file_does_not_affect_urls(user: User) -> None:
     user.profiles.path.write_text("[profiles.prod\n")
     refusal = await user.refusal("Production")
-    assert refusal.code is ExitCode.FAILURE
+    assert type(refusal) is ResolveError
     assert f"{user.profiles.path}, line 1" in str(refusal)
     assert (await user.find("localhost:8080", username="ops")).address.port == 8080
     assert user.profiles.path.read_text() == "[profiles.prod\n"
@@ -242,7 +240,7 @@ async def test_missing_empty_and_binary_secret_files_are_errors(user: User, tmp_
     binary.write_bytes(b"\xff\xfe\x00")
     for path, words in ((tmp_path / "absent", "Cannot read"), (empty, "is empty"), (binary, "is not a text file")):
         refusal = await user.refusal("localhost:8080", username="ops", password_file=path)
-        assert refusal.code is ExitCode.FAILURE
+        assert type(refusal) is ResolveError
         assert words in str(refusal)
         assert str(path) in str(refusal)
 
@@ -257,9 +255,9 @@ async def test_ca_file_replaces_system_certificates(user: User, tmp_path: Path) 
     none.write_text("no certificate")
     assert "no certificates" in str(await user.refusal("https://localhost", username="ops", ca_file=none))
     absent = await user.refusal("https://localhost", username="ops", ca_file=tmp_path / "absent")
-    assert absent.code is ExitCode.FAILURE
+    assert type(absent) is ResolveError
     plain = await user.refusal("http://localhost", username="ops", ca_file=authority)
-    assert plain.code is ExitCode.USAGE
+    assert isinstance(plain, InvalidSourceError)
 
 
 async def test_end_of_input_at_the_prompt_is_a_usage_error(user: User, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -267,7 +265,7 @@ async def test_end_of_input_at_the_prompt_is_a_usage_error(user: User, monkeypat
         raise EOFError
 
     monkeypatch.setattr(user, "answer", end)
-    assert (await user.refusal("localhost:8080", username="ops")).code is ExitCode.USAGE
+    assert isinstance((await user.refusal("localhost:8080", username="ops")), InvalidSourceError)
 
 
 # Several gateways
@@ -293,10 +291,10 @@ async def test_saved_cluster_with_several_gateways_and_login_path(user: User) ->
 
 async def test_error_names_the_invalid_gateway(user: User) -> None:
     twice = await user.refusal("localhost:1,localhost:1", username="ops")
-    assert twice.code is ExitCode.USAGE
+    assert isinstance(twice, InvalidSourceError)
     assert "Address 2" in str(twice)
     plain = await user.refusal("https://a.example.com,http://b.example.com:80", username="ops")
-    assert plain.code is ExitCode.USAGE
+    assert isinstance(plain, InvalidSourceError)
     assert "b.example.com:80" in str(plain)
     assert "a.example.com" not in str(plain)
     user.profiles.save(Profile(id="lab", name="Lab", addresses=("localhost:1", "ftp://b"), username="ops"))

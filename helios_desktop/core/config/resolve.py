@@ -1,21 +1,14 @@
-"""Finds the addresses and credentials of the cluster on the command line, and asks for a password if there is none."""
+"""Resolves the name of a cluster, or its addresses, to a `ClusterConfig` with credentials and TLS."""
 
 import asyncio
-import contextlib
-import getpass
 import os
-import re
-import signal
 import socket
 import ssl
-import sys
-from collections.abc import Callable, Iterator, Mapping, MutableMapping, Sequence
-from dataclasses import replace
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Final, TextIO
+from typing import Final
 
-from helios_desktop.cli.options import SourceOptions
-from helios_desktop.cli.output import CommandError, ExitCode
 from helios_desktop.core.config.cluster_config import (
     CertificateFiles,
     ClusterConfig,
@@ -35,21 +28,47 @@ from helios_desktop.core.sources.registry import SOURCES
 
 _PASSWORD_VARIABLE: Final = "HELIOS_PASSWORD"  # noqa: S105 - the variable's name
 _TOKEN_VARIABLE: Final = "HELIOS_TOKEN"  # noqa: S105 - the variable's name
-_SECRET_VARIABLE: Final = re.compile(r"(HELIOS|ETCD|ETCDCTL|NATS)_(\w+_)?(PASSWORD|TOKEN)|ETCDCTL_USER")
-"""Also those of related tools, which this program does not read. ETCDCTL_USER can be `name:password`."""
 _MAX_SECRET_BYTES: Final = 64 * 1024
 
 Prompt = Callable[[str], str]
 """Asks the user a question, and returns the answer, which is not shown."""
 
 
-class MissingLoginError(CommandError):
+@dataclass(frozen=True)
+class SourceOptions:
+    """A cluster, and how to sign in.
+
+    is_demo: the simulated cluster of this program; `name` is empty then
+    name:    the name of a saved cluster, or addresses; "" if none is given
+    """
+
+    is_demo: bool = False
+    name: str = ""
+    username: str = ""
+    password_file: Path | None = None
+    token_file: Path | None = None
+    ca_file: Path | None = None
+    cert_file: Path | None = None
+    key_file: Path | None = None
+    tls_server_name: str = ""
+    allows_plain_text: bool = False
+
+    @property
+    def is_given(self) -> bool:
+        """Whether there is a cluster. If not, the window asks for one."""
+        return self.is_demo or bool(self.name)
+
+
+class ResolveError(Exception):
+    """A file that is needed cannot be used. The message is a sentence for the user, without secrets."""
+
+
+class InvalidSourceError(ResolveError):
+    """The name, an address or a combination of options is wrong."""
+
+
+class MissingLoginError(InvalidSourceError):
     """The cluster needs a login, and a part of it is missing. The text names options of `helios-desktop`."""
-
-
-def take_secrets(environment: MutableMapping[str, str]) -> dict[str, str]:
-    """Remove passwords and tokens from `environment`, so that no child process inherits them. Return them."""
-    return {name: environment.pop(name) for name in list(environment) if _SECRET_VARIABLE.fullmatch(name)}
 
 
 async def resolve_target(
@@ -65,7 +84,7 @@ async def resolve_target(
 
     Secrets are searched in files on the command line, in the environment, and in the keyring (for a saved cluster). If
     there is none, `prompt` asks for the password; it is None without a terminal. That comes last, when nothing else can
-    fail. With `allows_anonymous`, no secret is needed if there is no username. Raises `CommandError`.
+    fail. With `allows_anonymous`, no secret is needed if there is no username. Raises `ResolveError`.
     """
     profile = _profile(source.name, profiles)
     if profile is None:
@@ -120,7 +139,7 @@ def _profile(name: str, profiles: Profiles) -> Profile | None:
     except ProfileError as error:
         if _looks_like_address(name):
             return None  # a mistake in that file does not matter for an address
-        raise CommandError(ExitCode.FAILURE, str(error)) from None
+        raise ResolveError(str(error)) from None
 
 
 def _looks_like_address(name: str) -> bool:
@@ -133,11 +152,11 @@ def _addresses(name: str, profile: Profile | None, profiles: Profiles) -> tuple[
         names = ", ".join(profile.name for profile in profiles.list())
         existing = f"Saved clusters: {names}." if names else "There are no saved clusters."
         hint = f"For a host, add a scheme or port: http://{name}:8080."
-        raise CommandError(ExitCode.USAGE, f"{sentence} {existing} {hint}")
+        raise InvalidSourceError(f"{sentence} {existing} {hint}")
     try:
         return parse_addresses(name if profile is None else "\n".join(profile.addresses))
     except AddressError as error:
-        raise CommandError(ExitCode.USAGE, str(error)) from None
+        raise InvalidSourceError(str(error)) from None
 
 
 def _server_name(text: str) -> str:
@@ -145,7 +164,7 @@ def _server_name(text: str) -> str:
         return parse_server_name(text)
     except AddressError:
         sentence = f"“{text}” is not a TLS server name: specify the host name in the gateway's certificate."
-        raise CommandError(ExitCode.USAGE, sentence) from None
+        raise InvalidSourceError(sentence) from None
 
 
 async def _is_local(address: Address) -> bool:
@@ -163,7 +182,7 @@ async def _refuse_plain_text(addresses: Sequence[Address]) -> None:
     for address in addresses:
         if not (address.is_encrypted or await _is_local(address)):
             sentence = explain(Cause.PLAIN_TEXT, address.name).sentence
-            raise CommandError(ExitCode.USAGE, f"{sentence} Use https://, or allow it with --allow-plain-text.")
+            raise InvalidSourceError(f"{sentence} Use https://, or allow it with --allow-plain-text.")
 
 
 def _with_local_access(
@@ -194,7 +213,7 @@ def _path(text: str) -> Path | None:
 
 def _certificates(source: SourceOptions, profile: Profile | None) -> CertificateFiles:
     if source.key_file and not source.cert_file:
-        raise CommandError(ExitCode.USAGE, "A private key needs its certificate: add --cert FILE.")
+        raise InvalidSourceError("A private key needs its certificate: add --cert FILE.")
     saved = CertificateFiles()
     if profile is not None:
         saved = CertificateFiles(profile.ca_file, profile.cert_file, profile.key_file)
@@ -212,11 +231,11 @@ def _tls(source: SourceOptions, addresses: Sequence[Address], certificates: Cert
             if source.ca_file
             else "A TLS server name has no effect with {address}: use https://, or leave it out."
         )
-        raise CommandError(ExitCode.USAGE, sentence.format(address=", ".join(str(address) for address in addresses)))
+        raise InvalidSourceError(sentence.format(address=", ".join(str(address) for address in addresses)))
     try:
         return trust(addresses, certificates)
     except TrustError as error:
-        raise CommandError(ExitCode.FAILURE, str(error)) from None
+        raise ResolveError(str(error)) from None
 
 
 def _given_credentials(source: SourceOptions, username: str, environment: Mapping[str, str]) -> Credentials | None:
@@ -228,9 +247,7 @@ def _given_credentials(source: SourceOptions, username: str, environment: Mappin
         token = clean_token(environment.get(_TOKEN_VARIABLE, ""))
     if password is not None and not username:
         if not token:
-            raise MissingLoginError(
-                ExitCode.USAGE, "A password needs a username: add --user NAME, or use a token instead."
-            )
+            raise MissingLoginError("A password needs a username: add --user NAME, or use a token instead.")
         password = None
     if password is None and not token:
         return None
@@ -241,18 +258,18 @@ def _given_credentials(source: SourceOptions, username: str, environment: Mappin
 def _ask_password(username: str, address: str, prompt: Prompt | None) -> Credentials:
     if not username:
         sentence = f"No credentials for {address}: add --user NAME, or a token with {_TOKEN_VARIABLE} or --token-file."
-        raise MissingLoginError(ExitCode.USAGE, sentence)
+        raise MissingLoginError(sentence)
     if prompt is None:
         sentence = (
             f"No password for {username}, and no terminal to ask for it: "
             f"set {_PASSWORD_VARIABLE}, or use --password-file."
         )
-        raise MissingLoginError(ExitCode.USAGE, sentence)
+        raise MissingLoginError(sentence)
     question = f"Password for {username} at {address}: "
     try:
         return Credentials(username, prompt(question))
     except EOFError:
-        raise CommandError(ExitCode.USAGE, "No password entered, so nothing was sent.") from None
+        raise InvalidSourceError("No password entered, so nothing was sent.") from None
 
 
 def _first_line(text: str) -> str:
@@ -260,7 +277,7 @@ def _first_line(text: str) -> str:
 
 
 def _secret_in(path: Path | None, read: Callable[[str], str] = _first_line) -> str | None:
-    """Return what `read` finds in the text of a file, or None if there is no file. Raises `CommandError`."""
+    """Return what `read` finds in the text of a file, or None if there is no file. Raises `ResolveError`."""
     if path is None:
         return None
     try:
@@ -268,49 +285,10 @@ def _secret_in(path: Path | None, read: Callable[[str], str] = _first_line) -> s
         with path.open("rb") as file:
             secret = read(file.read(_MAX_SECRET_BYTES).decode("utf-8-sig"))
     except UnicodeDecodeError:
-        raise CommandError(ExitCode.FAILURE, f"{path} is not a text file: its first line must be the secret.") from None
+        raise ResolveError(f"{path} is not a text file: its first line must be the secret.") from None
     except OSError as error:
         reason = error.strerror or os.strerror(error.errno or 0)
-        raise CommandError(ExitCode.FAILURE, f"Cannot read {path}: {reason}. Check name and permissions.") from None
+        raise ResolveError(f"Cannot read {path}: {reason}. Check name and permissions.") from None
     if not secret:
-        raise CommandError(ExitCode.FAILURE, f"{path} is empty: its first line must be the secret.")
+        raise ResolveError(f"{path} is empty: its first line must be the secret.")
     return secret
-
-
-def prompt_at(terminal_in: TextIO | None, terminal_out: TextIO | None) -> Prompt | None:
-    """Return the function that asks the user for a secret, or None without a terminal."""
-    if terminal_in is None or terminal_out is None or not (terminal_in.isatty() and terminal_out.isatty()):
-        return None
-    return ask_secret
-
-
-def ask_secret(question: str) -> str:
-    """Ask without showing the answer. Raises KeyboardInterrupt on Ctrl-C, and EOFError at the end of the input.
-
-    This blocks the event loop, so call it before anything runs there.
-    """
-    with _plain_interrupt():
-        try:
-            return getpass.getpass(question, sys.stderr)
-        except (EOFError, KeyboardInterrupt):
-            sys.stderr.write("\n")
-            raise
-
-
-def confirm(question: str) -> bool:
-    """Ask a yes-or-no question. Anything except "yes" means no, also the end of the input. This blocks the loop."""
-    with _plain_interrupt():
-        sys.stderr.write(question)
-        sys.stderr.flush()
-        return sys.stdin.readline().strip().lower() in {"y", "yes"}
-
-
-@contextlib.contextmanager
-def _plain_interrupt() -> Iterator[None]:
-    # With asyncio's own handler, Ctrl-C only cancels the task, and that has no effect before the user answers.
-    before = signal.getsignal(signal.SIGINT)
-    signal.signal(signal.SIGINT, signal.default_int_handler)
-    try:
-        yield
-    finally:
-        signal.signal(signal.SIGINT, before)

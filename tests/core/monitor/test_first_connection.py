@@ -1,11 +1,9 @@
-"""The first connection decides whether a command fails, and with which exit code."""
+"""The first connection decides whether a command fails, and with which exit kind."""
 
 import json
 
 import pytest
 
-from helios_desktop.cli.output import ExitCode, printable
-from helios_desktop.cli.watch import FIRST_STATUS_TIMEOUT_S, FirstConnection
 from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.observation import (
@@ -17,7 +15,9 @@ from helios_desktop.core.model.observation import (
     connection_observation,
     tick,
 )
+from helios_desktop.core.monitor.first_connection import FIRST_STATUS_TIMEOUT_S, FailureKind, FirstConnection
 from helios_desktop.core.sources.failures import explain
+from helios_desktop.core.system.terminal import printable
 
 A, B = "a:8080", "b:8080"
 START_NS = 1_705_314_600_000_000_000
@@ -55,9 +55,9 @@ class Play:
         return self._apply(tick(self._now_ns))
 
     @property
-    def code(self) -> ExitCode | None:
-        """The exit code, or None without a failure."""
-        return None if self.connection.failure is None else self.connection.failure.code
+    def kind(self) -> FailureKind | None:
+        """The kind of failure, or None without a failure."""
+        return None if self.connection.failure is None else self.connection.failure.kind
 
     def _apply(self, observation: Observation) -> "Play":
         self._state, events = fold(self._state, observation)
@@ -73,41 +73,42 @@ def test_first_status_establishes_connection_and_later_errors_do_not_count() -> 
 
 
 @pytest.mark.parametrize(
-    ("phase", "cause", "code"),
+    ("phase", "cause", "kind"),
     [
-        (Phase.BACKOFF, Cause.UNKNOWN_HOST, ExitCode.CANNOT_CONNECT),
-        (Phase.BACKOFF, Cause.REFUSED, ExitCode.CANNOT_CONNECT),
-        (Phase.BACKOFF, Cause.UNREACHABLE, ExitCode.CANNOT_CONNECT),
-        (Phase.BACKOFF, Cause.TIMEOUT, ExitCode.CANNOT_CONNECT),
-        (Phase.BACKOFF, Cause.SERVER_ERROR, ExitCode.CANNOT_CONNECT),
-        (Phase.REJECTED, Cause.TLS, ExitCode.CANNOT_CONNECT),
-        (Phase.REJECTED, Cause.NOT_FOUND, ExitCode.CANNOT_CONNECT),
-        (Phase.REJECTED, Cause.NOT_HELIOS, ExitCode.CANNOT_CONNECT),
-        (Phase.REJECTED, Cause.PLAIN_TEXT, ExitCode.USAGE),
-        (Phase.REJECTED, Cause.BAD_CREDENTIALS, ExitCode.CREDENTIALS_REFUSED),
-        (Phase.REJECTED, Cause.NOT_ADMIN, ExitCode.NOT_ADMIN),
-        (Phase.BACKOFF, Cause.HUB_NOT_RUNNING, ExitCode.NO_STATUS),
+        (Phase.BACKOFF, Cause.UNKNOWN_HOST, FailureKind.CANNOT_CONNECT),
+        (Phase.BACKOFF, Cause.REFUSED, FailureKind.CANNOT_CONNECT),
+        (Phase.BACKOFF, Cause.UNREACHABLE, FailureKind.CANNOT_CONNECT),
+        (Phase.BACKOFF, Cause.TIMEOUT, FailureKind.CANNOT_CONNECT),
+        (Phase.BACKOFF, Cause.SERVER_ERROR, FailureKind.CANNOT_CONNECT),
+        (Phase.REJECTED, Cause.TLS, FailureKind.CANNOT_CONNECT),
+        (Phase.REJECTED, Cause.NOT_FOUND, FailureKind.CANNOT_CONNECT),
+        (Phase.REJECTED, Cause.NOT_HELIOS, FailureKind.CANNOT_CONNECT),
+        (Phase.REJECTED, Cause.PLAIN_TEXT, FailureKind.PLAIN_TEXT),
+        (Phase.REJECTED, Cause.BAD_CREDENTIALS, FailureKind.CREDENTIALS_REFUSED),
+        (Phase.REJECTED, Cause.NOT_ADMIN, FailureKind.NOT_ADMIN),
+        (Phase.BACKOFF, Cause.HUB_NOT_RUNNING, FailureKind.NO_STATUS),
     ],
 )
-def test_exit_code_of_each_connection_error(phase: Phase, cause: Cause, code: ExitCode) -> None:
+def test_kind_of_each_connection_error(phase: Phase, cause: Cause, kind: FailureKind) -> None:
     play = Play().phase(Phase.CONNECTING).phase(phase, cause)
-    assert play.code is code
-    assert str(play.connection.failure).startswith(f"{A}: ")
+    assert play.kind is kind
+    assert play.connection.failure.sentence.startswith(f"{A}: ")
 
 
 def test_connection_error_contains_the_address_once() -> None:
     failure = Play().phase(Phase.BACKOFF, Cause.REFUSED, f"{A}: Connection refused").connection.failure
-    assert str(failure).count(A) == str(failure).count("Connection refused") == 1
+    assert failure is not None
+    assert failure.sentence.count(A) == failure.sentence.count("Connection refused") == 1
 
 
 @pytest.mark.parametrize("cause", [Cause.SERVER_CLOSED, Cause.SILENT, Cause.UNREACHABLE])
 def test_connection_closed_without_status_is_a_missing_status(cause: Cause) -> None:
-    assert Play().phase(Phase.SYNCING).phase(Phase.BACKOFF, cause).code is ExitCode.NO_STATUS
+    assert Play().phase(Phase.SYNCING).phase(Phase.BACKOFF, cause).kind is FailureKind.NO_STATUS
 
 
 def test_first_connection_is_not_retried() -> None:
     play = Play().phase(Phase.BACKOFF, Cause.REFUSED).phase(Phase.SYNCING).frame(STATUS)
-    assert play.code is ExitCode.CANNOT_CONNECT
+    assert play.kind is FailureKind.CANNOT_CONNECT
     assert not play.connection.is_established
 
 
@@ -119,18 +120,20 @@ def test_other_messages_do_not_replace_the_status(text: str) -> None:
     play = Play().phase(Phase.SYNCING).phase(Phase.LIVE).frame(text).wait(FIRST_STATUS_TIMEOUT_S - 1)
     assert not play.connection.is_established
     assert play.connection.failure is None
-    assert play.wait(1).code is ExitCode.NO_STATUS
+    assert play.wait(1).kind is FailureKind.NO_STATUS
 
 
 def test_error_message_of_the_gateway_is_shown() -> None:
     connection = Play().phase(Phase.SYNCING).phase(Phase.LIVE).frame(STOPPED).connection
-    assert "(the gateway sent: node1 is stopped)" in str(connection.timeout_error())
-    assert connection.timeout_error().code is ExitCode.NO_STATUS
+    assert "(the gateway sent: node1 is stopped)" in connection.timeout_failure().sentence
+    assert connection.timeout_failure().kind is FailureKind.NO_STATUS
 
 
 def test_timeout_without_socket_is_cannot_connect() -> None:
-    assert FirstConnection(needs_status=True).timeout_error().code is ExitCode.CANNOT_CONNECT
-    assert Play().phase(Phase.AUTHENTICATING, Cause.ASKED).connection.timeout_error().code is ExitCode.CANNOT_CONNECT
+    assert FirstConnection(needs_status=True).timeout_failure().kind is FailureKind.CANNOT_CONNECT
+    assert (
+        Play().phase(Phase.AUTHENTICATING, Cause.ASKED).connection.timeout_failure().kind is FailureKind.CANNOT_CONNECT
+    )
 
 
 def test_status_timeout_starts_when_connected() -> None:
@@ -146,14 +149,14 @@ def test_without_status_subscription_any_message_is_enough() -> None:
 def test_disabled_raft_is_reported() -> None:
     play = Play().phase(Phase.SYNCING).phase(Phase.LIVE).frame(PONG).wait(7).rest("Raft not enabled\n", 503)
     assert play.connection.failure is None
-    assert play.wait(FIRST_STATUS_TIMEOUT_S - 7).code is ExitCode.NO_STATUS
-    assert explain(Cause.RAFT_NOT_ENABLED, "").sentence[:-1] in str(play.connection.failure)
+    assert play.wait(FIRST_STATUS_TIMEOUT_S - 7).kind is FailureKind.NO_STATUS
+    assert explain(Cause.RAFT_NOT_ENABLED, "").sentence[:-1] in play.connection.failure.sentence
 
 
 def test_pongs_without_status_are_reported() -> None:
     play = Play().phase(Phase.SYNCING).phase(Phase.LIVE).frame(PONG).wait(FIRST_STATUS_TIMEOUT_S)
-    assert play.code is ExitCode.NO_STATUS
-    assert explain(Cause.NO_STATUS, "").sentence[:-1] in str(play.connection.failure)
+    assert play.kind is FailureKind.NO_STATUS
+    assert explain(Cause.NO_STATUS, "").sentence[:-1] in play.connection.failure.sentence
 
 
 # REST
@@ -167,7 +170,7 @@ def test_status_over_rest_is_enough_if_websocket_is_blocked() -> None:
 
 def test_polling_without_status_is_a_missing_status() -> None:
     play = Play().phase(Phase.POLLING, Cause.SOCKET_BLOCKED).rest("Internal error", 500).wait(FIRST_STATUS_TIMEOUT_S)
-    assert play.code is ExitCode.NO_STATUS
+    assert play.kind is FailureKind.NO_STATUS
 
 
 # Several gateways
@@ -182,36 +185,38 @@ def test_one_of_several_gateways_is_enough() -> None:
 def test_failure_of_all_gateways_has_a_line_per_gateway() -> None:
     play = Play(2).phase(Phase.CONNECTING).phase(Phase.SYNCING, of=B).phase(Phase.BACKOFF, Cause.SERVER_CLOSED, of=B)
     assert play.connection.failure is None
-    head, first, second = str(play.phase(Phase.BACKOFF, Cause.REFUSED).connection.failure).splitlines()
+    failure = play.phase(Phase.BACKOFF, Cause.REFUSED).connection.failure
+    assert failure is not None
+    head, first, second = failure.sentence.splitlines()
     assert head == "No status from any of 2 gateways:"
     assert first.startswith(f"  {A}: {REFUSED}")
     assert second.startswith(f"  {B}: Connected, but")
 
 
 @pytest.mark.parametrize(
-    ("causes", "code"),
+    ("causes", "kind"),
     [
-        ((Cause.REFUSED, Cause.NOT_ADMIN), ExitCode.NOT_ADMIN),
-        ((Cause.NOT_ADMIN, Cause.BAD_CREDENTIALS), ExitCode.CREDENTIALS_REFUSED),
-        ((Cause.HUB_NOT_RUNNING, Cause.BAD_CREDENTIALS), ExitCode.CREDENTIALS_REFUSED),
-        ((Cause.REFUSED, Cause.HUB_NOT_RUNNING), ExitCode.NO_STATUS),
-        ((Cause.REFUSED, Cause.TIMEOUT), ExitCode.CANNOT_CONNECT),
+        ((Cause.REFUSED, Cause.NOT_ADMIN), FailureKind.NOT_ADMIN),
+        ((Cause.NOT_ADMIN, Cause.BAD_CREDENTIALS), FailureKind.CREDENTIALS_REFUSED),
+        ((Cause.HUB_NOT_RUNNING, Cause.BAD_CREDENTIALS), FailureKind.CREDENTIALS_REFUSED),
+        ((Cause.REFUSED, Cause.HUB_NOT_RUNNING), FailureKind.NO_STATUS),
+        ((Cause.REFUSED, Cause.TIMEOUT), FailureKind.CANNOT_CONNECT),
     ],
 )
-def test_exit_code_is_for_the_failure_that_the_user_can_fix(causes: tuple[Cause, Cause], code: ExitCode) -> None:
+def test_kind_is_for_the_failure_that_the_user_can_fix(causes: tuple[Cause, Cause], kind: FailureKind) -> None:
     first, second = causes
-    assert Play(2).phase(Phase.REJECTED, first).phase(Phase.REJECTED, second, of=B).code is code
+    assert Play(2).phase(Phase.REJECTED, first).phase(Phase.REJECTED, second, of=B).kind is kind
 
 
 def test_gateway_without_status_counts_as_failed() -> None:
     play = Play(2).phase(Phase.SYNCING).wait(5).phase(Phase.SYNCING, of=B).wait(FIRST_STATUS_TIMEOUT_S - 5)
     assert play.connection.failure is None
-    assert play.wait(5).code is ExitCode.NO_STATUS
+    assert play.wait(5).kind is FailureKind.NO_STATUS
 
 
 def test_timeout_lists_the_state_of_each_gateway() -> None:
     play = Play(2).phase(Phase.BACKOFF, Cause.REFUSED).phase(Phase.CONNECTING, of=B)
-    error = str(play.connection.timeout_error())
+    error = play.connection.timeout_failure().sentence
     assert f"{A}: {REFUSED}" in error
     assert f"{B}: No connection within this time." in error
 

@@ -1,0 +1,49 @@
+"""Asks for a password at the terminal."""
+
+import contextlib
+import getpass
+import signal
+import sys
+from collections.abc import Iterator
+from typing import TextIO
+
+from helios_desktop.core.config.resolve import Prompt
+
+
+def prompt_at(terminal_in: TextIO | None, terminal_out: TextIO | None) -> Prompt | None:
+    """Return the function that asks the user for a secret, or None without a terminal."""
+    if terminal_in is None or terminal_out is None or not (terminal_in.isatty() and terminal_out.isatty()):
+        return None
+    return ask_secret
+
+
+def ask_secret(question: str) -> str:
+    """Ask without showing the answer. Raises KeyboardInterrupt on Ctrl-C, and EOFError at the end of the input.
+
+    This blocks the event loop, so call it before anything runs there.
+    """
+    with _plain_interrupt():
+        try:
+            return getpass.getpass(question, sys.stderr)
+        except (EOFError, KeyboardInterrupt):
+            sys.stderr.write("\n")
+            raise
+
+
+def confirm(question: str) -> bool:
+    """Ask a yes-or-no question. Anything except "yes" means no, also the end of the input. This blocks the loop."""
+    with _plain_interrupt():
+        sys.stderr.write(question)
+        sys.stderr.flush()
+        return sys.stdin.readline().strip().lower() in {"y", "yes"}
+
+
+@contextlib.contextmanager
+def _plain_interrupt() -> Iterator[None]:
+    # With asyncio's own handler, Ctrl-C only cancels the task, and that has no effect before the user answers.
+    before = signal.getsignal(signal.SIGINT)
+    signal.signal(signal.SIGINT, signal.default_int_handler)
+    try:
+        yield
+    finally:
+        signal.signal(signal.SIGINT, before)

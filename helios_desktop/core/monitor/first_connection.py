@@ -1,0 +1,157 @@
+"""Decides whether the first connection to a cluster has worked, and if not, why."""
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+from enum import IntEnum, auto
+from typing import Final
+
+from helios_desktop.core.cluster.connection_stats import silence
+from helios_desktop.core.cluster.state import ClusterState, ObserverState
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.messages import Malformed, ServerError
+from helios_desktop.core.model.observation import RECEIVING, Cause, ClockChange, Phase
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.sources.failures import explain
+from helios_desktop.core.system.terminal import printable
+
+FIRST_STATUS_TIMEOUT_S: Final = 13.0
+"""Two status periods of a gateway, and a second more than a session waits for its first response."""
+
+_FAILED_PHASES: Final = frozenset({Phase.BACKOFF, Phase.REJECTED})
+
+_CONNECTED_PHASES: Final = frozenset({Phase.SYNCING, Phase.LIVE, Phase.POLLING})
+
+
+class FailureKind(IntEnum):
+    """Why there is no connection. The first is the one that the user can do most about."""
+
+    CREDENTIALS_REFUSED = auto()
+    NOT_ADMIN = auto()
+    PLAIN_TEXT = auto()  # a secret would be sent unencrypted
+    NO_STATUS = auto()
+    CANNOT_CONNECT = auto()
+
+
+_KINDS: Final = {
+    Cause.PLAIN_TEXT: FailureKind.PLAIN_TEXT,
+    Cause.BAD_CREDENTIALS: FailureKind.CREDENTIALS_REFUSED,
+    Cause.NOT_ADMIN: FailureKind.NOT_ADMIN,
+    Cause.LOGIN_EXPIRED: FailureKind.CREDENTIALS_REFUSED,
+    Cause.REVOKED: FailureKind.CREDENTIALS_REFUSED,
+    Cause.HUB_NOT_RUNNING: FailureKind.NO_STATUS,
+    Cause.RAFT_NOT_ENABLED: FailureKind.NO_STATUS,
+    Cause.NO_STATUS: FailureKind.NO_STATUS,
+    Cause.STATUS_BY_REST: FailureKind.NO_STATUS,
+}
+
+
+def failure_kind(cause: Cause) -> FailureKind:
+    """Return the kind of failure that has this cause."""
+    return _KINDS.get(cause, FailureKind.CANNOT_CONNECT)
+
+
+@dataclass(frozen=True)
+class ConnectionFailure:
+    """A failed first connection. `sentence` is for the user, and has no secrets."""
+
+    kind: FailureKind
+    sentence: str
+
+
+class FirstConnection:
+    """Decides whether a cluster can be watched: when any gateway has sent a valid status, or when all have failed once.
+
+    needs_status:   False if there is no subscription to the status, so that any message is enough
+    gateways:       how many gateways the monitor connects to
+    is_established: there was a valid status; later errors are no failure
+    failure:        why there is no connection; None while there may still be one
+    """
+
+    def __init__(self, *, needs_status: bool, gateways: int = 1) -> None:
+        self._needs_status = needs_status
+        self._gateways = gateways
+        self._connected_ns: dict[str, int] = {}
+        self._failures: dict[str, ConnectionFailure] = {}
+        self._last_errors: dict[str, str] = {}
+        self._state = ClusterState()
+        self.is_established = False
+        self.failure: ConnectionFailure | None = None
+
+    def update(self, state: ClusterState, events: Iterable[Event]) -> None:
+        """Apply the state after an observation, and its events. Regular ticks are needed for the timeouts."""
+        if self.is_established or self.failure is not None:
+            return
+        self._state = state
+        for event in events:
+            match event.body:
+                case ClockChange():
+                    self._connected_ns = dict.fromkeys(self._connected_ns, state.now_ns)
+                case ServerError(error=text) | Malformed(reason=text):
+                    self._last_errors[event.observer] = text
+        for observer in state.observers.values():
+            if observer.name not in self._failures:
+                self._check_gateway(observer)
+        self.is_established = any(
+            observer.report.status is not None or (not self._needs_status and observer.phase in RECEIVING)
+            for observer in state.observers.values()
+        )
+        if not self.is_established and len(self._failures) >= self._gateways:
+            # In the order of the gateways, not in that of their failures.
+            self.failure = _combined({name: self._failures[name] for name in state.observers if name in self._failures})
+
+    def timeout_failure(self) -> ConnectionFailure:
+        """Return why there is no connection if the time is over."""
+        errors = {name: self._failures.get(name) or self._missing_status(name) for name in self._state.observers}
+        return _combined(errors) if errors else _no_connection()
+
+    def _check_gateway(self, observer: ObserverState) -> None:
+        name = observer.name
+        if observer.phase in _FAILED_PHASES:
+            explanation = explain(observer.cause, failure_detail(observer), observer.server)
+            kind = failure_kind(observer.cause)
+            if name in self._connected_ns and kind is FailureKind.CANNOT_CONNECT:
+                sentence = "Connected, but no valid status received."
+                self._failures[name] = ConnectionFailure(FailureKind.NO_STATUS, f"{sentence} {explanation}")
+            else:
+                self._failures[name] = ConnectionFailure(kind, str(explanation))
+        elif observer.phase in _CONNECTED_PHASES:
+            connected_ns = self._connected_ns.setdefault(name, self._state.now_ns)
+            if self._state.now_ns - connected_ns >= FIRST_STATUS_TIMEOUT_S * NS:
+                self._failures[name] = self._missing_status(name)
+
+    def _missing_status(self, name: str) -> ConnectionFailure:
+        if name not in self._connected_ns:
+            return _no_connection()
+        last_error = printable(self._last_errors.get(name, ""))
+        observer = self._state.observers[name]
+        cause = silence(observer, self._state.now_ns)
+        if cause is not Cause.NONE:
+            return ConnectionFailure(failure_kind(cause), str(explain(cause, last_error, observer.server)))
+        sentence = (
+            f"Connected, but no valid status received (the gateway sent: {last_error})."
+            if last_error
+            else "Connected, but no valid status received."
+        )
+        hint = "Check that the gateway's node is running and that Raft is enabled there."
+        return ConnectionFailure(FailureKind.NO_STATUS, f"{sentence} {hint}")
+
+
+def failure_detail(observer: ObserverState) -> str:
+    """Return the detail of a connection error without the address, with which the messages begin anyway."""
+    return printable(observer.detail).removeprefix(f"{observer.name}: ")
+
+
+def _no_connection() -> ConnectionFailure:
+    return ConnectionFailure(
+        FailureKind.CANNOT_CONNECT, "No connection within this time. Use a longer --for, or check the address."
+    )
+
+
+def _combined(failures: Mapping[str, ConnectionFailure]) -> ConnectionFailure:
+    """Return one error for all gateways. If there are several, each has a line of its own."""
+    kind = min(failure.kind for failure in failures.values())
+    lines = [f"{name}: {failure.sentence}" for name, failure in failures.items()]
+    if len(lines) == 1:
+        return ConnectionFailure(kind, lines[0])
+    head = f"No status from any of {len(lines)} gateways:"
+    return ConnectionFailure(kind, "\n  ".join((head, *lines)))

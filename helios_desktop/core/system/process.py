@@ -1,0 +1,42 @@
+"""Prepares the process of either program: secrets in the environment, the interpreter, and signals."""
+
+import gc
+import re
+import signal
+import sys
+from collections.abc import MutableMapping
+from typing import Final
+
+_SECRET_VARIABLE: Final = re.compile(r"(HELIOS|ETCD|ETCDCTL|NATS)_(\w+_)?(PASSWORD|TOKEN)|ETCDCTL_USER")
+"""Also those of related tools, which this program does not read. ETCDCTL_USER can be `name:password`."""
+
+
+def take_secrets(environment: MutableMapping[str, str]) -> dict[str, str]:
+    """Remove passwords and tokens from `environment`, so that no child process inherits them. Return them."""
+    return {name: environment.pop(name) for name in list(environment) if _SECRET_VARIABLE.fullmatch(name)}
+
+
+SWITCH_INTERVAL_S: Final = 0.001
+"""How long a thread keeps the interpreter while others wait. With Python's default of 5 ms, the event loop waits for
+the thread that writes the recording so often that it handles a quarter fewer messages."""
+
+GC_THRESHOLD: Final = 20_000
+"""How many new containers start a garbage collection. A message creates a few, and hardly ever a reference cycle."""
+
+
+def tune() -> None:
+    """Adjust the interpreter to this program."""
+    sys.setswitchinterval(SWITCH_INTERVAL_S)
+    gc.set_threshold(GC_THRESHOLD, 10, 10)
+
+
+# Windows has neither SIGHUP nor SIGQUIT.
+_OPTIONAL_SIGNALS: Final = tuple(
+    signal.Signals[name] for name in ("SIGHUP", "SIGQUIT") if name in signal.Signals.__members__
+)
+
+
+def exit_signals() -> tuple[signal.Signals, ...]:
+    """Return the signals that ask this process to exit. SIGHUP is not one of them under `nohup`, which ignores it."""
+    optional = (number for number in _OPTIONAL_SIGNALS if signal.getsignal(number) is not signal.SIG_IGN)
+    return (signal.SIGINT, signal.SIGTERM, *optional)
