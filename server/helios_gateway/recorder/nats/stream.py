@@ -23,7 +23,7 @@ from collections import deque
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final, cast
 from urllib.parse import urlsplit
 
 import msgspec
@@ -46,9 +46,13 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import Cause, ConnectionChange, Kind, Observation, Phase
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.redaction import Redactor
 from helios_desktop.core.system.tasks import run_until_first_end
 from helios_gateway.recorder.nats.recordings import SharedRecordings
+
+if TYPE_CHECKING:
+    from nats.aio.transport import TcpTransport
 
 LEASE_S: Final = 2.0
 RENEWAL_S: Final = 0.4
@@ -186,7 +190,7 @@ class SharedStream:
 
     @contextlib.asynccontextmanager
     async def _connected(self) -> AsyncIterator[Client]:
-        access, client = self._access, _Client()
+        access, client = self._access, _Client(allows_plain_text=self._target.allows_plain_text)
         try:
             with _cancellable():
                 await client.connect(
@@ -235,7 +239,9 @@ class SharedStream:
 
     def _explain(self) -> str:
         reason = "" if self._error is None else f" ({self._redactor.detail(_text(self._error))})"
-        if "authorization" in reason.lower():
+        if isinstance(self._error, _PlainTextError):
+            advice = "Use tls://, or set allows_plain_text = true for the cluster in profiles.toml."
+        elif "authorization" in reason.lower():
             advice = "Check the user in the address, and the credential nats.password or nats.token."
         else:
             advice = "Check that nats-server is running with JetStream. This gateway reconnects by itself."
@@ -500,8 +506,29 @@ class SharedStream:
         return _without_samples(self._paused or monitor.checkpoint())
 
 
+class _PlainTextError(NatsError):
+    """The login was not sent, because others could read it."""
+
+
 class _Client(Client):
-    """Its requests end when their task is cancelled, and it reconnects after any error."""
+    """Its requests end when their task is cancelled, and it reconnects after any error.
+
+    It sends a password or token only over TLS or to this machine, unless `allows_plain_text`.
+    """
+
+    def __init__(self, *, allows_plain_text: bool) -> None:
+        super().__init__()
+        self._allows_plain_text = allows_plain_text
+
+    def _connect_command(self) -> bytes:
+        """Return the login for the present connection, which can be to a server that another one has announced."""
+        has_secret = self.options["password"] or self.options["token"]
+        if has_secret and not (self._transport_encrypted or self._allows_plain_text):
+            writer = cast("TcpTransport", self._transport)._io_writer
+            host, port, *_rest = (writer and writer.get_extra_info("peername")) or ("", 0)
+            if not Address("http", host, port).is_loopback:
+                raise _PlainTextError(f"the password or token is not sent to {host} unencrypted")
+        return super()._connect_command()
 
     async def _process_err(self, err_msg: str) -> None:
         """Handle an error that the server reported. After most of them, nats-py would stay disconnected for good."""

@@ -2,7 +2,7 @@
 
 import asyncio
 import re
-from contextlib import suppress
+from contextlib import closing, suppress
 from pathlib import Path
 
 import pytest
@@ -10,7 +10,9 @@ from nats.aio.client import Client, ErrorCallback
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.secrets import Secrets, ServiceCredentials
+from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.system.tasks import in_background
 from helios_gateway.recorder.nats.stream import NatsAccess, SharedStream, find_access, shared_name
 
 
@@ -62,3 +64,26 @@ async def test_gateway_ends_although_a_failed_attempt_to_connect_forgot_its_canc
     connecting.cancel()
     await asyncio.wait({connecting})
     assert connecting.cancelled()
+
+
+@pytest.mark.parametrize("login", [{"user": "gateway", "password": "s3cret"}, {"token": "s3cret"}])
+@pytest.mark.parametrize(("is_local", "is_allowed"), [(True, False), (False, True), (False, False)])
+async def test_secret_goes_unencrypted_to_another_machine_only_if_allowed(
+    login: dict[str, str], is_local: bool, is_allowed: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    received = asyncio.Queue[bytes]()
+
+    async def greet(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        with closing(writer):
+            writer.write(b'INFO {"auth_required":true}\r\n')
+            received.put_nowait(await reader.readline())
+
+    # The name says that it is this machine. What counts is where the connection leads.
+    monkeypatch.setattr(Address, "is_loopback", property(lambda address: is_local or address.host == "localhost"))
+    async with await asyncio.start_server(greet, "127.0.0.1") as server:
+        access = NatsAccess((f"nats://localhost:{server.sockets[0].getsockname()[1]}",), **login)
+        target = ClusterConfig("orders", (), Credentials(), allows_plain_text=is_allowed)
+        stream = SharedStream(access, target, lambda *_message: None)
+        async with in_background(stream._connected().__aenter__(), "connecting"):
+            assert (b"s3cret" in await received.get()) is (is_local or is_allowed)
+    assert ("Use tls://" in stream._explain()) is not (is_local or is_allowed)
