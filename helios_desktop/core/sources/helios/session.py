@@ -399,14 +399,14 @@ class Session:
         self._opening = None
         self._socket = socket = LiveSocket(epoch, ws, self._now_ns())
         self._add_input(SocketOpened(epoch))
-        reason = await self._read_socket(socket)
+        reason = await self._read_socket(socket, gateway.redactor.data)
         reason = Failure(reason.cause, gateway.redactor.detail(reason.detail))
         await socket.close()
         self._socket = None
         self._add_input(SocketClosed(epoch, reason, socket.last))
 
-    async def _read_socket(self, socket: LiveSocket) -> Failure:
-        """Pass on every frame until the socket closes. Return why it closed."""
+    async def _read_socket(self, socket: LiveSocket, redact: Callable[[str], str]) -> Failure:
+        """Pass on every frame, without secrets, until the socket closes. Return why it closed."""
         epoch, receive = socket.epoch, socket.ws.receive
         accept_frame, on_observation = self._connection.accept_frame, self._on_observation
         is_relayed = bool(socket.ws.protocol)
@@ -418,9 +418,9 @@ class Session:
         while True:
             message = await receive()
             if message.type is text_type:
-                text = message.data
+                text = redact(message.data)
             elif message.type is binary_type:
-                text = message.data.decode("utf-8", "replace")
+                text = redact(message.data.decode("utf-8", "replace"))
             else:
                 # Only the last message is parsed, since only its number is needed.
                 socket.last = parse_resume_cursor(last_text)

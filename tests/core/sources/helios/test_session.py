@@ -55,6 +55,22 @@ async def test_observations_and_urls_contain_no_secret() -> None:
         assert secret not in observations
 
 
+async def test_secrets_that_a_frame_repeats_are_redacted() -> None:
+    token = "a-token-of-usual-length"
+
+    async def hold(ws: web.WebSocketResponse, request: web.Request) -> None:
+        await ws.send_str(f"expired: {request.headers['Authorization']}")
+        await ws.send_bytes(f"wrong: {PASSWORD}".encode())
+        await hold_politely(ws, request)
+
+    gateway = SmallGateway()
+    gateway.hold = hold
+    gateway.login_answers.append((200, f'{{"token":"{token}"}}'))
+    async with served(gateway) as address, watched(address) as (watcher, _session):
+        await watcher.until(lambda: STATUS in watcher.texts(Kind.FRAME))
+    assert watcher.texts(Kind.FRAME)[:2] == ["expired: Bearer …", "wrong: …"]
+
+
 async def test_websocket_without_any_frame_reports_a_stopped_hub() -> None:
     gateway = SmallGateway()
     gateway.hold = hold_dumbly
