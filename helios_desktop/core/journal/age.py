@@ -22,26 +22,37 @@ class Span(NamedTuple):
     end_ns: int
     correction_ns: int = 0
 
+    @property
+    def length_ns(self) -> int:
+        """How long it was recorded."""
+        return max(0, self.end_ns - self.begin_ns)
+
 
 def count_expired(spans: Sequence[Span], now_ns: int, age_s: float) -> int:
     """Return how many of the first spans are older than `age_s`. `spans` are in the order of their recording.
 
-    A span never expires before an earlier one. A span with a date in the future expires with the next one.
+    A span never expires before an earlier one. A span with a date in the future expires with the next one. But an
+    hour of such spans is as well confirmed as the present, so it stays until `age_s` has been recorded after it.
     """
     # What the time is at least, according to the system's clock and to each span of the last recorded hour.
     estimates, recorded_ns = [now_ns], 0
     for span in reversed(spans):
         estimates.append(span.end_ns + recorded_ns)
-        recorded_ns += max(0, span.end_ns - span.begin_ns)
+        recorded_ns += span.length_ns
         if recorded_ns >= CONFIRMATION_NS:
             break
     limit_ns, future_ns = min(estimates) - age_s * NS, max(estimates)
-    count = 0
+    count, in_future_ns, later_ns = 0, 0, sum(span.length_ns for span in spans)
     for number, span in enumerate(spans, 1):
+        later_ns -= span.length_ns
         # The correction may have been the error, so the later of both dates counts.
         end_ns = span.end_ns + max(0, span.correction_ns)
         if end_ns < limit_ns:
             count = number
         elif end_ns <= future_ns:
             break
+        else:
+            in_future_ns += span.length_ns
+            if in_future_ns >= CONFIRMATION_NS and later_ns < age_s * NS:
+                break
     return count

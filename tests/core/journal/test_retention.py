@@ -154,6 +154,22 @@ def test_clock_that_is_wrong_for_minutes_deletes_nothing(
         assert journal.seqs() == before
 
 
+@pytest.mark.parametrize(("recorded_s", "is_kept"), [(7_200, True), (600, False)])
+def test_hours_with_a_date_in_the_future_expire_only_by_the_time_recorded_since(
+    journal: JournalWithLimits, recorded_s: int, is_kept: bool
+) -> None:
+    journal.record_for(recorded_s)
+    present_ns = journal.now_ns
+    for days, seconds in ((3_000, 20), (30, 7_200)):  # two starts with a clock in the past
+        journal.restart(present_ns - days * DAY_NS)
+        journal.record_for(seconds)
+    journal.retain(RetentionLimits())
+    assert (journal.seqs()[0] == 1) is is_kept
+    journal.record_for(8 * 86_400)
+    journal.retain(RetentionLimits())
+    assert journal.seqs()[0] > 1
+
+
 def test_short_runs_confirm_the_clock_together_and_deleting_is_logged(
     journal: JournalWithLimits, caplog: pytest.LogCaptureFixture
 ) -> None:
