@@ -43,7 +43,7 @@ from helios_desktop.core.monitor.monitor import Monitor, internal_error
 from helios_desktop.core.monitor.recorded import watch
 from helios_desktop.core.monitor.relay import PROTOCOL
 from helios_desktop.core.recordings.saving import Maker, save
-from helios_desktop.core.system.tasks import keep_running
+from helios_desktop.core.system.tasks import Tasks, keep_running
 from helios_desktop.core.system.version import program_version
 from helios_gateway.backend import (
     ClusterBackend,
@@ -120,6 +120,10 @@ async def _find_nats(servers: str, secrets: Secrets) -> "NatsAccess":
         raise SourceError(str(error)) from None
 
 
+async def _relay_nothing(_monitor: Monitor) -> None:
+    """Keep a monitor from connecting."""
+
+
 class ObservedCluster:
     """Implements `ClusterBackend` for a real cluster, which is watched and recorded while `run` runs.
 
@@ -155,29 +159,42 @@ class ObservedCluster:
         settings, mistakes = self._settings.read()
         for mistake in mistakes:
             _log.warning("%s, line %s: %s", self._settings.path, mistake.line, mistake.reason)
-        async with notifying(settings.alerts, lambda: self._stream is None or self._stream.is_holder) as alerting:
+        relay = None if self._stream is None else self._stream.run
+
+        def is_sending() -> bool:
+            # If all gateways of a stream fail for the same reason, none of them observes.
+            return self._stream is None or self._stream.is_holder or self._has_failed
+
+        async with notifying(settings.alerts, is_sending) as alerting:
+            waiting, idle_task = Tasks(), None
 
             def follow(monitor: Monitor) -> None:
+                if idle_task is not None:
+                    idle_task.cancel()
                 self._has_failed = False
                 alerting.follow(monitor)
                 self._follow(monitor)
 
-            relay = None if self._stream is None else self._stream.run
-            await keep_running(
-                lambda: watch(
-                    self._target, journal_folder(), time.time_ns, follow, _log.warning, self._limits, relay=relay
-                ),
-                f"watching {self._target.name}",
-                self._on_failure,
-            )
+            def on_failure(error: Exception, pause_s: float) -> None:
+                """Show the error instead of the last state. The idle monitor ticks, so that there is an alert."""
+                nonlocal idle_task
+                idle = Monitor(self._target, now_ns=time.time_ns, rng=random.SystemRandom(), relay=_relay_nothing)
+                idle.cut_off(self._target.name, internal_error(error, idle.now_ns(), pause_s))
+                follow(idle)
+                self._has_failed, self._last_tick_s = True, math.inf
+                self._update_members()
+                idle_task = waiting.start(idle.run(), "idle monitor")
 
-    def _on_failure(self, error: Exception, pause_s: float) -> None:
-        """Show the error instead of the last state, which is no longer updated."""
-        self._has_failed, self._last_tick_s = True, math.inf
-        idle = Monitor(self._target, now_ns=time.time_ns, rng=random.SystemRandom())
-        idle.cut_off(self._target.name, internal_error(error, idle.now_ns(), pause_s))
-        self._follow(idle)
-        self._update_members()
+            try:
+                await keep_running(
+                    lambda: watch(
+                        self._target, journal_folder(), time.time_ns, follow, _log.warning, self._limits, relay=relay
+                    ),
+                    f"watching {self._target.name}",
+                    on_failure,
+                )
+            finally:
+                await waiting.close()
 
     @property
     def last_tick_s(self) -> float:

@@ -30,6 +30,7 @@ from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.monitor.notifications import Notification, Notifier
 from helios_desktop.core.monitor.recorded import journal_of, watch
 from helios_desktop.core.monitor.relay import PROTOCOL
 from helios_desktop.core.recordings.state_at import place_at
@@ -39,6 +40,7 @@ from helios_desktop.core.sources.failures import CallError
 from helios_desktop.core.sources.helios import connection, timers
 from helios_desktop.core.sources.helios.client import GatewayClient
 from helios_desktop.core.sources.helios.rest import LOGIN_PATHS
+from helios_desktop.core.system.tasks import in_background
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
 from helios_gateway.admission.limits import Limits
 from helios_gateway.config import ClusterSettings
@@ -47,6 +49,7 @@ from helios_gateway.demo.simulation.faults import Start, Stop, Transfer
 from helios_gateway.demo.simulation.simulation import Simulation
 from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.recorder import observed_cluster
+from helios_gateway.recorder.nats.stream import NatsAccess
 from helios_gateway.recorder.observed_cluster import ObservedCluster, SourceError
 from helios_gateway.sockets.hub import WHOLE_CLUSTER
 from tests.core.journal.checks import check_whole
@@ -481,3 +484,21 @@ async def test_error_in_one_cluster_does_not_stop_the_gateway(observed: Observed
         assert gateway.health.is_alive()
         await until(lambda: all(map(cluster.is_running, observed.nodes.members())))
         assert not gateway.failed.is_set()
+
+
+async def test_cluster_that_fails_at_every_start_sends_an_alert(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def fail(*_arguments: object, **_options: object) -> None:
+        raise RuntimeError("broken on purpose")
+
+    sent = asyncio.Queue[Notification]()
+    monkeypatch.setattr(observed_cluster, "watch", fail)
+    monkeypatch.setattr(Notifier, "send", lambda _notifier, notification: sent.put_nowait(notification))
+    monkeypatch.setattr("helios_desktop.core.monitor.monitor.TICK_S", 0.01)
+    monkeypatch.setattr("helios_desktop.core.cluster.alerts.DELAYS_S", {"observer_lost": 0.0})
+    # With NATS, a gateway that does not observe usually leaves the alerts to the one that does.
+    for nats in (None, NatsAccess(("nats://localhost",))):
+        cluster = ObservedCluster(ClusterConfig("orders", (), ADMIN), SettingsFile(tmp_path), nats)
+        async with in_background(cluster.run(), "cluster"), asyncio.timeout(30):
+            assert (await sent.get()).id == "orders-observer_lost"
