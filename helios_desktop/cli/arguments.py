@@ -40,7 +40,7 @@ from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import PERIODIC_TYPES, Severity
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, Instant, InstantError, parse_instant, parse_span
-from helios_desktop.core.sources.address import is_link
+from helios_desktop.core.sources.address_parser import is_link
 from helios_desktop.core.system.log_file import LEVELS
 from helios_desktop.core.system.version import PROGRAM, print_version
 from helios_gateway.demo_cluster import DemoOptions

@@ -19,7 +19,8 @@ from helios_desktop.core.config.saved_clusters import Profile, ProfileError
 from helios_desktop.core.config.setting_schema import Setting, declared
 from helios_desktop.core.config.settings import Settings
 from helios_desktop.core.journal.recording import check_recording, copy_whole, unreadable
-from helios_desktop.core.sources.address import AddressError, parse_address
+from helios_desktop.core.sources.address import AddressError
+from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.system.atomic_file import AtomicFile, ExportError, check_not_source, write_error
 from helios_desktop.core.system.files import size_of
 from helios_desktop.core.system.log_file import anonymous_log

@@ -29,9 +29,10 @@ from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.export.events_file import json_line
 from helios_desktop.core.journal.recording import RecordingError
 from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.monitor.check import check
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.notifications import Notifier, TargetResult, target_name
-from helios_desktop.core.sources.check import STATUS_WITHIN_S, CheckResult, CheckStep, Outcome, check, step_name
+from helios_desktop.core.sources.check import STATUS_WITHIN_S, CheckResult, CheckStep, Outcome, step_name
 from helios_desktop.core.system.atomic_file import ExportError
 from helios_desktop.core.system.tasks import in_background
 from helios_desktop.core.system.terminal import printable

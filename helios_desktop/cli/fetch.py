@@ -3,7 +3,6 @@
 import asyncio
 import shutil
 from collections.abc import Callable
-from functools import partial
 from pathlib import Path
 from typing import Final, TextIO
 
@@ -25,8 +24,7 @@ from helios_desktop.core.recordings.fetching import fetch_parts
 from helios_desktop.core.recordings.saving import Maker, merge
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, Instant, InstantError, resolve
 from helios_desktop.core.sources.failures import CallError, Failure, explain
-from helios_desktop.core.sources.helios.client import GatewayClient
-from helios_desktop.core.sources.helios.rest import LOGIN_PATHS
+from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.system.atomic_file import write_error
 from helios_desktop.core.system.root import check_owner
 from helios_desktop.core.system.version import program_version
@@ -106,37 +104,17 @@ async def _fetch_all(
     """Return one recording per hour with data. Raises `CallError`, and OSError if they cannot be written."""
     await asyncio.to_thread(folder.mkdir, exist_ok=True)
     check_owner(folder)
-    gateway = GatewayClient(
-        target.address,
-        target.credentials,
-        node=None,
-        tls=target.tls,
-        tls_server_name=target.tls_server_name,
-        allows_plain_text=target.allows_plain_text,
-    )
+    open_download = SOURCES[target.address.source].open_download
+    if open_download is None:
+        raise CallError(Failure(Cause.NOT_FOUND))
     parts: list[Path] = []
-    try:
-        line.show("helios-desktop: connecting")
-        token = await _log_in(gateway, target)
-        async for part in fetch_parts(partial(gateway.download_recording, token), since_ns, until_ns, folder):
+    line.show("helios-desktop: connecting")
+    async with open_download(target.endpoint(target.address)) as download:
+        async for part in fetch_parts(download, since_ns, until_ns, folder):
             parts.append(part)
             begin = format_timestamp(int(part.stem.partition("-")[0]) // NS * NS)
             line.show(f"helios-desktop: fetched back to {begin}")
-    finally:
-        await gateway.close()
     return parts
-
-
-async def _log_in(gateway: GatewayClient, target: ClusterConfig) -> str:
-    if not target.credentials.has_login:
-        return target.credentials.token
-    for path in dict.fromkeys(path for path in (target.login_path, *LOGIN_PATHS) if path):
-        try:
-            return (await gateway.log_in(path)).token
-        except CallError as error:
-            if error.failure.cause is not Cause.NOT_FOUND:
-                raise
-    raise CallError(Failure(Cause.NOT_HELIOS, "no login path"))
 
 
 def _command_error(failure: Failure) -> CommandError:

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
-from helios_desktop.core.sources.address import parse_address
+from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 
 if TYPE_CHECKING:
@@ -50,12 +50,13 @@ class DemoCluster:
 async def demo_cluster(options: DemoOptions) -> AsyncIterator[DemoCluster]:
     """Serve a simulated cluster on a free loopback port, in this event loop. Raises OSError if that is impossible."""
     # The gateway takes a quarter of a second to load, so the window is painted first.
+    from helios_gateway.demo.client import DemoClient  # noqa: PLC0415 - see above
     from helios_gateway.gateway import embedded_gateway  # noqa: PLC0415 - see above
 
     async with embedded_gateway(
         nodes=options.nodes, seed=options.seed, is_calm=options.is_calm, speed=options.speed
     ) as gateway:
-        yield DemoCluster(gateway, DemoAccess(gateway.url, gateway.username, gateway.password))
+        yield DemoCluster(gateway, DemoClient(gateway.url, gateway.username, gateway.password))
 
 
 def why_no_demo(error: OSError) -> str:

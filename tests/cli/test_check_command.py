@@ -16,7 +16,8 @@ from helios_desktop.cli.options import CheckOptions, Command
 from helios_desktop.cli.output import ExitCode
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.sources.address import Address, parse_address
+from helios_desktop.core.sources.address import Address
+from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.check import CheckResult, CheckStep, Outcome, step_name
 from helios_desktop.core.sources.credentials import Credentials
 from tests.cli.scripted import OutputStream

@@ -20,6 +20,7 @@ LOADED_PROGRAM = """
 import json, os, sys, time
 import helios_desktop.cli.main
 import helios_desktop.cli.run_command
+import helios_desktop.core.monitor.check_steps
 import helios_desktop.core.sources.helios.check_steps
 import helios_desktop.core.sources.helios.session
 import helios_gateway.gateway

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
-from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
+from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.export.report import write_report
 from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.journal.writer_thread import RecorderRun
@@ -20,8 +20,9 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.sources.address import parse_address
+from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
+from helios_gateway.demo.client import DemoClient
 from helios_gateway.gateway import embedded_gateway
 from tests.core.export.reported import Element, read_page, section, sentences
 from tests.gateway.http.browser import find_chromium
@@ -72,7 +73,7 @@ async def record_an_election(path: Path) -> str:
         monitor = Monitor(target, now_ns=now, rng=random.Random(1), recorder=recorder)
         demo = Demo(monitor)
         watching = asyncio.create_task(monitor.run())
-        access = DemoAccess(gateway.url, gateway.username, gateway.password)
+        access = DemoClient(gateway.url, gateway.username, gateway.password)
         await demo.wait_until(lambda: demo.count("leader_change") == 1 and demo.count("latency") > 3)
         stopped = str(monitor.state.leader)
         await access.fault({"fault": "stop", "node": stopped})

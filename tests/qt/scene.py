@@ -24,7 +24,7 @@ from helios_desktop.core.model.observation import (
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.sources.address import parse_address
+from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.helios.rest import RestCall
 from helios_desktop.core.sources.helios.subscription import subscribe_frame
@@ -33,6 +33,7 @@ from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.wording.times import TimeStyle
+from helios_gateway.demo.client import DemoClient
 
 NS = 1_000_000_000
 START_S = 1_700_000_000
@@ -134,7 +135,7 @@ def strict_tasks() -> Tasks:
     return Tasks(fail)
 
 
-class FakeDemo(DemoAccess):
+class FakeDemo(DemoClient):
     """A demo whose faults are only written down; `error` is what it answers."""
 
     def __init__(self) -> None:

@@ -28,6 +28,7 @@ from helios_desktop.core.model.messages import (
     Certificate,
     CustomMetrics,
     DataHash,
+    DecodedFrame,
     Latency,
     Malformed,
     PeerChange,
@@ -47,8 +48,6 @@ from helios_desktop.core.model.messages import (
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Observation, Phase
 from helios_desktop.core.model.timestamps import NS, parse_duration, parse_timestamp
 from helios_desktop.core.model.topics import TOPICS_BY_TYPE, Topic
-from helios_desktop.core.sources.helios.codec import Message
-from helios_desktop.core.sources.helios.rest import RAFT_NOT_ENABLED
 
 T = TypeVar("T")
 
@@ -78,7 +77,7 @@ NODE_IS_DOWN: Final = "failed to retrieve cluster status"
 # --- Reject what is stale ---------------------------------------------------------------------------------------------
 
 
-def is_stale(observer: ObserverState, message: Message, observation: Observation) -> bool:
+def is_stale(observer: ObserverState, message: DecodedFrame, observation: Observation) -> bool:
     """Return whether a status or a role change is older than the last status on the same connection.
 
     After a reconnect nothing is stale: another process may answer there, with another clock.
@@ -130,7 +129,7 @@ def uptime_ns(status: Status) -> int | None:
 
 
 def count_message(
-    observer: ObserverState, message: Message, observation: Observation, *, is_stale: bool, is_after_loss: bool
+    observer: ObserverState, message: DecodedFrame, observation: Observation, *, is_stale: bool, is_after_loss: bool
 ) -> ObserverState:
     """Count a message, track the sequence numbers of the demo gateway, and measure the round trip of a pong."""
     now_ns = observation.received_ns
@@ -180,7 +179,7 @@ def count_message(
 
 
 def _count_by_type(
-    observer: ObserverState, message: Message, observation: Observation, *, is_stale: bool
+    observer: ObserverState, message: DecodedFrame, observation: Observation, *, is_stale: bool
 ) -> MessageCounters:
     known, body_type = observer.counters, type(message.body)
     by_type = dict(known.by_type)
@@ -274,13 +273,6 @@ def apply_message(
     if report.peer_latency is not observer.report.peer_latency:
         report = replace(report, latency_timestamp=timestamp)
     return observer if report is observer.report else replace(observer, report=report)
-
-
-def apply_rest_error(observer: ObserverState, observation: Observation) -> ObserverState:
-    """Apply a REST response with an error status. Only "Raft is not enabled" says something about the node."""
-    if observer.raft_disabled is not None or RAFT_NOT_ENABLED not in observation.text.lower():
-        return observer
-    return replace(observer, raft_disabled=Sourced(observation.text, observation))
 
 
 def role_of(state: str | None) -> Role:

@@ -17,7 +17,7 @@ from helios_desktop.core.cluster.state import (
     Role,
 )
 from helios_desktop.core.model.event import Event, Gap
-from helios_desktop.core.model.messages import ServerError
+from helios_desktop.core.model.messages import DecodedFrame, ServerError
 from helios_desktop.core.model.observation import (
     RECEIVING,
     STATUS_PERIOD_NS,
@@ -28,8 +28,7 @@ from helios_desktop.core.model.observation import (
 )
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
-from helios_desktop.core.sources.helios.codec import Message
-from helios_desktop.core.sources.helios.subscription import Ping, Subscribe, Unsubscribe, decode_request
+from helios_desktop.core.sources.reader import SentFrame
 
 Gaps = tuple[Gap, ...]
 
@@ -39,7 +38,7 @@ _DEFAULT_PERIOD_S: Final = 5.0
 """For topics without a period: an unsubscribe counts as confirmed after twice as long without a message."""
 
 
-def has_lost_messages(observer: ObserverState, message: Message, observation: Observation) -> bool:
+def has_lost_messages(observer: ObserverState, message: DecodedFrame, observation: Observation) -> bool:
     """Return whether messages are missing between the last one and this one.
 
     The demo gateway names the previous message in `prev`, and sends an `error` after it has dropped messages.
@@ -56,7 +55,7 @@ def has_lost_messages(observer: ObserverState, message: Message, observation: Ob
     )
 
 
-def lost_messages(observer: ObserverState, message: Message, observation: Observation) -> Gap:
+def lost_messages(observer: ObserverState, message: DecodedFrame, observation: Observation) -> Gap:
     """Return the gap that `has_lost_messages` found.
 
     Only an `error` says how many messages are missing, because `seq` also counts the messages to other clients.
@@ -66,15 +65,14 @@ def lost_messages(observer: ObserverState, message: Message, observation: Observ
     return Gap(observer.name, "lost", since_ns, observation.received_ns, lost=lost if lost > 0 else None)
 
 
-def apply_sent(observer: ObserverState, observation: Observation) -> ObserverState:
+def apply_sent(observer: ObserverState, sent: SentFrame, observation: Observation) -> ObserverState:
     """Apply a message that we sent: remember the time of a ping and the topics of a subscription."""
-    request = decode_request(observation.text)
     now_ns = observation.received_ns
-    if isinstance(request, Ping):
+    if sent.is_ping:
         return replace(observer, epoch=observation.epoch, ping_ns=now_ns)
-    if not isinstance(request, Subscribe | Unsubscribe):
+    wanted = sent.topics
+    if wanted is None:
         return observer
-    wanted = request.topics if isinstance(request, Subscribe) else frozenset()
     topics = {
         topic: known
         if known.is_confirmed and known.requested == (topic in wanted)

@@ -2,7 +2,7 @@
 
 A message passes these stages, in this order (`_fold_frame`):
 
-1. decode it                                        `protocol.codec`
+1. decode it                                        `sources.registry`
 2. reject it if it is stale or arrived before       `apply_message`
 3. count it, and find gaps in the messages          `apply_message`, `connection_stats`
 4. apply it to the report of its node               `apply_message`
@@ -25,7 +25,6 @@ from helios_desktop.core.cluster.apply_message import (
     ORDERED,
     PUSHED,
     apply_message,
-    apply_rest_error,
     count_answer,
     count_message,
     count_response,
@@ -71,6 +70,7 @@ from helios_desktop.core.model.messages import (
     Body,
     Certificate,
     DataHash,
+    DecodedFrame,
     Malformed,
     PeerChange,
     ServerError,
@@ -78,17 +78,13 @@ from helios_desktop.core.model.messages import (
     StorageReport,
 )
 from helios_desktop.core.model.observation import RECEIVING, Cause, Kind, Observation, Phase, connection_change
-from helios_desktop.core.sources.helios.codec import Message, decode, decode_body
-from helios_desktop.core.sources.helios.dialects import PartialDecoder
-from helios_desktop.core.sources.helios.rest import BODY_TYPES
-from helios_desktop.core.sources.registry import READERS
-from helios_desktop.core.sources.source import Reader
+from helios_desktop.core.sources.reader import Reader
+from helios_desktop.core.sources.registry import READERS, STREAM
 
 _REST: Final = Kind.REST  # constants, because Python 3.11 looks up enum members slowly
 _TICK: Final = Kind.TICK
 CONNECTED: Final = RECEIVING | {Phase.SYNCING}
 """Phases with an open WebSocket, or with REST responses instead."""
-_FIRST_ERROR_STATUS: Final = 400
 _REJECTED_WHILE_LIVE: Final = frozenset({Cause.BAD_CREDENTIALS, Cause.REST_REFUSED})
 
 Step = tuple[ClusterState, tuple[Event, ...]]
@@ -105,7 +101,7 @@ def fold(state: ClusterState, observation: Observation) -> Step:
 
 
 def _fold_frame(state: ClusterState, observation: Observation) -> Step:
-    message = decode(observation.text)
+    message = STREAM.read_frame(observation.text)
     body, name = message.body, observation.observer
     before = state.observers.get(name) or ObserverState(name)
     if before.previous_seq is not None:
@@ -151,7 +147,9 @@ def _fold_frame(state: ClusterState, observation: Observation) -> Step:
     return _remember(stepped, events, name, missing) if is_push or len(events) > 1 else (stepped, tuple(events))
 
 
-def _fold_first_frame(state: ClusterState, before: ObserverState, message: Message, observation: Observation) -> Step:
+def _fold_first_frame(
+    state: ClusterState, before: ObserverState, message: DecodedFrame, observation: Observation
+) -> Step:
     """Apply the first message after a reconnect to the demo gateway, which ends the gap between the connections.
 
     If the gateway continued where the last connection ended, nothing was missed.
@@ -267,20 +265,21 @@ def _remember(state: ClusterState, events: list[Event], observer: str, missing: 
 
 
 def _fold_rest(state: ClusterState, observation: Observation) -> Step:
-    body_type = BODY_TYPES.get(observation.source.partition("?")[0])
+    response = STREAM.read_response(observation)
     now = replace(state, now_ns=observation.received_ns)
-    if body_type is None:
+    if response is None:
         read = READERS.get(observation.source)
         return (now, ()) if read is None else _fold_response(state, read, observation)
     name = observation.observer
     before = state.observers.get(name) or ObserverState(name)
-    if observation.status >= _FIRST_ERROR_STATUS:
-        after = apply_rest_error(count_response(before, is_error=True), observation)
+    body = response.body
+    if body is None:
+        after = count_response(before, is_error=True)
+        if response.is_raft_disabled and after.raft_disabled is None:
+            after = replace(after, raft_disabled=Sourced(observation.text, observation))
         return replace(now, observers={**state.observers, name: after}), ()
-    decoder = PartialDecoder()
-    body = decode_body(body_type, observation.text, decoder)
     is_old = is_stale_response(before, body, observation)
-    counted = count_response(before, is_stale=is_old, is_partly_parsed=bool(decoder.unread))
+    counted = count_response(before, is_stale=is_old, is_partly_parsed=response.is_partly_parsed)
     after = counted if is_old else apply_message(counted, body, observation)
     stepped = replace(now, observers={**state.observers, name: after})
     if after is counted:
@@ -324,7 +323,7 @@ def _is_of_other_cluster(state: ClusterState, name: str, cluster_id: str) -> boo
 def _fold_sent(state: ClusterState, observation: Observation) -> Step:
     name = observation.observer
     before = state.observers.get(name) or ObserverState(name)
-    after = apply_sent(before, observation)
+    after = apply_sent(before, STREAM.read_sent(observation.text), observation)
     if after is before:
         return replace(state, now_ns=observation.received_ns), ()
     gaps, ended = gaps_after_subscription(state.gaps, before, after, observation)

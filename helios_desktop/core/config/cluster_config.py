@@ -6,22 +6,19 @@ import ssl
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, Final
+from typing import Final, Protocol
 
 from helios_desktop.core.config.saved_clusters import Profile
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings import RecordingSettings
 from helios_desktop.core.journal.retention import DAY_S, GIB, RetentionLimits
-from helios_desktop.core.model.json_codec import decode_as, encode
-from helios_desktop.core.model.messages import Malformed
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
-from helios_desktop.core.sources.address import Address, AddressError, parse_addresses
+from helios_desktop.core.sources.address import Address, AddressError
+from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.credentials import OPAQUE_TOKEN_LIFE_S, Credentials
-from helios_desktop.core.sources.helios.rest import LOGIN_PATHS, LoginAnswer, LoginRequest
 from helios_desktop.core.sources.registry import SOURCES
+from helios_desktop.core.sources.source import Endpoint
 
-FAULTS_PATH: Final = "/api/demo/faults"
-FAULT_TIMEOUT_S: Final = 5.0
 _UNLIMITED_BYTES: Final = 2**62
 
 
@@ -77,6 +74,18 @@ class ClusterConfig:
     def address(self) -> Address:
         """Return the first address."""
         return self.addresses[0]
+
+    def endpoint(self, address: Address) -> Endpoint:
+        """Return how to connect to one server of this cluster."""
+        return Endpoint(
+            address,
+            self.credentials,
+            self.tls,
+            self.tls_server_name,
+            self.allows_plain_text,
+            self.opaque_token_life_s,
+            self.login_path,
+        )
 
     @property
     def lacks_login(self) -> bool:
@@ -158,42 +167,12 @@ def limits_of(settings: RecordingSettings, *, is_sure: bool) -> RetentionLimits:
     return limits if is_sure else replace(limits, age_s=math.inf, size_bytes=_UNLIMITED_BYTES)
 
 
-if TYPE_CHECKING:
-    import aiohttp
-
-
-@dataclass
-class DemoAccess:
+class DemoAccess(Protocol):
     """The demo gateway that this program started: its base URL, and a login that other clients can use too."""
 
     url: str
     username: str
-    password: str = field(repr=False)
-    _token: str = field(default="", repr=False)
+    password: str
 
     async def fault(self, fault: Mapping[str, object]) -> str | None:
         """Inject a fault, such as `{"fault": "stop", "node": "node3"}`. Return an error message, None on success."""
-        import aiohttp  # noqa: PLC0415 - slow, so the window is painted first
-
-        try:
-            async with aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=FAULT_TIMEOUT_S)) as http:
-                if not self._token:
-                    await self._log_in(http)
-                status, text = await self._post(http, fault)
-                if status == 401:  # the token has expired
-                    await self._log_in(http)
-                    status, text = await self._post(http, fault)
-        except (aiohttp.ClientError, TimeoutError) as error:
-            return f"Demo gateway unreachable: {str(error) or type(error).__name__}"
-        return None if status == 200 else f"The demo gateway rejected the fault: {text}"
-
-    async def _log_in(self, http: "aiohttp.ClientSession") -> None:
-        body = encode(LoginRequest(self.username, self.password))
-        async with http.post(self.url + LOGIN_PATHS[0], data=body) as response:
-            login = decode_as(LoginAnswer, await response.read())
-        self._token = "" if isinstance(login, Malformed) else login.token
-
-    async def _post(self, http: "aiohttp.ClientSession", fault: Mapping[str, object]) -> tuple[int, str]:
-        headers = {"Authorization": f"Bearer {self._token}"}
-        async with http.post(self.url + FAULTS_PATH, data=encode(dict(fault)), headers=headers) as response:
-            return response.status, (await response.text()).strip()

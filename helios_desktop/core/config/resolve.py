@@ -21,7 +21,8 @@ from helios_desktop.core.config.cluster_config import (
 from helios_desktop.core.config.saved_clusters import Profile, ProfileError, Profiles
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.sources.address import Address, AddressError, parse_addresses, parse_server_name, short_name
+from helios_desktop.core.sources.address import Address, AddressError, short_name
+from helios_desktop.core.sources.address_parser import parse_addresses, parse_server_name
 from helios_desktop.core.sources.credentials import Credentials, clean_token
 from helios_desktop.core.sources.failures import explain
 from helios_desktop.core.sources.registry import SOURCES

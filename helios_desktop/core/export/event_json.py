@@ -14,7 +14,7 @@ from helios_desktop.core.model.json_codec import UNREADABLE
 from helios_desktop.core.model.messages import CustomMetrics, StateChange
 from helios_desktop.core.model.observation import Kind, Observation, connection_change
 from helios_desktop.core.model.timestamps import format_timestamp
-from helios_desktop.core.sources.helios.codec import decode
+from helios_desktop.core.sources.registry import STREAM
 
 _ENVELOPE: Final = frozenset({"type", "timestamp", "data"})
 """The documented keys of a message."""
@@ -72,7 +72,7 @@ def evidence_record(observation: Observation) -> dict[str, object]:
     }
     match observation.kind:
         case Kind.FRAME | Kind.SENT:
-            record["type"] = decode(observation.text).type or "malformed"
+            record["type"] = STREAM.read_frame(observation.text).type or "malformed"
         case Kind.REST:
             record["source"] = observation.source
         case Kind.CONNECTION:

@@ -25,7 +25,7 @@ from helios_desktop.core.model.event_types import Severity, current_name
 from helios_desktop.core.model.messages import Malformed, PeerChange, StateChange
 from helios_desktop.core.model.observation import MONITOR, Int64, Kind, Observation
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.helios.codec import decode
+from helios_desktop.core.sources.registry import STREAM
 
 MAX_ROWS: Final = 1_250
 """Half of the observations between two checkpoints."""
@@ -515,7 +515,7 @@ def event_of(stored: BlockEvent, observation: Observation, evidence: tuple[Obser
 
 def plain_event(observation: Observation, node: str) -> Event:
     """Decode the event of a frame that was stored without a payload."""
-    message = decode(observation.text)
+    message = STREAM.read_frame(observation.text)
     event_type = "malformed" if isinstance(message.body, Malformed) else message.type
     at_ns, observer = observation.received_ns, observation.observer
     return Event(event_type, at_ns, message.timestamp, observer, node, message.body, observation)

@@ -726,3 +726,24 @@ SERVER_MESSAGE_TYPES: Final = (
     "pong",
 )
 """The ten documented types, in the order of the guide."""
+
+
+class DecodedFrame(Struct, frozen=True, gc=False):
+    """A text frame, whatever its dialect.
+
+    type, timestamp: as received, "" if there is none
+    boot, seq, prev: only from the demo gateway. If `prev` is not the last `seq`, messages were lost
+    unread:          paths of the parts that had a wrong type or were too large, and are left out
+    simulated:       only from the demo gateway: the cluster is a simulation
+    inferred:        only from our gateway: it inferred the message from what the nodes of a real cluster report
+    """
+
+    type: str
+    timestamp: str
+    body: Body
+    boot: str | None = None
+    seq: Whole | None = None
+    prev: Whole | None = None
+    unread: tuple[str, ...] = ()
+    simulated: bool = False
+    inferred: bool = False

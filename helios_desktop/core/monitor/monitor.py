@@ -8,7 +8,7 @@ An observation takes this way:
 4. `ProjectionRecorder` records it.
 5. `Monitor` passes it to its listeners, such as the window.
 
-Once a second, `calls_to_poll` decides which data a session must request over REST. A process can have any number of
+Once a second, `messages_to_poll` decides which data a session must request. A process can have any number of
 monitors, and nothing here depends on the user interface.
 
 A gateway that watches a real cluster passes on its own observations (`relay.py`). Then the monitor continues from the
@@ -26,7 +26,6 @@ from typing import Any, Final
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.checkpoint import CheckpointError, restore
-from helios_desktop.core.cluster.connection_stats import is_missing_status, is_reported_down
 from helios_desktop.core.cluster.event_log import EventLog
 from helios_desktop.core.cluster.projection import ClusterProjection, Listener, blank_projection
 from helios_desktop.core.cluster.series import SamplesError, SeriesBook, book_of
@@ -54,14 +53,16 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.clock import shifted
 from helios_desktop.core.monitor.data_comparison import ComparisonResult, compare_data
+from helios_desktop.core.monitor.polling import (
+    messages_to_poll,
+)
 from helios_desktop.core.monitor.relay import PROTOCOL, read_relayed
 from helios_desktop.core.recordings.projection_recorder import ProjectionRecorder, checkpoint_of
 from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.credentials import RefusedPasswords
 from helios_desktop.core.sources.failures import CallError
-from helios_desktop.core.sources.helios.rest import RestCall
 from helios_desktop.core.sources.registry import SOURCES
-from helios_desktop.core.sources.source import ComparingSession, Download, SourceSession
+from helios_desktop.core.sources.source import ComparingSession, Download, SessionOptions, SourceSession
 from helios_desktop.core.system.tasks import error_name, keep_running, run_until_first_end
 
 TICK_S: Final = 1.0
@@ -72,19 +73,7 @@ CLOCK_JUMP_NS: Final = 2 * NS
 _CLOCK_NOISE_NS: Final = NS // 10
 HISTORY_NS: Final = 86_400 * NS
 """How far back to fetch what a gateway has recorded."""
-PUSH_TIMEOUT_NS: Final = 30 * NS
-"""Three times the slowest period: a topic that was pushed within this time need not be polled."""
 
-NO_CALLS: Final[frozenset[RestCall]] = frozenset()
-_CALLS: Final = (
-    (Topic.LATENCY, RestCall.LATENCY),
-    (Topic.UPTIME, RestCall.UPTIME),
-    (Topic.UPTIME, RestCall.UPTIME_HISTORY),
-    (Topic.SNAPSHOT, RestCall.SNAPSHOT),
-    (Topic.CUSTOM_METRICS, RestCall.METRICS),
-)
-_PUSHED_ON_CHANGE: Final = frozenset({Topic.SNAPSHOT, Topic.CUSTOM_METRICS})
-"""Topics without a period: the documented API pushes each change, so no message means no change."""
 _FRAME: Final = Kind.FRAME
 """A constant, because it is compared for each message, and Python 3.11 looks up enum members slowly."""
 
@@ -315,26 +304,20 @@ class Monitor:
     def _open_session(self, name: str, address: Address, node: str | None) -> SourceSession:
         self._fold_errors[name] = asyncio.get_running_loop().create_future()
         before = self.state.observers.get(name)
-        return SOURCES[address.source].open_session(
+        options = SessionOptions(
             name,
-            address,
-            self.target.credentials,
             on_observation=self._on_observation,
             now_ns=self._steady_ns,
             rng=self._rng,
             node=node,
             topics=self.topics,
-            tls=self.target.tls,
-            tls_server_name=self.target.tls_server_name,
-            allows_plain_text=self.target.allows_plain_text,
-            opaque_token_life_s=self.target.opaque_token_life_s,
-            login_path=self.target.login_path,
             epoch=0 if before is None else before.epoch,
             refused=self._refused,
             on_members=self._watch_members,
             relay_protocol=PROTOCOL if len(self.target.addresses) == 1 and not self.target.follows_members else "",
             on_relayed=self._on_relayed,
         )
+        return SOURCES[address.source].open_session(self.target.endpoint(address), options)
 
     def _update_sessions(self) -> None:
         """Start a session for each new member of the cluster, and stop those of removed members."""
@@ -367,7 +350,7 @@ class Monitor:
         for name, session in self._sessions.items():
             observer = self.state.observers.get(name)
             if observer is not None:
-                session.poll(calls_to_poll(self.state, observer, now_ns))
+                session.poll(messages_to_poll(self.state, observer, now_ns))
 
     # Observations
 
@@ -600,48 +583,3 @@ async def _raise(error: Exception) -> None:
 
 async def _raise_result(error: Awaitable[Exception]) -> None:
     raise await error
-
-
-def calls_to_poll(state: ClusterState, observer: ObserverState, now_ns: int) -> frozenset[RestCall]:
-    """Return the REST resources to poll at a gateway: those of subscribed topics that it does not push.
-
-    A status is also requested once when the leader or its gateway is lost, instead of waiting for the next one.
-
-    The Go gateway pushes only two kinds of changes (wire.md §3). Its statuses show which gateway it is.
-    """
-    if observer.phase not in RECEIVING or observer.opened_ns is None:
-        return NO_CALLS
-    if is_reported_down(observer):
-        return NO_CALLS  # the gateway also reports when the node runs again
-    if observer.raft_disabled is not None:
-        return frozenset({RestCall.STATUS})
-    calls = {call for topic, call in _CALLS if _must_poll(observer, topic, call, now_ns)}
-    if is_missing_status(observer, now_ns) or (observer.is_go_gateway and observer.last_report_ns < _lost_ns(state)):
-        calls.add(RestCall.STATUS)
-    return frozenset(calls)
-
-
-def _lost_ns(state: ClusterState) -> int:
-    """Return when the leader changed, or the connection to its gateway was lost; 0 before the first leader."""
-    span = state.leaderships[-1] if state.leaderships else None
-    if span is None:
-        return 0
-    lost = [
-        observer.since_ns or 0
-        for observer in state.observers.values()
-        if observer.node == span.leader and observer.phase is Phase.BACKOFF and observer.attempt <= 1
-    ]
-    return max([span.since_ns if span.until_ns is None else span.until_ns, *lost])
-
-
-def _must_poll(observer: ObserverState, topic: Topic, call: RestCall, now_ns: int) -> bool:
-    stats = observer.topics[topic]
-    if not stats.requested or observer.report.status is None or observer.opened_ns is None:
-        return False
-    is_pushed = stats.last_seen_ns is not None and now_ns - stats.last_seen_ns <= PUSH_TIMEOUT_NS
-    if observer.is_go_gateway:
-        # No message of it contains the uptime history, even if it pushes the uptime one day.
-        return call is RestCall.UPTIME_HISTORY or not is_pushed
-    if topic in _PUSHED_ON_CHANGE or call is RestCall.UPTIME_HISTORY:
-        return False
-    return now_ns - observer.opened_ns > PUSH_TIMEOUT_NS and not is_pushed

@@ -33,7 +33,8 @@ from helios_desktop.core.model.timestamps import NS, format_timestamp
 from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.check import Outcome
 from helios_desktop.core.sources.failures import TOO_MANY_REQUESTS, CallError, detail_of, explain
-from helios_desktop.core.sources.retry import Backoff, parse_retry_after
+from helios_desktop.core.sources.http import parse_retry_after
+from helios_desktop.core.sources.retry import Backoff
 from helios_desktop.core.system.root import UntrustedError, check_trusted
 from helios_desktop.core.system.tasks import error_name, keep_running
 

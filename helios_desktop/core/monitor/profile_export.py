@@ -13,7 +13,8 @@ from msgspec.structs import asdict, replace
 
 from helios_desktop.core.config.saved_clusters import Profile, ProfileError, new_id, read_profiles, table_of
 from helios_desktop.core.config.text_file import FileError, read_whole, with_entry
-from helios_desktop.core.sources.address import AddressError, parse_addresses
+from helios_desktop.core.sources.address import AddressError
+from helios_desktop.core.sources.address_parser import parse_addresses
 
 _LOCAL_SETTINGS: Final = {"ca_file": "", "cert_file": "", "key_file": "", "allows_plain_text": False, "login_path": ""}
 

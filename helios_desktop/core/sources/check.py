@@ -1,15 +1,12 @@
-"""Tests the connection to one gateway step by step: which step fails, why, and what to do about it."""
+"""The steps of a connection check, and their results. `monitor/check.py` runs them."""
 
-from collections.abc import AsyncGenerator, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from enum import StrEnum
 from typing import Final
 
 from msgspec import Struct
 
-from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.failures import Failure, explain
 
 WATCH_S: Final = 6.0
@@ -49,18 +46,6 @@ _NAMES: Final = {
     CheckStep.KINDS: "Message types",
     CheckStep.LIMIT: "Rate limit",
 }
-_REQUIRED: Final = {
-    CheckStep.TLS: CheckStep.ADDRESS,
-    CheckStep.HTTP: CheckStep.TLS,
-    CheckStep.LOGIN: CheckStep.HTTP,
-    CheckStep.CREDENTIALS: CheckStep.LOGIN,
-    CheckStep.ADMIN: CheckStep.CREDENTIALS,
-    CheckStep.SOCKET: CheckStep.ADMIN,
-    CheckStep.STATUS: CheckStep.SOCKET,
-    CheckStep.CLOCK: CheckStep.SOCKET,
-    CheckStep.KINDS: CheckStep.SOCKET,
-}
-"""A step is skipped if the one it requires failed. The protocol also shows in REST responses, and so does the limit."""
 
 
 class Outcome(StrEnum):
@@ -130,41 +115,23 @@ def step_name(step: CheckStep) -> str:
     return _NAMES[step]
 
 
-async def check(
-    target: ClusterConfig,
-    address: Address,
-    *,
-    now_ns: Callable[[], int],
-    watch_s: float = WATCH_S,
-    status_within_s: float = STATUS_WITHIN_S,
-) -> AsyncGenerator[CheckResult, None]:
-    """Check one gateway of `target`. Yield the result of each step as soon as it is known.
+RunStep = Callable[[], Awaitable[Finding]]
 
-    If a step fails, those that require it are skipped. Failures of the gateway and the network raise no exception. A
-    caller that stops early must close the generator (`contextlib.aclosing`). That, or a cancellation, closes the
-    WebSocket safely, which takes three seconds at most.
 
-    now_ns:          the wall clock; must never go back
-    watch_s:         how long to count messages, from when the WebSocket opens
-    status_within_s: how long to wait for the first status
+Steps = Sequence[tuple[CheckStep, RunStep]]
+"""To be run in order."""
+
+
+class CheckOptions(Struct, frozen=True):
+    """How a source runs its steps.
+
+    now_ns:       the wall clock; must never go back
+    watch_s:      how long to count messages
+    status_s:     how long to wait for the first status
+    other_source: the source whose default port the address has, "" for none
     """
-    # aiohttp takes 0.2 s to import, so it is imported after the dialog has been painted.
-    from helios_desktop.core.sources.helios.check_steps import prepare_steps  # noqa: PLC0415 - see above
 
-    gateway = address.host_and_port
-    failed_steps: dict[CheckStep, CheckStep] = {}
-    """The step because of which each one failed or was skipped."""
-    async with prepare_steps(target, address, now_ns, watch_s=watch_s, status_s=status_within_s) as steps:
-        for step, run in steps:
-            failed_step = failed_steps.get(_REQUIRED.get(step, step))
-            if failed_step is not None:
-                failed_steps[step] = failed_step
-                reason = f"Skipped: “{step_name(failed_step)}” failed."
-                yield CheckResult(gateway, step, Outcome.SKIPPED, 0.0, reason)
-                continue
-            started_ns = now_ns()
-            found = await run()
-            took_s = 0.0 if found.outcome is Outcome.SKIPPED else (now_ns() - started_ns) / NS
-            if found.outcome is Outcome.FAILED:
-                failed_steps[step] = step
-            yield CheckResult(gateway, step, found.outcome, took_s, found.text, found.advice, found.cause)
+    now_ns: Callable[[], int]
+    watch_s: float
+    status_s: float
+    other_source: str

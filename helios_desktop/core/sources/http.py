@@ -9,9 +9,11 @@ import os
 import re
 import socket
 import ssl
-from collections.abc import AsyncIterator, Sequence
+import time
+from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import replace
+from email.utils import mktime_tz, parsedate_tz
 from ipaddress import ip_address, ip_network
 from typing import Any, Final
 from urllib.request import getproxies_environment
@@ -278,3 +280,21 @@ def _is_excepted(address: Address, no_proxy: str) -> bool:
         except ValueError:
             continue
     return False
+
+
+_MAX_RETRY_AFTER_S: Final = 86_400.0
+
+
+def parse_retry_after(headers: Mapping[str, str]) -> float:
+    """Return how many seconds `Retry-After` asks to wait, 0 if it is missing or invalid (RFC 9110 §10.2.3)."""
+    text = headers.get("Retry-After", "").strip()
+    if text.isascii() and text.isdecimal():
+        wait_s = float(text)
+    else:
+        until, now = parsedate_tz(text), parsedate_tz(headers.get("Date", ""))
+        try:
+            # Use the server's clock if it sends the time, since this machine's may differ.
+            wait_s = 0.0 if until is None else mktime_tz(until) - (time.time() if now is None else mktime_tz(now))
+        except (ValueError, OverflowError):
+            wait_s = 0.0
+    return min(max(0.0, wait_s), _MAX_RETRY_AFTER_S)

@@ -1,9 +1,6 @@
 """The retry policy: which failures are retried, and how long to wait before the next attempt."""
 
 import random
-import time
-from collections.abc import Mapping
-from email.utils import mktime_tz, parsedate_tz
 from typing import Final
 
 from helios_desktop.core.model.observation import Cause
@@ -68,21 +65,3 @@ def needs_user(cause: Cause, *, has_worked: bool) -> bool:
 def is_rejection(cause: Cause) -> bool:
     """Return whether the server answered a login or refresh without a token. Another way to log in may work."""
     return cause in {*_NEEDS_USER, Cause.NOT_HELIOS, Cause.SERVER_ERROR, Cause.TOO_MANY_LOGINS}
-
-
-_MAX_RETRY_AFTER_S: Final = 86_400.0
-
-
-def parse_retry_after(headers: Mapping[str, str]) -> float:
-    """Return how many seconds `Retry-After` asks to wait, 0 if it is missing or invalid (RFC 9110 §10.2.3)."""
-    text = headers.get("Retry-After", "").strip()
-    if text.isascii() and text.isdecimal():
-        wait_s = float(text)
-    else:
-        until, now = parsedate_tz(text), parsedate_tz(headers.get("Date", ""))
-        try:
-            # Use the server's clock if it sends the time, since this machine's may differ.
-            wait_s = 0.0 if until is None else mktime_tz(until) - (time.time() if now is None else mktime_tz(now))
-        except (ValueError, OverflowError):
-            wait_s = 0.0
-    return min(max(0.0, wait_s), _MAX_RETRY_AFTER_S)

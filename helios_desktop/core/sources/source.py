@@ -4,17 +4,78 @@ A source has a folder of its own. Its sessions connect to the cluster and produc
 responses in them into the messages of `core/model/messages.py`, live and in a replay alike.
 """
 
+import random
+import ssl
 from collections.abc import Awaitable, Callable, Mapping
+from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Protocol, runtime_checkable
+from typing import Final, Protocol, runtime_checkable
 
 from helios_desktop.core.model.messages import PolledBody
-from helios_desktop.core.model.topics import Topic
-from helios_desktop.core.sources.helios.rest import RestCall
+from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.topics import ALL_TOPICS, Topic
+from helios_desktop.core.sources.address import Address
+from helios_desktop.core.sources.check import CheckOptions, Steps
+from helios_desktop.core.sources.credentials import OPAQUE_TOKEN_LIFE_S, Credentials, RefusedPasswords
+from helios_desktop.core.sources.reader import Reader, StreamReader
 
 Download = Callable[[int, int, Path], Awaitable[bool]]
 """`SourceSession.download_recording`"""
+MAX_RECORDING_NS: Final = 3600 * 1_000_000_000
+"""The longest part that a gateway sends at once."""
+
+
+@dataclass(frozen=True)
+class Endpoint:
+    """How to connect to one server.
+
+    tls:                 None for the system's certificates
+    tls_server_name:     the name in the certificate, "" for the host of the address
+    allows_plain_text:   whether secrets may be sent unencrypted to another machine
+    opaque_token_life_s: the assumed lifetime of tokens that do not contain one
+    login_path:          tried before the known paths if it is not empty
+    """
+
+    address: Address
+    credentials: Credentials = field(repr=False)
+    tls: ssl.SSLContext | None = None
+    tls_server_name: str = ""
+    allows_plain_text: bool = False
+    opaque_token_life_s: float = OPAQUE_TOKEN_LIFE_S
+    login_path: str = ""
+
+    @property
+    def may_send_secrets(self) -> bool:
+        """Return False if a password or token would cross the network unencrypted, and the user did not allow it."""
+        return self.address.is_encrypted or self.address.may_be_local or self.allows_plain_text
+
+
+@dataclass(frozen=True)
+class SessionOptions:
+    """What a session observes, and where that goes. A source ignores what it does not have.
+
+    name:           the observer of each observation
+    on_observation: must return quickly, since nothing is received meanwhile
+    now_ns:         the time in epoch nanoseconds, by a clock that is never set
+    node:           the node to ask the server about, None for its own
+    epoch:          that of the last connection of an earlier session with this name, since epochs must be unique
+    refused:        shared by all sessions of a program
+    on_members:     is called regularly with the address of each member, if this machine can reach them at these
+    relay_protocol: the subprotocol of gateways that pass on their observations; such messages go to `on_relayed`
+    """
+
+    name: str
+    on_observation: Callable[[Observation], None]
+    now_ns: Callable[[], int]
+    rng: random.Random = field(default_factory=random.Random)
+    node: str | None = None
+    topics: frozenset[Topic] = ALL_TOPICS
+    epoch: int = 0
+    refused: RefusedPasswords = field(default_factory=RefusedPasswords)
+    on_members: Callable[[Mapping[str, Address]], None] = lambda _members: None
+    relay_protocol: str = ""
+    on_relayed: Callable[[str], None] = lambda _text: None
 
 
 class SourceSession(Protocol):
@@ -26,8 +87,8 @@ class SourceSession(Protocol):
     def subscribe(self, topics: frozenset[Topic]) -> None:
         """Subscribe to exactly these topics, if the source has topics."""
 
-    def poll(self, calls: frozenset[RestCall]) -> None:
-        """Poll exactly these resources, if the source does not decide that by itself."""
+    def poll(self, messages: frozenset[type[PolledBody]]) -> None:
+        """Poll exactly these types of messages, if the source does not decide that by itself."""
 
     async def download_recording(self, since_ns: int, until_ns: int, target: Path) -> bool:
         """Write what the server recorded in that time to a new file. Return False if that is nothing.
@@ -59,14 +120,6 @@ class ComparingSession(SourceSession, Protocol):
         """
 
 
-Reader = Callable[[str, str], tuple[PolledBody | None, str]]
-"""Reads a response. Takes its text and the context, and returns the message in it, if any, and the new context.
-
-The context is a text that the source needs to read later responses, such as the names of the members. It is kept per
-server, and is "" at first.
-"""
-
-
 @dataclass(frozen=True)
 class LocalAccess:
     """How to connect to a cluster according to the environment variables and files of this machine."""
@@ -83,20 +136,27 @@ class LocalAccess:
 class Source:
     """A kind of cluster.
 
-    name:         the scheme of its addresses, which use TLS if it ends in an additional “s”; "" for Helios gateways
-    open_session: takes the arguments of the Helios session, and `on_members`, which a session can call with the
-                  addresses of all members to have them watched as well
-    default_port: if an address has none
-    readers:      by the `source` of the observation
-    needs_login:  whether nothing works without a password or token
-    local_access: takes the environment, and whether to search the files of this machine, too
+    name:          the scheme of its addresses, which use TLS if it ends in an additional “s”; "" for Helios gateways
+    open_session:  prepares a session; its `run` connects
+    default_port:  if an address has none
+    api_paths:     users copy these together with an address, so they are removed from it
+    readers:       for a source that is polled, by the `source` of the observation
+    stream:        for a source that pushes messages
+    check_steps:   its steps of the connection check, after address and TLS; None to wait for a session's first status
+    open_download: signs in to download what a server has recorded, without a session. Raises `CallError`
+    needs_login:   whether nothing works without a password or token
+    local_access:  takes the environment, and whether to search the files of this machine, too
     compares_data: its sessions are `ComparingSession`s
     """
 
     name: str
-    open_session: Callable[..., SourceSession]
+    open_session: Callable[[Endpoint, SessionOptions], SourceSession]
     default_port: int = 0
+    api_paths: tuple[str, ...] = ()
     readers: Mapping[str, Reader] = field(default_factory=dict)
+    stream: StreamReader | None = None
+    check_steps: Callable[[Endpoint, CheckOptions], AbstractAsyncContextManager[Steps]] | None = None
+    open_download: Callable[[Endpoint], AbstractAsyncContextManager[Download]] | None = None
     needs_login: bool = True
     local_access: Callable[[Mapping[str, str], bool], LocalAccess] | None = None
     compares_data: bool = False

@@ -11,7 +11,8 @@ from shiboken6 import isValid
 from helios_desktop.core.config.cluster_config import ClusterConfig, kept_credentials
 from helios_desktop.core.config.saved_clusters import Profile, ProfileError
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.sources.address import AddressError, parse_addresses
+from helios_desktop.core.sources.address import AddressError
+from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.commands.actions import Action, MenuSection, a_cluster, comparable_data

@@ -8,7 +8,8 @@ from PySide6.QtWidgets import QCheckBox, QHBoxLayout, QLabel, QLineEdit, QPushBu
 
 from helios_desktop.core.config.cluster_config import ClusterConfig, needs_login
 from helios_desktop.core.config.saved_clusters import Profile, ProfileError, Profiles
-from helios_desktop.core.sources.address import Address, AddressError, parse_addresses
+from helios_desktop.core.sources.address import Address, AddressError
+from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.check import CheckStep
 from helios_desktop.core.sources.credentials import Credentials, clean_token
 from helios_desktop.core.system.tasks import Tasks

@@ -16,7 +16,7 @@ from PySide6.QtWidgets import (
     QWidget,
 )
 
-from helios_desktop.core.sources.address import split_addresses
+from helios_desktop.core.sources.address_parser import split_addresses
 from helios_desktop.core.sources.credentials import OPAQUE_TOKEN_LIFE_S
 from helios_desktop.qt.style.style_sheet import GAP
 from helios_desktop.qt.widgets.dialogs import add_row, file_to_open, stacked

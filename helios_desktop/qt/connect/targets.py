@@ -15,7 +15,8 @@ from helios_desktop.core.config.cluster_config import (
     trust,
 )
 from helios_desktop.core.config.saved_clusters import Profile
-from helios_desktop.core.sources.address import Address, AddressError, parse_addresses, parse_server_name, short_name
+from helios_desktop.core.sources.address import Address, AddressError, short_name
+from helios_desktop.core.sources.address_parser import parse_addresses, parse_server_name
 from helios_desktop.core.sources.credentials import Credentials
 
 Field = Literal["address", "ca_file", "tls_server_name", "plain_text", "token"]

@@ -16,9 +16,11 @@ from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.event import Disagreement
 from helios_desktop.core.model.messages import StorageReport
 from helios_desktop.core.model.timestamps import NS, format_timestamp
+from helios_desktop.core.monitor.check import check
 from helios_desktop.core.monitor.clock import make_clock
-from helios_desktop.core.sources.address import Address, parse_address
-from helios_desktop.core.sources.check import CheckResult, Outcome, check, step_name
+from helios_desktop.core.sources.address import Address
+from helios_desktop.core.sources.address_parser import parse_address
+from helios_desktop.core.sources.check import CheckResult, Outcome, step_name
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.inspector.advice import node_steps
 from helios_desktop.qt.inspector.details_page import (

@@ -27,7 +27,7 @@ from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.replay import Replay
-from helios_desktop.core.sources.address import LinkError, address_in
+from helios_desktop.core.sources.address_parser import LinkError, address_in
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.alerts.alerting import ClusterAlert
 from helios_desktop.qt.clusters.open_clusters import Clusters, Rail

@@ -13,7 +13,8 @@ from helios_desktop.core.config.saved_clusters import Profile
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.cluster_source import ClusterSource
-from helios_desktop.core.sources.address import AddressError, parse_addresses, short_name
+from helios_desktop.core.sources.address import AddressError, short_name
+from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.failures import explain
 from helios_desktop.qt.wording.quantities import bytes_text
 from helios_desktop.qt.wording.times import NS, span_text

@@ -6,7 +6,7 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.sentences import plural
-from helios_desktop.core.sources.helios.codec import decode
+from helios_desktop.core.sources.registry import STREAM
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.wording.times import TimeStyle, clock_text, interval_text
 
@@ -61,7 +61,7 @@ def evidence_text(observation: Observation, teller: str) -> str:
     """Return one line for an observation: what it is, and which gateway sent it."""
     match observation.kind:
         case Kind.FRAME:
-            what = decode(observation.text).type or "message"
+            what = STREAM.read_frame(observation.text).type or "message"
         case Kind.SENT:
             what = "sent by Helios Desktop"
         case Kind.REST:

@@ -17,19 +17,20 @@ from helios_desktop.core.model.json_codec import UNREADABLE, decode_as
 from helios_desktop.core.model.messages import Malformed
 from helios_desktop.core.sources.helios.rest import (
     LOGIN_PATHS,
-    MAX_RECORDING_NS,
     RECORDING_PATH,
     REFRESH_PATH,
     LoginAnswer,
     LoginRequest,
     RefreshRequest,
 )
+from helios_desktop.core.sources.source import MAX_RECORDING_NS
 from helios_gateway.accounts.accounts import LoginFailure
 from helios_gateway.accounts.auth import AuthService
 from helios_gateway.admission import http_protocol
 from helios_gateway.admission.access import AccessPolicy, authorize, require_admin
 from helios_gateway.admission.connections import ClientLimits
 from helios_gateway.backend import AdminReads, ClusterBackend
+from helios_gateway.demo.client import FAULTS_PATH
 from helios_gateway.demo.simulated import SimulatedCluster
 from helios_gateway.demo.simulation.faults import Fault, FaultError
 
@@ -40,7 +41,6 @@ _MAX_CHUNKS: Final = 256
 """Parsing a chunk of one byte takes as long as parsing a large one."""
 T = TypeVar("T")
 _log = logging.getLogger(__name__)
-FAULTS_PATH: Final = "/api/demo/faults"
 _decode = msgspec.json.Decoder(Fault).decode
 _MAX_ERROR_LENGTH: Final = 200
 _ERROR_PATH: Final = re.compile(r" - at `\$\.?([^`]*)`\Z")

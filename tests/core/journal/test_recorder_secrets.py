@@ -20,7 +20,7 @@ from helios_desktop.core.model.observation import Kind, Observation, Phase, conn
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.saving import save
-from helios_desktop.core.sources.address import parse_address
+from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.helios.authenticator import Tokens
 from helios_desktop.core.sources.helios.rest import LoginAnswer

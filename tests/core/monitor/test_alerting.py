@@ -11,7 +11,7 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.observation import ClockChange, Observation, tick
 from helios_desktop.core.monitor.alerting import ClusterAlerting
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.sources.address import parse_address
+from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from tests.core.cluster.scene import NS, STOPPED, THREE, Scene
 

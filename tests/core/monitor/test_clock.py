@@ -30,7 +30,7 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.overview import Surveyor
 from helios_desktop.core.recordings.saving import Maker, save
 from helios_desktop.core.recordings.state_at import place_at
-from helios_desktop.core.sources.address import parse_address
+from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 
 START_NS = 1_800_000_000 * NS

@@ -12,10 +12,11 @@ from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.monitor.fleet import Fleet, OpenCluster, Say, Show, is_same_cluster
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.sources.address import parse_address
+from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.failures import CallError, Failure
 from helios_desktop.core.sources.helios.rest import LoginAnswer
+from helios_gateway.demo.client import DemoClient
 
 
 def target_of(host: str, *, profile_id: str = "", typed: str = "pw") -> ClusterConfig:
@@ -62,7 +63,7 @@ class FleetWithoutNetwork:
             raise self.demo_error
         self.events.append("serve")
         try:
-            yield target_of("demo"), DemoAccess("http://127.0.0.1:1", "admin", "pw")
+            yield target_of("demo"), DemoClient("http://127.0.0.1:1", "admin", "pw")
         finally:
             self.events.append("served")
 

@@ -20,8 +20,9 @@ from helios_desktop.core.model.observation import (
     connection_observation,
 )
 from helios_desktop.core.monitor.monitor import MAX_BATCH, Monitor
-from helios_desktop.core.sources.address import parse_address
+from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.source import Endpoint, SessionOptions
 
 TARGET = ClusterConfig("Test", (parse_address("http://127.0.0.1:8080"),), Credentials())
 Watching = Callable[[ClusterConfig], Awaitable[tuple[Monitor, "asyncio.Task[None]"]]]
@@ -88,8 +89,8 @@ class FakeSession:
 
     on_observation: Callable[[Observation], None]
 
-    def __init__(self, *_args: object, on_observation: Callable[[Observation], None], **_options: object) -> None:
-        FakeSession.on_observation = staticmethod(on_observation)
+    def __init__(self, _endpoint: Endpoint, options: SessionOptions) -> None:
+        FakeSession.on_observation = staticmethod(options.on_observation)
 
     async def run(self) -> None:
         """Wait until cancelled."""
@@ -162,7 +163,7 @@ async def test_frame_that_breaks_the_fold_stays_at_its_member(
             raise ValueError("a bug")
         return fold(state, observation)
 
-    monkeypatch.setattr("helios_desktop.core.monitor.monitor.fold", broken_fold)
+    monkeypatch.setattr("helios_desktop.core.cluster.projection.fold", broken_fold)
     monitor, running = await watching(TARGET)
     causes: asyncio.Queue[Cause] = asyncio.Queue()
     monitor.listen(lambda one, _events: causes.put_nowait(monitor.state.observers[one.observer].cause))

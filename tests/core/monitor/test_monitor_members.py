@@ -4,11 +4,12 @@ import asyncio
 import random
 from collections.abc import Callable
 
-from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
+from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.sources.address import parse_address
+from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
+from helios_gateway.demo.client import DemoClient
 from helios_gateway.gateway import embedded_gateway
 
 
@@ -29,7 +30,7 @@ async def test_removed_member_is_disconnected_and_reconnected_when_it_returns() 
         target = ClusterConfig("Demo", (address,), credentials, follows_members=True, first_members=gateway.members())
         monitor = Monitor(target, now_ns=make_clock(), rng=random.Random(1))
         running = asyncio.create_task(monitor.run())
-        demo = DemoAccess(gateway.url, gateway.username, gateway.password)
+        demo = DemoClient(gateway.url, gateway.username, gateway.password)
         three = [f"session node{number}" for number in (1, 2, 3)]
         await _until(lambda: len(monitor.state.nodes) == 3 and monitor.state.leader is not None)
         epochs = []

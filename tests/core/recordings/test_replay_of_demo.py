@@ -16,7 +16,7 @@ from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.series import SeriesBook
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
+from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.journal.search import latest_events
@@ -28,8 +28,9 @@ from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.recordings.state_at import place_at
-from helios_desktop.core.sources.address import parse_address
+from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
+from helios_gateway.demo.client import DemoClient
 from helios_gateway.gateway import embedded_gateway
 from tests.core.cluster.scene import keep
 
@@ -92,7 +93,7 @@ async def recorded(path: Path) -> RecordedDemo:
         await recorder.open()
         recording = RecordedDemo(Monitor(target, now_ns=now_ns, rng=rng, recorder=recorder))
         watching = asyncio.create_task(recording.monitor.run())
-        demo = DemoAccess(gateway.url, gateway.username, gateway.password)
+        demo = DemoClient(gateway.url, gateway.username, gateway.password)
         # Each run contains a new member and a stopped leader, whatever else happens.
         await recording.until(lambda: recording.has("leader_change"))
         await demo.fault({"fault": "add"})

@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from helios_desktop.core.sources.address import LinkError, address_in, is_link, parse_address
+from helios_desktop.core.sources.address_parser import LinkError, address_in, is_link, parse_address
 
 
 @pytest.mark.parametrize(

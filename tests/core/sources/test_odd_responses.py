@@ -21,11 +21,13 @@ from helios_desktop.core.model.messages import LAST_TIME_S, Certificate
 from helios_desktop.core.model.observation import Kind, Observation, tick
 from helios_desktop.core.model.timestamps import NS, format_timestamp
 from helios_desktop.core.monitor.clock import shifted
-from helios_desktop.core.sources.address import Address, parse_address
+from helios_desktop.core.sources.address import Address
+from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.etcd import session as etcd_session
 from helios_desktop.core.sources.etcd.client import EtcdClient, Request
 from helios_desktop.core.sources.etcd.reader import CERTIFICATE, READERS
+from helios_desktop.core.sources.source import Endpoint, SessionOptions
 from helios_gateway.recorder.overview import Overview
 from tests.core.cluster.test_checkpoint import CAPTURES, seen, without_completed
 from tests.core.sources.etcd.captures import START_NS
@@ -116,13 +118,8 @@ async def observe(rounds: list[dict[Request, tuple[int, str]]]) -> tuple[list[Ob
             session.stop()
 
     session = etcd_session.EtcdSession(
-        "127.0.0.1:1",
-        parse_address("etcd://127.0.0.1:1"),
-        Credentials("root", "secret"),
-        on_observation=observations.append,
-        on_members=members.update,
-        now_ns=lambda: next(clock),
-        tls=None,
+        Endpoint(parse_address("etcd://127.0.0.1:1"), Credentials("root", "secret")),
+        SessionOptions("127.0.0.1:1", observations.append, lambda: next(clock), on_members=members.update),
     )
     with (
         patch.object(EtcdClient, "_send", send),

@@ -15,7 +15,7 @@ from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.sources.address import parse_address
+from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from tests.e2e.etcd.cluster import Certificates, Cluster, EtcdError, EtcdMember, until
 from tests.e2e.etcd.logs import was_right

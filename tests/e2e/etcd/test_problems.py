@@ -21,7 +21,7 @@ from helios_desktop.core.model.event import Event, Incident, IncidentCause
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.sources.address import parse_address
+from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.etcd.session import EtcdSession
 from tests.e2e.etcd.cluster import Certificates, Cluster, until

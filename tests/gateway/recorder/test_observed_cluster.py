@@ -34,12 +34,13 @@ from helios_desktop.core.monitor.notifications import Notification, Notifier
 from helios_desktop.core.monitor.recorded import journal_of, watch
 from helios_desktop.core.monitor.relay import PROTOCOL
 from helios_desktop.core.recordings.state_at import place_at
-from helios_desktop.core.sources.address import parse_address
+from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.failures import CallError
 from helios_desktop.core.sources.helios import connection, timers
 from helios_desktop.core.sources.helios.client import GatewayClient
 from helios_desktop.core.sources.helios.rest import LOGIN_PATHS
+from helios_desktop.core.sources.source import Endpoint
 from helios_desktop.core.system.tasks import in_background
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
 from helios_gateway.admission.limits import Limits
@@ -283,7 +284,7 @@ async def test_history_is_fetched_by_those_who_can_watch(observed: Observed, tmp
         target = ClusterConfig("Test", (parse_address(observed.url),), ADMIN)
         out = tmp_path / "night.helios"
         assert await fetch(target, FetchOptions(out), now_ns=time.time_ns, err=StringIO()) == 0
-        viewer = GatewayClient(target.address, Credentials("viewer", "viewer123"), node=None, tls=None)
+        viewer = GatewayClient(Endpoint(target.address, Credentials("viewer", "viewer123")))
         try:
             token = (await viewer.log_in(LOGIN_PATHS[0])).token
             with pytest.raises(CallError) as refused:

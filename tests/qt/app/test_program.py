@@ -12,7 +12,7 @@ from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.fleet import OpenCluster
-from helios_desktop.core.sources.address import parse_address
+from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.qt.app.program import Program
 from helios_gateway.demo_cluster import DemoOptions

@@ -10,7 +10,7 @@ from helios_desktop.core.config.saved_clusters import Profiles
 from helios_desktop.core.model.observation import ConnectionChange, Phase, connection_observation, tick
 from helios_desktop.core.monitor.login_path import remember_login_path
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.sources.address import parse_addresses
+from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.credentials import Credentials
 
 REAL, GUIDE = "/api/v1/auth/login", "/api/auth/login"

@@ -19,7 +19,7 @@ from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.block import plain_event
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import Kind, Observation
-from helios_desktop.core.sources.address import parse_address
+from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline import event_menu

@@ -9,7 +9,7 @@ from pytestqt.qtbot import QtBot
 from helios_desktop.core.cluster.state import ClusterState, NodeState
 from helios_desktop.core.journal.writer_thread import RecordingStatus
 from helios_desktop.core.model.observation import Cause, Phase
-from helios_desktop.core.sources.address import parse_address
+from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.failures import explain
 from helios_desktop.qt.connect.targets import guess_gateways
 from helios_desktop.qt.window.banner import Banner

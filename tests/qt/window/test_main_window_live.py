@@ -7,14 +7,15 @@ import pytest
 from PySide6.QtCore import QSettings
 from PySide6.QtWidgets import QApplication
 
-from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
+from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.sources.address import parse_address
+from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
+from helios_gateway.demo.client import DemoClient
 from helios_gateway.gateway import embedded_gateway
 from tests.qt.recordings import Until
 from tests.qt.scene import FakeHost
@@ -27,7 +28,7 @@ async def test_a_stopped_leader_is_seen_replaced_and_a_dead_gateway_is_said_in_w
     window = MainWindow(host, qapp, settings, theme=DARK)
     window.show()
     async with embedded_gateway(seed=4, is_calm=True, speed=5) as gateway:
-        host.demo = DemoAccess(gateway.url, gateway.username, gateway.password)
+        host.demo = DemoClient(gateway.url, gateway.username, gateway.password)
         target = ClusterConfig(
             "Demo",
             (parse_address(gateway.url),),

@@ -25,7 +25,7 @@ from helios_desktop.core.model.observation import (
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.recorded import run_of
-from helios_desktop.core.sources.address import parse_address
+from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.etcd.metrics import written
 from helios_desktop.core.sources.etcd.reader import MEMBER_LIST, METRICS, STATUS

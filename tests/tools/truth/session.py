@@ -9,7 +9,7 @@ from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase, connection_observation, tick
 from helios_desktop.core.model.topics import ALL_TOPICS
-from helios_desktop.core.monitor.monitor import calls_to_poll
+from helios_desktop.core.monitor.polling import messages_to_poll
 from helios_desktop.core.sources.credentials import OPAQUE_TOKEN_LIFE_S
 from helios_desktop.core.sources.failures import Failure
 from helios_desktop.core.sources.helios.client import READ_TIMEOUT_S, REQUEST_TIMEOUT_S
@@ -36,7 +36,7 @@ from helios_desktop.core.sources.helios.connection_io import (
     Wake,
     parse_resume_cursor,
 )
-from helios_desktop.core.sources.helios.rest import LoginAnswer
+from helios_desktop.core.sources.helios.rest import LoginAnswer, calls_for
 from helios_desktop.core.sources.helios.subscription import PING_FRAME
 from helios_gateway.demo.simulation.network import EventQueue
 from tests.tools.truth.gateway import Gateway, Handler, Socket, wall_ns
@@ -127,7 +127,7 @@ class VirtualSession:
         """Choose the REST resources to poll, as the monitor does."""
         observer = self._monitor.state.observers.get(self._name)
         if observer is not None:
-            self.step(Poll(calls_to_poll(self._monitor.state, observer, self._monitor.now_ns)))
+            self.step(Poll(calls_for(messages_to_poll(self._monitor.state, observer, self._monitor.now_ns))))
 
     def _schedule_wake(self) -> None:
         deadline_ns = self._connection.deadline_ns

@@ -7,7 +7,8 @@ from typing import Final
 
 from helios_desktop.core.sources.source import LocalAccess
 
-_ENDPOINT: Final = "127.0.0.1:2379"
+DEFAULT_PORT: Final = 2379
+_ENDPOINT: Final = f"127.0.0.1:{DEFAULT_PORT}"
 _KUBEADM: Final = "/etc/kubernetes/pki/etcd"
 _K3S: Final = "/var/lib/rancher/k3s/server/tls/etcd"
 _CERTIFICATES: Final = (

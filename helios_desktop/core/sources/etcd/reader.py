@@ -31,7 +31,7 @@ from helios_desktop.core.model.messages import (
     Whole,
 )
 from helios_desktop.core.sources.etcd.metrics import read_metrics, silent_members, storage_of
-from helios_desktop.core.sources.source import Reader
+from helios_desktop.core.sources.reader import Reader
 
 STATUS: Final = "POST /v3/maintenance/status"
 MEMBER_LIST: Final = "POST /v3/cluster/member/list"

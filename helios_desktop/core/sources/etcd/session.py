@@ -7,12 +7,12 @@ because they can show why.
 import asyncio
 import contextlib
 import logging
-import ssl
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from functools import partial
 from pathlib import Path
 from typing import Final
 
+from helios_desktop.core.model.messages import PolledBody
 from helios_desktop.core.model.observation import (
     Cause,
     ConnectionChange,
@@ -23,8 +23,8 @@ from helios_desktop.core.model.observation import (
 )
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
-from helios_desktop.core.sources.address import Address, AddressError, parse_address
-from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.address import Address, AddressError, split_location
+from helios_desktop.core.sources.etcd.access import DEFAULT_PORT
 from helios_desktop.core.sources.etcd.client import STATUS_TIMEOUT_S, EtcdClient, Request
 from helios_desktop.core.sources.etcd.metrics import Metrics, read_metrics, since, storage_of, written
 from helios_desktop.core.sources.etcd.reader import (
@@ -39,8 +39,8 @@ from helios_desktop.core.sources.etcd.reader import (
     split_url,
 )
 from helios_desktop.core.sources.failures import CallError, Failure
-from helios_desktop.core.sources.helios.rest import RestCall
 from helios_desktop.core.sources.retry import needs_user
+from helios_desktop.core.sources.source import Endpoint, SessionOptions
 
 PERIOD_NS: Final = NS
 METRICS_PERIOD_NS: Final = 10 * NS
@@ -62,39 +62,21 @@ _log = logging.getLogger(__name__)
 class EtcdSession:
     """Watches one member. All methods must be called on the event loop of `run`."""
 
-    def __init__(
-        self,
-        name: str,
-        address: Address,
-        credentials: Credentials,
-        *,
-        on_observation: Callable[[Observation], None],
-        now_ns: Callable[[], int],
-        tls: ssl.SSLContext | None,
-        on_members: Callable[[Mapping[str, Address]], None] = lambda _members: None,
-        tls_server_name: str = "",
-        allows_plain_text: bool = False,
-        epoch: int = 0,
-        **_others: object,
-    ) -> None:
-        """Prepare a session; `run` connects.
-
-        on_members: is called regularly with the address of each member, if this machine can reach them at these
-        The other arguments are those of a Helios session; the rest of them has no meaning here.
-        """
-        self._name = name
-        self._address = address
+    def __init__(self, endpoint: Endpoint, options: SessionOptions) -> None:
+        """Prepare a session; `run` connects."""
+        self._name = options.name
+        self._address = endpoint.address
         self._create_client = partial(
             EtcdClient,
-            credentials=credentials,
-            tls=tls,
-            tls_server_name=tls_server_name,
-            allows_plain_text=allows_plain_text,
+            credentials=endpoint.credentials,
+            tls=endpoint.tls,
+            tls_server_name=endpoint.tls_server_name,
+            allows_plain_text=endpoint.allows_plain_text,
         )
-        self._on_observation = on_observation
-        self._on_members = on_members
-        self._now_ns = now_ns
-        self._epoch = epoch
+        self._on_observation = options.on_observation
+        self._on_members = options.on_members
+        self._now_ns = options.now_ns
+        self._epoch = options.epoch
         self._phase = Phase.IDLE
         self._cause = Cause.NONE
         self._has_worked = False
@@ -156,8 +138,8 @@ class EtcdSession:
     def subscribe(self, topics: frozenset[Topic]) -> None:
         """Do nothing: etcd has no topics."""
 
-    def poll(self, calls: frozenset[RestCall]) -> None:
-        """Do nothing: these are calls to a Helios gateway."""
+    def poll(self, messages: frozenset[type[PolledBody]]) -> None:
+        """Do nothing: this session decides itself what to request."""
 
     async def download_recording(self, _since_ns: int, _until_ns: int, _target: Path) -> bool:
         """Return False: etcd records nothing."""
@@ -370,5 +352,6 @@ def _address_of(client_urls: tuple[str, ...]) -> Address | None:
     for url in client_urls:
         scheme, host_and_port = split_url(url)
         with contextlib.suppress(AddressError):
-            return parse_address(f"{'etcds' if scheme == 'https' else 'etcd'}://{host_and_port}")
+            host, port, _path = split_location(host_and_port)
+            return Address("https" if scheme == "https" else "http", host, port or DEFAULT_PORT, source="etcd")
     return None

@@ -1,15 +1,41 @@
-"""Helios gateways, over WebSocket and REST. `protocol/` reads their messages."""
+"""Helios gateways, over WebSocket and REST.
 
-from typing import Any, Final
+aiohttp takes 0.2 s to import, so whatever connects is imported when it is needed: after the window has been painted.
+"""
 
-from helios_desktop.core.sources.source import Source, SourceSession
+from contextlib import AbstractAsyncContextManager
+from typing import Final
+
+from helios_desktop.core.sources.check import CheckOptions, Steps
+from helios_desktop.core.sources.helios.reader import read_frame, read_response, read_sent
+from helios_desktop.core.sources.helios.rest import LOGIN_PATHS, SOCKET_PATH, RestCall
+from helios_desktop.core.sources.reader import StreamReader
+from helios_desktop.core.sources.source import Download, Endpoint, SessionOptions, Source, SourceSession
 
 
-def _open_session(*arguments: Any, on_members: object, **options: Any) -> SourceSession:
-    # aiohttp takes 0.2 s to import, so it is imported after the window has been painted.
-    from helios_desktop.core.sources.helios.session import Session as HeliosSession  # noqa: PLC0415 - see above
+def _open_session(endpoint: Endpoint, options: SessionOptions) -> SourceSession:
+    from helios_desktop.core.sources.helios.session import Session  # noqa: PLC0415 - see above
 
-    return HeliosSession(*arguments, **options)
+    return Session(endpoint, options)
 
 
-HELIOS: Final = Source("", _open_session)
+def _check_steps(endpoint: Endpoint, options: CheckOptions) -> AbstractAsyncContextManager[Steps]:
+    from helios_desktop.core.sources.helios.check_steps import prepare_steps  # noqa: PLC0415 - see above
+
+    return prepare_steps(endpoint, options)
+
+
+def _open_download(endpoint: Endpoint) -> AbstractAsyncContextManager[Download]:
+    from helios_desktop.core.sources.helios.client import open_download  # noqa: PLC0415 - see above
+
+    return open_download(endpoint)
+
+
+HELIOS: Final = Source(
+    "",
+    _open_session,
+    api_paths=(SOCKET_PATH, *LOGIN_PATHS, *RestCall),
+    stream=StreamReader(read_frame, read_sent, read_response),
+    check_steps=_check_steps,
+    open_download=_open_download,
+)

@@ -1,36 +1,45 @@
-"""The steps of a check: address and TLS, then requests over REST, then the WebSocket."""
+"""The steps of the connection check that only a Helios gateway has: requests over REST, then the WebSocket."""
 
 import asyncio
 import contextlib
-import ssl
 from collections import Counter, deque
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
+from collections.abc import AsyncIterator, Callable
 from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass
 from typing import Final
 
 import aiohttp
 
-from helios_desktop.core.cluster.fold import fold
-from helios_desktop.core.cluster.problems import EXPIRES_DAYS, find_problems
-from helios_desktop.core.cluster.state import ClusterState, ObserverState
-from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.messages import Malformed, Pong, Status
-from helios_desktop.core.model.observation import Cause, Observation, Phase
+from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS, format_duration_in_days, parse_timestamp
-from helios_desktop.core.sources.address import Address
-from helios_desktop.core.sources.check import CheckStep, Finding, Outcome, failed, note, ok, skipped
-from helios_desktop.core.sources.failures import TOO_MANY_REQUESTS, CallError, Failure, detail_of, explain
+from helios_desktop.core.sources.check import (
+    CheckOptions,
+    CheckStep,
+    Finding,
+    Outcome,
+    Steps,
+    failed,
+    note,
+    ok,
+    skipped,
+)
+from helios_desktop.core.sources.failures import TOO_MANY_REQUESTS, CallError, Failure, explain
 from helios_desktop.core.sources.helios.client import CLOSE_TIMEOUT_S, GatewayClient, RestResponse, failure_of_status
 from helios_desktop.core.sources.helios.codec import Message, decode, decode_body
-from helios_desktop.core.sources.helios.rest import LOGIN_PATHS, RAFT_NOT_ENABLED, LoginAnswer, RestCall, token_expiry_s
+from helios_desktop.core.sources.helios.rest import (
+    LOGIN_PATHS,
+    RAFT_NOT_ENABLED,
+    LoginAnswer,
+    RestCall,
+    login_paths,
+    token_expiry_s,
+)
 from helios_desktop.core.sources.helios.session import close_text
 from helios_desktop.core.sources.helios.subscription import PING_FRAME
 from helios_desktop.core.sources.helios.timers import MIN_SOCKET_AGE_S
-from helios_desktop.core.sources.http import CONNECT_TIMEOUT_S, failure_of_error, proxy_of
-from helios_desktop.core.sources.registry import SOURCES
-from helios_desktop.core.system.tasks import in_background
+from helios_desktop.core.sources.source import Endpoint
 
 PING_INTERVAL_S: Final = 2.0
 
@@ -164,49 +173,24 @@ class CheckSocket:
                 pass
 
 
-HAPPY_EYEBALLS_DELAY_S: Final = 0.25
-"""Before the next address of a name is tried at the same time, as in aiohttp."""
-DAY_S: Final = 86_400
 PONG_TIMEOUT_S: Final = 3.0
 MAX_CLOCK_SKEW_MS: Final = 1_000
 """If the clocks differ by more, there is a warning."""
 _NOT_FOUND: Final = frozenset({404, 405})
 _ACCESS_DENIED: Final = frozenset({Cause.BAD_CREDENTIALS, Cause.NOT_ADMIN})
 
-_FAILED: Final = frozenset({Phase.BACKOFF, Phase.REJECTED})
-
-RunStep = Callable[[], Awaitable[Finding]]
-
 
 @asynccontextmanager
-async def prepare_steps(
-    target: ClusterConfig, address: Address, now_ns: Callable[[], int], *, watch_s: float, status_s: float
-) -> AsyncIterator[Sequence[tuple[CheckStep, RunStep]]]:
-    """Yield the steps for one gateway, to be run in order. Their connections are closed at the end."""
-    if address.source:
-        yield (
-            (CheckStep.ADDRESS, lambda: try_address(address)),
-            (CheckStep.TLS, lambda: try_tls(address, target, now_ns())),
-            (CheckStep.HTTP, lambda: try_session(address, target, now_ns, status_s)),
-        )
-        return
+async def prepare_steps(endpoint: Endpoint, options: CheckOptions) -> AsyncIterator[Steps]:
+    """Yield the steps for one gateway. Their connections are closed at the end."""
     async with AsyncExitStack() as at_end:
-        gateway = GatewayClient(
-            address,
-            target.credentials,
-            node=None,
-            tls=target.tls,
-            tls_server_name=target.tls_server_name,
-            allows_plain_text=target.allows_plain_text,
-        )
+        gateway = GatewayClient(endpoint)
         at_end.push_async_callback(gateway.close)
-        socket = CheckSocket(gateway, now_ns)
+        socket = CheckSocket(gateway, options.now_ns)
         at_end.push_async_callback(socket.close)
-        rest = RestChecks(target, address, gateway, now_ns)
-        live = SocketChecks(rest, socket, watch_s=watch_s, status_s=status_s)
+        rest = RestChecks(endpoint, gateway, options)
+        live = SocketChecks(rest, socket, watch_s=options.watch_s, status_s=options.status_s)
         yield (
-            (CheckStep.ADDRESS, lambda: try_address(address)),
-            (CheckStep.TLS, lambda: try_tls(address, target, now_ns())),
             (CheckStep.HTTP, rest.try_http),
             (CheckStep.LOGIN, rest.try_login),
             (CheckStep.CREDENTIALS, rest.try_credentials),
@@ -220,117 +204,6 @@ async def prepare_steps(
         )
 
 
-async def try_address(address: Address) -> Finding:
-    """Resolve the host name, and open a TCP connection."""
-    try:
-        proxy = proxy_of(address)
-    except CallError as error:
-        return failed(error.failure)
-    if proxy is not None:
-        return skipped(f"Skipped: the proxy {proxy.host}:{proxy.port} resolves the name.")
-    try:
-        peer = await _connect(address, None)
-    except (OSError, UnicodeError) as error:
-        return failed(failure_of_error(error, address))
-    ip, port = peer.get_extra_info("peername")[:2]
-    peer.abort()
-    if ip == address.host:
-        return ok(f"Port {port} of {ip} is open.")
-    return ok(f"{address.host} is {ip}; port {port} is open.")
-
-
-async def try_tls(address: Address, target: ClusterConfig, now_ns: int) -> Finding:
-    """Do a TLS handshake, and check the certificate. `now_ns` is the wall clock."""
-    if not address.is_encrypted:
-        return skipped("Skipped: http:// is not encrypted.")
-    if proxy_of(address) is not None:
-        return skipped("Skipped: the next step checks the certificate, through the proxy.")
-    try:
-        peer = await _connect(address, target.tls or ssl.create_default_context(), target.tls_server_name)
-    except (OSError, UnicodeError) as error:
-        return failed(failure_of_error(error, address))
-    connection = peer.get_extra_info("ssl_object")
-    version, certificate = connection.version(), connection.getpeercert()
-    peer.abort()
-    if not certificate:
-        return ok(f"{version}; the certificate is not checked.")
-    text = (
-        f"{version} with a trusted certificate: "
-        f"{_name(certificate.get('subject'))}, issued by {_name(certificate.get('issuer'))}"
-    )
-    days = int(ssl.cert_time_to_seconds(certificate["notAfter"]) - now_ns / NS) // DAY_S
-    text += f", valid for {days} day." if days == 1 else f", valid for {days} days."
-    return ok(text) if days >= EXPIRES_DAYS else note(text, "Renew the certificate before it expires.")
-
-
-async def try_session(address: Address, target: ClusterConfig, now_ns: Callable[[], int], status_s: float) -> Finding:
-    """Wait for the first status from a server that is polled."""
-    found: asyncio.Future[ObserverState] = asyncio.get_running_loop().create_future()
-    state = ClusterState(now_ns=now_ns())
-
-    def on_observation(observation: Observation) -> None:
-        nonlocal state
-        state, _events = fold(state, observation)
-        observer = state.observers[address.name]
-        if not found.done() and (observer.report.status is not None or observer.phase in _FAILED):
-            found.set_result(observer)
-
-    session = SOURCES[address.source].open_session(
-        address.name,
-        address,
-        target.credentials,
-        on_observation=on_observation,
-        now_ns=now_ns,
-        tls=target.tls,
-        tls_server_name=target.tls_server_name,
-        allows_plain_text=target.allows_plain_text,
-    )
-    try:
-        async with in_background(session.run(), "check: session"), asyncio.timeout(status_s):
-            observer = await found
-    except TimeoutError:
-        return failed(Failure(Cause.TIMEOUT))
-    if observer.report.status is None:
-        explanation = explain(observer.cause, observer.detail, observer.server)
-        return Finding(Outcome.FAILED, explanation.sentence, explanation.next_step, observer.cause)
-    status = observer.report.status.value
-    if status.peers is None:
-        text = f"{status.node_id} is a learner, and does not know the other members."
-        return note(text, "Connect to a voting member.")
-    members = ("the cluster has {n} member") if len(state.members) == 1 else ("the cluster has {n} members")
-    text = "{node} is {role} in term {term}; {members}."
-    members = members.format(n=len(state.members))
-    text = text.format(node=status.node_id, role=status.state, term=status.term, members=members)
-    problems = [problem for problem in find_problems(state, state.now_ns) if not problem.is_minor]
-    return note(text, " ".join(problem.text for problem in problems)) if problems else ok(text)
-
-
-async def _connect(address: Address, tls: ssl.SSLContext | None, server_name: str = "") -> asyncio.Transport:
-    async with asyncio.timeout(CONNECT_TIMEOUT_S):
-        transport, _protocol = await asyncio.get_running_loop().create_connection(
-            asyncio.Protocol,
-            address.host,
-            address.port,
-            ssl=tls,
-            server_hostname=(server_name or address.server_name) if tls else None,
-            happy_eyeballs_delay=HAPPY_EYEBALLS_DELAY_S,
-        )
-    return transport
-
-
-def _name(relative_names: object) -> str:
-    """Return the common name of a subject or issuer, otherwise its organisation, otherwise all its fields."""
-    fields = dict(_name_fields(relative_names))
-    name = fields.get("commonName") or fields.get("organizationName") or ", ".join(fields.values())
-    return detail_of(name) or "without a name"
-
-
-def _name_fields(relative_names: object) -> Iterator[tuple[str, str]]:
-    # `getpeercert` returns ((("commonName", "example.org"),), ...).
-    for names in relative_names if isinstance(relative_names, tuple) else ():
-        yield from names
-
-
 class RestChecks:
     """The steps that send requests over HTTP. Each sends at most one per path, and later steps use the results.
 
@@ -340,17 +213,16 @@ class RestChecks:
     has_raft: False if the gateway responded that Raft is not enabled
     """
 
-    def __init__(
-        self, target: ClusterConfig, address: Address, gateway: GatewayClient, now_ns: Callable[[], int]
-    ) -> None:
-        self.token = target.credentials.token
+    def __init__(self, endpoint: Endpoint, gateway: GatewayClient, options: CheckOptions) -> None:
+        self.token = endpoint.credentials.token
         self.status = ""
         self.is_admin = False
         self.has_raft = True
-        self._target = target
-        self._address = address
+        self._endpoint = endpoint
+        self._address = endpoint.address
         self._gateway = gateway
-        self._now_ns = now_ns
+        self._now_ns = options.now_ns
+        self._other_source = options.other_source
         self._login: LoginAnswer | None = None
         self._rejected_login: Failure | None = None
         self._responses = 0
@@ -369,7 +241,7 @@ class RestChecks:
         failure = self._failure_of(response)
         if response.status >= 500 or 300 <= response.status < 400:
             return failed(failure)
-        other = next((source.name for source in SOURCES.values() if source.default_port == self._address.port), "")
+        other = self._other_source
         if response.status in _NOT_FOUND and not other:
             return ok("Response received. The next steps show whether this is a gateway.")
         advice = f"If this is {other}, use {other}://{self._address.host_and_port}."
@@ -377,13 +249,12 @@ class RestChecks:
 
     async def try_login(self) -> Finding:
         """Find the login path, and log in. A rejected login is reported by the next step."""
-        may_send = self._address.is_encrypted or self._address.may_be_local or self._target.allows_plain_text
-        if not may_send:
+        if not self._endpoint.may_send_secrets:
             return failed(Failure(Cause.PLAIN_TEXT, self._address.host_and_port))
-        if not self._target.credentials.has_login:
+        if not self._endpoint.credentials.has_login:
             return skipped("Skipped: a token was given." if self.token else "Skipped: no username given.")
         failure = Failure(Cause.NOT_FOUND)
-        for path in dict.fromkeys(path for path in (self._target.login_path, *LOGIN_PATHS) if path):
+        for path in login_paths(self._endpoint.login_path):
             try:
                 self._login = await self._log_in(path)
             except CallError as error:
@@ -496,7 +367,7 @@ class RestChecks:
             return f"Signed in; token (JWT) valid for {left}."
         if login.expires_in is not None:
             return f"Signed in; token valid for {_duration(login.expires_in)}."
-        left = _duration(self._target.opaque_token_life_s)
+        left = _duration(self._endpoint.opaque_token_life_s)
         return f"Signed in; token lifetime unknown, assuming {left}."
 
 

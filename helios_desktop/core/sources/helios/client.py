@@ -1,10 +1,10 @@
 """The HTTP client of one session, over aiohttp: login, refresh, REST requests, and opening the WebSocket."""
 
 import asyncio
-import ssl
-from collections.abc import AsyncGenerator, Sequence
-from contextlib import aclosing
+from collections.abc import AsyncGenerator, AsyncIterator, Sequence
+from contextlib import aclosing, asynccontextmanager
 from dataclasses import dataclass, replace
+from functools import partial
 from http import HTTPStatus
 from pathlib import Path
 from typing import Final
@@ -15,8 +15,6 @@ from aiohttp import hdrs
 from helios_desktop.core.model.json_codec import decode_as, encode
 from helios_desktop.core.model.messages import Malformed
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.sources.address import Address
-from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.failures import TOO_MANY_REQUESTS, CallError, Failure, detail_of
 from helios_desktop.core.sources.helios.rest import (
     RAFT_NOT_ENABLED,
@@ -26,9 +24,11 @@ from helios_desktop.core.sources.helios.rest import (
     LoginRequest,
     RefreshRequest,
     RestCall,
+    login_paths,
+    socket_url,
 )
-from helios_desktop.core.sources.http import HttpClient, read_body
-from helios_desktop.core.sources.retry import parse_retry_after
+from helios_desktop.core.sources.http import HttpClient, parse_retry_after, read_body
+from helios_desktop.core.sources.source import Download, Endpoint
 
 REQUEST_TIMEOUT_S: Final = 15.0
 """For a whole request, including the connection; for a WebSocket, until it is open."""
@@ -82,35 +82,21 @@ class GatewayClient:
     redactor:         knows every secret that was sent to the gateway
     """
 
-    def __init__(
-        self,
-        address: Address,
-        credentials: Credentials,
-        *,
-        node: str | None,
-        tls: ssl.SSLContext | None,
-        tls_server_name: str = "",
-        allows_plain_text: bool = False,
-        protocols: Sequence[str] = (),
-    ) -> None:
-        """Prepare a client.
-
-        tls_server_name: the name in the certificate, "" for the host of the address
-        protocols:       the subprotocols that the WebSocket offers
-        """
+    def __init__(self, endpoint: Endpoint, *, node: str | None = None, protocols: Sequence[str] = ()) -> None:
+        """Prepare a client. `node` is for `?node=`, and `protocols` are the subprotocols that the WebSocket offers."""
         self.has_sent_upgrade = False
-        self._address = address
-        self._credentials = credentials
+        self._address = endpoint.address
+        self._credentials = endpoint.credentials
         self._node = node
         self._protocols = protocols
         trace = aiohttp.TraceConfig()
         trace.on_request_headers_sent.append(self._on_headers_sent)
         self._http = HttpClient(
-            address,
-            credentials,
-            tls=tls,
-            tls_server_name=tls_server_name,
-            allows_plain_text=allows_plain_text,
+            endpoint.address,
+            endpoint.credentials,
+            tls=endpoint.tls,
+            tls_server_name=endpoint.tls_server_name,
+            allows_plain_text=endpoint.allows_plain_text,
             reuses_connections=False,  # one may turn out to be dead
             middlewares=(self._raise_for_status,),
             traces=(trace,),
@@ -195,7 +181,7 @@ class GatewayClient:
         token = self._checked_token(token)
         self.has_sent_upgrade = False
         return await self._http.open_socket(
-            self._address.socket_url(self._node, since),
+            socket_url(self._address, self._node, since),
             REQUEST_TIMEOUT_S,
             protocols=self._protocols,
             headers=_authorization(token),
@@ -249,6 +235,28 @@ class GatewayClient:
         self, _session: aiohttp.ClientSession, _context: object, sent: aiohttp.TraceRequestHeadersSentParams
     ) -> None:
         self.has_sent_upgrade = self.has_sent_upgrade or hdrs.UPGRADE in sent.headers
+
+
+@asynccontextmanager
+async def open_download(endpoint: Endpoint) -> AsyncIterator[Download]:
+    """Sign in, and yield a function that downloads parts of the gateway's recording. Raises `CallError`."""
+    gateway = GatewayClient(endpoint)
+    try:
+        yield partial(gateway.download_recording, await _sign_in(gateway, endpoint))
+    finally:
+        await gateway.close()
+
+
+async def _sign_in(gateway: GatewayClient, endpoint: Endpoint) -> str:
+    if not endpoint.credentials.has_login:
+        return endpoint.credentials.token
+    for path in login_paths(endpoint.login_path):
+        try:
+            return (await gateway.log_in(path)).token
+        except CallError as error:
+            if error.failure.cause is not Cause.NOT_FOUND:
+                raise
+    raise CallError(Failure(Cause.NOT_HELIOS, "no login path"))
 
 
 def _authorization(token: str) -> dict[str, str] | None:

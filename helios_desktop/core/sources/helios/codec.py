@@ -3,13 +3,7 @@
 A message in the documented form is decoded strictly, in one pass. Every other one is decoded part by part
 (`dialects.py`). Nothing here raises an exception for bad input: such a message has the body `Malformed` or `Unknown`.
 
-All message classes have the same attributes:
-
-type, timestamp: as received, "" if there is none
-boot, seq, prev: only from the demo gateway. If `prev` is not the last `seq`, messages were lost
-simulated:       only from the demo gateway: the cluster is a simulation
-inferred:        only from our gateway: it inferred the message from what the nodes of a real cluster report
-unread:          paths of the parts that had a wrong type or were too large, and are left out
+All message classes have the attributes of `DecodedFrame`.
 """
 
 import math
@@ -26,6 +20,7 @@ from helios_desktop.core.model.messages import (
     MAX_TEXT,
     Body,
     CustomMetrics,
+    DecodedFrame,
     Latency,
     Malformed,
     Metric,
@@ -144,21 +139,7 @@ GuideMessage = (
 )
 
 
-class OtherMessage(Struct, frozen=True, gc=False):
-    """A message that is not in the documented form: from a Go gateway, incomplete, malformed, or of an unknown type."""
-
-    type: str
-    timestamp: str
-    body: Body
-    boot: str | None = None
-    seq: Whole | None = None
-    prev: Whole | None = None
-    unread: tuple[str, ...] = ()
-    simulated: bool = False
-    inferred: bool = False
-
-
-Message = GuideMessage | OtherMessage
+Message = GuideMessage | DecodedFrame
 
 
 def _finite(text: str) -> float | None:
@@ -238,15 +219,15 @@ _FINISH: Final[dict[type[Struct], Callable[[Any, str | bytes], Message]]] = {
 }
 
 
-def _decode_other(frame: str | bytes) -> OtherMessage:
+def _decode_other(frame: str | bytes) -> DecodedFrame:
     """Decode a frame that does not match a documented type, as far as possible."""
     try:
         message = _json(frame)
     except UNREADABLE as error:
-        return OtherMessage("", "", malformed(frame, error))
+        return DecodedFrame("", "", malformed(frame, error))
     message_type = message.get("type") if isinstance(message, dict) else None
     if not isinstance(message_type, str) or len(message_type) > MAX_TEXT:
-        return OtherMessage(
+        return DecodedFrame(
             "", "", Malformed("a message must be an object with a short text as `type`", as_text(frame))
         )
     decoder = PartialDecoder()
@@ -260,7 +241,7 @@ def _decode_other(frame: str | bytes) -> OtherMessage:
             body = read(message.get("data"), decoder)
         except UnreadableError as error:
             body = Malformed(str(error), as_text(frame))
-    return OtherMessage(
+    return DecodedFrame(
         message_type,
         envelope.timestamp,
         body,

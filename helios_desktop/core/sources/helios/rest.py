@@ -5,13 +5,25 @@ No `__repr__` here contains a secret.
 
 import base64
 import binascii
+from collections.abc import Iterable
 from enum import StrEnum
 from typing import Final
+from urllib.parse import quote
 
 import msgspec
 from msgspec import Struct
 
 from helios_desktop.core.model.json_codec import UNREADABLE
+from helios_desktop.core.model.messages import (
+    CustomMetrics,
+    Latency,
+    PolledBody,
+    Snapshot,
+    Status,
+    Uptime,
+    UptimeHistory,
+)
+from helios_desktop.core.sources.address import Address
 
 LOGIN_PATHS: Final = ("/api/v1/auth/login", "/api/auth/login")
 """The Go gateway's path comes first. It returns 404 for the documented one."""
@@ -21,8 +33,6 @@ RECORDING_PATH: Final = "/api/recording"
 """A part of the recording of a gateway that watches a real cluster, as a file. `?since=` and `?until=` are nanoseconds
 since the epoch.
 """
-MAX_RECORDING_NS: Final = 3600 * 1_000_000_000
-"""The longest part that a gateway sends at once."""
 
 
 class LoginRequest(Struct, frozen=True, gc=False):
@@ -100,3 +110,31 @@ BODY_TYPES: Final = {
 
 RAFT_NOT_ENABLED: Final = "raft not enabled"
 """The text, in any case, that a gateway without Raft returns with status 503 or 500 (wire.md §5)."""
+
+
+def socket_url(address: Address, node: str | None, since: str = "") -> str:
+    """Return the URL of the WebSocket for `node`, resuming after the message `since` if it is not empty."""
+    parameters = {"node": node or "", "since": since}
+    query = "&".join(f"{key}={quote(value, safe='')}" for key, value in parameters.items() if value)
+    url = f"{'wss' if address.is_encrypted else 'ws'}://{address.name}{SOCKET_PATH}"
+    return f"{url}?{query}" if query else url
+
+
+def login_paths(first: str) -> tuple[str, ...]:
+    """Return the paths at which to try a login, beginning with `first` if it is not empty."""
+    return tuple(dict.fromkeys(path for path in (first, *LOGIN_PATHS) if path))
+
+
+_CALLS: Final[dict[type[PolledBody], RestCall]] = {
+    Status: RestCall.STATUS,
+    Latency: RestCall.LATENCY,
+    Uptime: RestCall.UPTIME,
+    UptimeHistory: RestCall.UPTIME_HISTORY,
+    Snapshot: RestCall.SNAPSHOT,
+    CustomMetrics: RestCall.METRICS,
+}
+
+
+def calls_for(messages: Iterable[type[PolledBody]]) -> frozenset[RestCall]:
+    """Return the requests whose responses contain these types of messages."""
+    return frozenset(_CALLS[message] for message in messages)

@@ -3,8 +3,6 @@
 import asyncio
 import contextlib
 import logging
-import random
-import ssl
 from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass, field
@@ -14,6 +12,7 @@ from typing import Final
 
 import aiohttp
 
+from helios_desktop.core.model.messages import PolledBody
 from helios_desktop.core.model.observation import (
     Cause,
     ConnectionChange,
@@ -24,8 +23,6 @@ from helios_desktop.core.model.observation import (
 )
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
-from helios_desktop.core.sources.address import Address
-from helios_desktop.core.sources.credentials import Credentials, RefusedPasswords
 from helios_desktop.core.sources.failures import CallError, Failure, detail_of
 from helios_desktop.core.sources.helios.client import CLOSE_TIMEOUT_S, TOO_BIG, GatewayClient, RestResponse
 from helios_desktop.core.sources.helios.connection import Connection
@@ -55,8 +52,9 @@ from helios_desktop.core.sources.helios.connection_io import (
     Wake,
     parse_resume_cursor,
 )
-from helios_desktop.core.sources.helios.rest import RestCall
+from helios_desktop.core.sources.helios.rest import RestCall, calls_for
 from helios_desktop.core.sources.helios.timers import MIN_SOCKET_AGE_S
+from helios_desktop.core.sources.source import Endpoint, SessionOptions
 
 _log = logging.getLogger(__name__)
 
@@ -143,65 +141,26 @@ class Session:
     All methods must be called on the event loop of `run`, and may be called from within `on_observation`.
     """
 
-    def __init__(
-        self,
-        name: str,
-        address: Address,
-        credentials: Credentials,
-        *,
-        on_observation: Callable[[Observation], None],
-        now_ns: Callable[[], int],
-        rng: random.Random,
-        node: str | None,
-        topics: frozenset[Topic],
-        tls: ssl.SSLContext | None,
-        allows_plain_text: bool,
-        opaque_token_life_s: float,
-        tls_server_name: str = "",
-        login_path: str = "",
-        epoch: int = 0,
-        refused: RefusedPasswords | None = None,
-        relay_protocol: str = "",
-        on_relayed: Callable[[str], None] = lambda _text: None,
-    ) -> None:
-        """Prepare a session; `run` connects.
-
-        name:              the observer of each observation
-        on_observation:    must return quickly, since nothing is received meanwhile
-        now_ns:            the time in epoch nanoseconds, by a clock that is never set
-        node:              the node to request with `?node=`, None for the gateway's own
-        allows_plain_text: whether http may be used to connect to another machine
-        login_path:        tried before the known paths if it is not empty
-        epoch:             that of the last socket of an earlier session with this name, since epochs must be unique
-        refused:           shared by all sessions of a program
-        relay_protocol:    the subprotocol of gateways that pass on their observations; such messages go to `on_relayed`
-        """
-        self._name = name
-        self._address = address
-        self._credentials = credentials
-        self._refused = RefusedPasswords() if refused is None else refused
-        self._on_observation = on_observation
-        self._on_relayed = on_relayed
-        self._now_ns = now_ns
-        self._create_client = partial(
-            GatewayClient,
-            address,
-            credentials,
-            node=node,
-            tls=tls,
-            tls_server_name=tls_server_name,
-            allows_plain_text=allows_plain_text,
-            protocols=(relay_protocol,) if relay_protocol else (),
-        )
+    def __init__(self, endpoint: Endpoint, options: SessionOptions) -> None:
+        """Prepare a session; `run` connects."""
+        self._name = options.name
+        self._address = endpoint.address
+        self._credentials = endpoint.credentials
+        self._refused = options.refused
+        self._on_observation = options.on_observation
+        self._on_relayed = options.on_relayed
+        self._now_ns = options.now_ns
+        protocols = (options.relay_protocol,) if options.relay_protocol else ()
+        self._create_client = partial(GatewayClient, endpoint, node=options.node, protocols=protocols)
         self._connection = Connection(
-            rng=rng,
-            topics=topics,
-            token=credentials.token,
-            has_login=credentials.has_login,
-            opaque_token_life_s=opaque_token_life_s,
-            may_send_secrets=address.is_encrypted or address.may_be_local or allows_plain_text,
-            login_path=login_path,
-            epoch=epoch,
+            rng=options.rng,
+            topics=options.topics,
+            token=endpoint.credentials.token,
+            has_login=endpoint.credentials.has_login,
+            opaque_token_life_s=endpoint.opaque_token_life_s,
+            may_send_secrets=endpoint.may_send_secrets,
+            login_path=endpoint.login_path,
+            epoch=options.epoch,
         )
         self._inputs: deque[Input] = deque([Connect()])
         self._changed = asyncio.Event()
@@ -239,11 +198,12 @@ class Session:
         """Subscribe to exactly these topics, now and after each reconnect."""
         self._add_input(SetSubscription(topics))
 
-    def poll(self, calls: frozenset[RestCall]) -> None:
-        """Poll exactly these REST resources while connected. Cheap to repeat.
+    def poll(self, messages: frozenset[type[PolledBody]]) -> None:
+        """Poll exactly these types of messages over REST while connected. Cheap to repeat.
 
         Each response is passed on, errors too. If the WebSocket is blocked, the status is polled in any case.
         """
+        calls = calls_for(messages)
         if calls != self._polled:
             self._polled = calls
             self._add_input(Poll(calls))

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from helios_desktop.core.sources.address import parse_addresses
+from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.etcd import access
 from helios_desktop.core.sources.etcd.access import local_access
 from helios_desktop.core.sources.source import LocalAccess

@@ -12,11 +12,12 @@ from aiohttp.test_utils import TestServer
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase, connection_change
+from helios_desktop.core.monitor.check_steps import try_session
 from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.etcd.client import MAX_RESPONSE_BYTES
 from helios_desktop.core.sources.etcd.session import EtcdSession
-from helios_desktop.core.sources.helios.check_steps import try_session
+from helios_desktop.core.sources.source import Endpoint, SessionOptions
 
 READ_ONLY = {
     ("POST", "/v3/maintenance/status", "{}"),
@@ -108,12 +109,7 @@ async def watching(member: Member, credentials: Credentials | None = None) -> As
         member.port = server.port or 0
         address = Address("http", "127.0.0.1", member.port, source="etcd")
         session = EtcdSession(
-            address.name,
-            address,
-            credentials or Credentials(),
-            on_observation=watched.add,
-            now_ns=time.time_ns,
-            tls=None,
+            Endpoint(address, credentials or Credentials()), SessionOptions(address.name, watched.add, time.time_ns)
         )
         watched.session = session
         running = asyncio.create_task(session.run())
@@ -207,7 +203,7 @@ async def test_check_of_a_learner_counts_no_members() -> None:
     async with watching(member):
         address = Address("http", "127.0.0.1", member.port, source="etcd")
         target = ClusterConfig("Test", (address,), Credentials())
-        found = await try_session(address, target, time.time_ns, 60)
+        found = await try_session(target.endpoint(address), time.time_ns, 60)
     assert (found.text, found.advice) == (
         "1 is a learner, and does not know the other members.",
         "Connect to a voting member.",

@@ -19,6 +19,7 @@ from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.credentials import Credentials, RefusedPasswords
 from helios_desktop.core.sources.helios.session import Session
 from helios_desktop.core.sources.helios.subscription import PING_FRAME
+from helios_desktop.core.sources.source import Endpoint, SessionOptions
 
 STATUS = '{"type":"status","timestamp":"2026-11-23T08:21:37Z","data":{"node_id":"node1"}}'
 PONG = '{"type":"pong","timestamp":"2026-11-23T08:21:38Z"}'
@@ -219,20 +220,10 @@ async def watched(
     """Run a session, and yield it with its watcher."""
     watcher = watcher or SessionWatcher()
     session = Session(
-        "node1",
-        address,
-        credentials or Credentials("admin", PASSWORD),
-        on_observation=watcher.see,
-        now_ns=watcher.now_ns,
-        rng=random.Random(1),
-        node=node,
-        topics=ALL_TOPICS,
-        tls=tls,
-        tls_server_name=tls_server_name,
-        allows_plain_text=False,
-        opaque_token_life_s=900,
-        login_path=login_path,
-        refused=refused,
+        Endpoint(address, credentials or Credentials("admin", PASSWORD), tls, tls_server_name, login_path=login_path),
+        SessionOptions(
+            "node1", watcher.see, watcher.now_ns, random.Random(1), node, refused=refused or RefusedPasswords()
+        ),
     )
     task = asyncio.create_task(session.run())
     try:

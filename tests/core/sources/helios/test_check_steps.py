@@ -7,10 +7,11 @@ from collections.abc import Callable
 import aiohttp
 import pytest
 
-from helios_desktop.core.sources.address import parse_address
+from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.helios.check_steps import CheckSocket
 from helios_desktop.core.sources.helios.client import GatewayClient
+from helios_desktop.core.sources.source import Endpoint
 from tests.tools.go_gateway.gateway import RealGateway
 
 
@@ -18,7 +19,7 @@ class SlowGateway(GatewayClient):
     """`open_socket` returns only when `may_return` is set; `on_return` is called immediately afterwards."""
 
     def __init__(self, url: str) -> None:
-        super().__init__(parse_address(url), Credentials(), node=None, tls=None)
+        super().__init__(Endpoint(parse_address(url), Credentials()))
         self.may_return = asyncio.Event()
         self.on_return: Callable[[], object] = lambda: None
 

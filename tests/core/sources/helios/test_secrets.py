@@ -25,6 +25,7 @@ from helios_desktop.core.sources.etcd.client import EtcdClient, Request
 from helios_desktop.core.sources.failures import MAX_DETAIL_CHARACTERS, CallError, Failure
 from helios_desktop.core.sources.helios.client import GatewayClient
 from helios_desktop.core.sources.helios.rest import LOGIN_PATHS
+from helios_desktop.core.sources.source import Endpoint
 from helios_desktop.core.system.process import take_secrets
 
 PASSWORD = 'Zq7x"w<\\ü  Kv9j&Yp3m'
@@ -58,7 +59,7 @@ async def failure_of_login(source: str, host: str, port: int, *, allows_plain_te
         client = EtcdClient(address, credentials, **options)
         login: Any = client.read(Request.STATUS)
     else:
-        client = GatewayClient(address, credentials, node=None, **options)
+        client = GatewayClient(Endpoint(address, credentials, **options))
         login = client.log_in(LOGIN_PATHS[0])
     with pytest.raises(CallError) as raised:
         await login

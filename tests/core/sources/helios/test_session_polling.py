@@ -9,6 +9,15 @@ from typing import Final
 
 import pytest
 
+from helios_desktop.core.model.messages import (
+    CustomMetrics,
+    Latency,
+    PolledBody,
+    Snapshot,
+    Status,
+    Uptime,
+    UptimeHistory,
+)
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase, connection_change
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.credentials import Credentials
@@ -18,6 +27,7 @@ from helios_desktop.core.sources.helios.connection_io import StartRead
 from helios_desktop.core.sources.helios.rest import RestCall
 from helios_desktop.core.sources.helios.session import Session
 from helios_desktop.core.sources.helios.timers import MIN_INTERVAL_S, PollScheduler
+from helios_desktop.core.sources.source import Endpoint
 from tests.core.sources.helios.small_gateway import (
     SessionWatcher,
     SmallGateway,
@@ -29,7 +39,10 @@ from tests.core.sources.helios.small_gateway import (
 
 STATUS_PATH: Final = RestCall.STATUS.value
 BODY: Final = '{"node":{"id":"node-1","state":"Leader","term":3}}\n'
-LATENCY: Final = frozenset({RestCall.LATENCY})
+LATENCY: Final = frozenset({Latency})
+EVERYTHING: Final[frozenset[type[PolledBody]]] = frozenset(
+    {Status, Latency, Uptime, UptimeHistory, Snapshot, CustomMetrics}
+)
 
 
 def gateway_with(*calls_there: RestCall, status: int = 200, text: str = BODY) -> SmallGateway:
@@ -72,7 +85,7 @@ async def test_rest_responses_are_observed_unchanged() -> None:
     gateway = gateway_with(*RestCall)
     gateway.rest[RestCall.METRICS.value] = deque([(503, "Raft not enabled\n")])
     async with served(gateway) as address, watched(address, node="node 1") as (watcher, session):
-        session.poll(frozenset(RestCall))
+        session.poll(EVERYTHING)
         await watcher.until_phase(Phase.LIVE)
         await until_answered(watcher, session, 6)
         assert watcher.changes[-1].phase is Phase.LIVE
@@ -104,7 +117,7 @@ async def test_rest_requests_respect_the_rate_limit(monkeypatch: pytest.MonkeyPa
     monkeypatch.setattr(PollScheduler, "start", noted)
     gateway = gateway_with(*RestCall)
     async with served(gateway) as address, watched(address) as (watcher, session):
-        session.poll(frozenset(RestCall))
+        session.poll(EVERYTHING)
         await watcher.until(lambda: len(watcher.answers) == 3)
     assert len(started_ns) >= 3
     assert min(later - earlier for earlier, later in pairwise(started_ns)) >= MIN_INTERVAL_S * NS
@@ -115,7 +128,7 @@ async def test_hanging_rest_request_ends_after_its_timeout(monkeypatch: pytest.M
     gateway = gateway_with(RestCall.SNAPSHOT)
     gateway.swallows.add(RestCall.UPTIME_HISTORY.value)
     async with served(gateway) as address, watched(address) as (watcher, session):
-        session.poll(frozenset({RestCall.UPTIME_HISTORY, RestCall.SNAPSHOT}))
+        session.poll(frozenset({UptimeHistory, Snapshot}))
         await watcher.until(lambda: len(watcher.answers) == 1)
         assert watcher.changes[-1].phase is Phase.LIVE
     assert gateway.calls[-2:] == [RestCall.UPTIME_HISTORY.source, RestCall.SNAPSHOT.source]
@@ -189,7 +202,7 @@ async def test_token_is_removed_from_rest_responses() -> None:
 
 async def test_has_sent_upgrade_is_true_only_after_the_request_was_sent() -> None:
     async with served(gateway_with(RestCall.STATUS)) as address:
-        gateway = GatewayClient(address, Credentials(token="t"), node=None, tls=None)
+        gateway = GatewayClient(Endpoint(address, Credentials(token="t")))
         await gateway.read(RestCall.STATUS, "t")
         after_read = gateway.has_sent_upgrade
         ws = await gateway.open_socket("t")

@@ -17,7 +17,8 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.messages import Metric, ServerError
 from helios_desktop.core.model.observation import Cause, Kind, Phase
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
-from helios_desktop.core.sources.address import Address, parse_address
+from helios_desktop.core.sources.address import Address
+from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.helios.codec import decode
 from helios_desktop.core.sources.helios.subscription import subscribe_frame

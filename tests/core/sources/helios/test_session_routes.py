@@ -15,7 +15,8 @@ import pytest
 import trustme
 
 from helios_desktop.core.model.observation import Cause, Phase
-from helios_desktop.core.sources.address import Address, parse_address
+from helios_desktop.core.sources.address import Address
+from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.failures import CallError
 from helios_desktop.core.sources.helios import client as calls
 from helios_desktop.core.sources.helios.rest import RECORDING_PATH

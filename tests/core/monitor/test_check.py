@@ -16,8 +16,9 @@ import trustme
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.sources.address import parse_address
-from helios_desktop.core.sources.check import CheckResult, CheckStep, Outcome, check
+from helios_desktop.core.monitor.check import check
+from helios_desktop.core.sources.address_parser import parse_address
+from helios_desktop.core.sources.check import CheckResult, CheckStep, Outcome
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.helios import client
 from helios_gateway.gateway import embedded_gateway

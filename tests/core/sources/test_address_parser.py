@@ -4,7 +4,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from helios_desktop.core.sources.address import Address, AddressError, parse_address, parse_addresses, short_name
+from helios_desktop.core.sources.address import Address, AddressError, short_name
+from helios_desktop.core.sources.address_parser import parse_address, parse_addresses
+from helios_desktop.core.sources.helios.rest import socket_url
 
 
 @pytest.mark.parametrize(
@@ -89,10 +91,10 @@ def test_loopback_addresses_are_recognised(host: str, is_loopback: bool) -> None
 def test_urls_contain_path_node_and_resume_position() -> None:
     address = Address("https", "::1", 8443, "/helios")
     assert address.http_url("/api/auth/login") == "https://[::1]:8443/helios/api/auth/login"
-    assert address.socket_url(None) == "wss://[::1]:8443/helios/ws/cluster"
-    assert address.socket_url("node 1&token=x") == "wss://[::1]:8443/helios/ws/cluster?node=node%201%26token%3Dx"
-    assert address.socket_url(None, "a1:42") == "wss://[::1]:8443/helios/ws/cluster?since=a1%3A42"
-    assert address.socket_url("n&1", "a1:42") == "wss://[::1]:8443/helios/ws/cluster?node=n%261&since=a1%3A42"
+    assert socket_url(address, None) == "wss://[::1]:8443/helios/ws/cluster"
+    assert socket_url(address, "node 1&token=x") == "wss://[::1]:8443/helios/ws/cluster?node=node%201%26token%3Dx"
+    assert socket_url(address, None, "a1:42") == "wss://[::1]:8443/helios/ws/cluster?since=a1%3A42"
+    assert socket_url(address, "n&1", "a1:42") == "wss://[::1]:8443/helios/ws/cluster?node=n%261&since=a1%3A42"
 
 
 @given(st.text(max_size=60))

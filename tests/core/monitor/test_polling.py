@@ -3,9 +3,18 @@
 import pytest
 
 from helios_desktop.core.cluster.connection_stats import silence
+from helios_desktop.core.model.messages import (
+    CustomMetrics,
+    Latency,
+    PolledBody,
+    Snapshot,
+    Status,
+    Uptime,
+    UptimeHistory,
+)
 from helios_desktop.core.model.observation import Cause, Kind, Phase
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
-from helios_desktop.core.monitor.monitor import NO_CALLS, calls_to_poll
+from helios_desktop.core.monitor.polling import messages_to_poll
 from helios_desktop.core.sources.failures import explain
 from helios_desktop.core.sources.helios.rest import RestCall
 from helios_desktop.core.sources.helios.subscription import subscribe_frame
@@ -13,8 +22,8 @@ from tests.core.cluster.scene import Scene, real_data
 
 GATEWAY = "gw:8443"
 RAFT_OFF = "Raft not enabled\n"
-STATUS = frozenset({RestCall.STATUS})
-POLLED = frozenset({RestCall.LATENCY, RestCall.UPTIME, RestCall.UPTIME_HISTORY, RestCall.SNAPSHOT, RestCall.METRICS})
+STATUS = frozenset({Status})
+POLLED = frozenset({Latency, Uptime, UptimeHistory, Snapshot, CustomMetrics})
 
 
 def opened() -> Scene:
@@ -28,14 +37,14 @@ def why(scene: Scene) -> Cause:
     return silence(scene.observer(GATEWAY), scene.now_ns)
 
 
-def wanted(scene: Scene) -> frozenset[RestCall]:
-    return calls_to_poll(scene.state, scene.observer(GATEWAY), scene.now_ns)
+def wanted(scene: Scene) -> frozenset[type[PolledBody]]:
+    return messages_to_poll(scene.state, scene.observer(GATEWAY), scene.now_ns)
 
 
 def test_missing_status_is_polled_over_rest_before_it_is_reported() -> None:
     scene = opened()
     scene.wait(5)
-    assert (why(scene), wanted(scene)) == (Cause.NONE, NO_CALLS)
+    assert (why(scene), wanted(scene)) == (Cause.NONE, frozenset())
     scene.wait(2)
     assert (why(scene), wanted(scene)) == (Cause.NONE, STATUS)
     scene.wait(5)
@@ -68,7 +77,7 @@ def test_status_over_rest_is_used_and_reported_as_polled() -> None:
         scene.rest(GATEWAY, RestCall.STATUS, real_data("node1", "Leader", 3, 50, ("node1", "node2")))
     assert why(scene) is Cause.STATUS_BY_REST
     assert (scene.state.leader, scene.node("node1").is_stale) == ("node1", False)
-    assert RestCall.STATUS in wanted(scene)
+    assert Status in wanted(scene)
 
 
 def test_blocked_websocket_is_replaced_by_polling() -> None:
@@ -86,7 +95,7 @@ def test_disabled_topic_is_not_polled() -> None:
     scene.real_status(GATEWAY, node="node1")
     scene.text(GATEWAY, subscribe_frame(frozenset()), Kind.SENT)
     scene.wait(60)
-    assert (why(scene), wanted(scene)) == (Cause.NONE, NO_CALLS)
+    assert (why(scene), wanted(scene)) == (Cause.NONE, frozenset())
 
 
 def test_go_gateway_is_polled_for_topics_it_does_not_push() -> None:
@@ -94,20 +103,20 @@ def test_go_gateway_is_polled_for_topics_it_does_not_push() -> None:
     scene.real_status(GATEWAY, node="node1")
     assert wanted(scene) == POLLED
     scene.frame(GATEWAY, "custom_metrics", {"total_metrics": 0, "metrics": {}})
-    assert wanted(scene) == POLLED - {RestCall.METRICS}
+    assert wanted(scene) == POLLED - {CustomMetrics}
 
 
 def test_simulated_gateway_is_polled_only_for_missing_topics() -> None:
     scene = opened()
     scene.text(GATEWAY, subscribe_frame(ALL_TOPICS - {Topic.UPTIME}), Kind.SENT)
     scene.status(GATEWAY, node="node1")
-    assert wanted(scene) == NO_CALLS
+    assert wanted(scene) == frozenset()
     for _beat in range(8):
         scene.wait(5)
         scene.status(GATEWAY, node="node1")
-    assert wanted(scene) == {RestCall.LATENCY}
+    assert wanted(scene) == {Latency}
     scene.frame(GATEWAY, "latency", {"aggregated": {}})
-    assert wanted(scene) == NO_CALLS
+    assert wanted(scene) == frozenset()
 
 
 def test_status_is_polled_once_after_the_leader_changed() -> None:
@@ -118,10 +127,10 @@ def test_status_is_polled_once_after_the_leader_changed() -> None:
         scene.wait(1)
     scene.real_status("node2", "Leader", 2)
     old_leader = scene.observer("node1")
-    assert RestCall.STATUS in calls_to_poll(scene.state, old_leader, scene.now_ns)
+    assert Status in messages_to_poll(scene.state, old_leader, scene.now_ns)
     scene.wait(1)
     scene.rest("node1", RestCall.STATUS, real_data("node1", "Follower", 2, 50, ("node1", "node2")))
-    assert RestCall.STATUS not in calls_to_poll(scene.state, scene.observer("node1"), scene.now_ns)
+    assert Status not in messages_to_poll(scene.state, scene.observer("node1"), scene.now_ns)
 
 
 def test_stopped_node_reported_by_its_gateway_is_not_polled() -> None:
@@ -132,7 +141,7 @@ def test_stopped_node_reported_by_its_gateway_is_not_polled() -> None:
         scene.frame(GATEWAY, "error", {"error": "Failed to retrieve cluster status"})
     # Over REST, our own gateway uses the error message of a gateway without Raft.
     scene.rest(GATEWAY, RestCall.LATENCY, "Raft not enabled: node1 is stopped", 503)
-    assert (why(scene), wanted(scene)) == (Cause.NONE, NO_CALLS)
+    assert (why(scene), wanted(scene)) == (Cause.NONE, frozenset())
 
 
 def test_each_cause_has_its_own_message_and_next_step() -> None:

@@ -1,0 +1,78 @@
+"""Decides which messages a session must request, because its server does not push them."""
+
+from typing import Final
+
+from helios_desktop.core.cluster.connection_stats import is_missing_status, is_reported_down
+from helios_desktop.core.cluster.state import ClusterState, ObserverState
+from helios_desktop.core.model.messages import (
+    CustomMetrics,
+    Latency,
+    PolledBody,
+    Snapshot,
+    Status,
+    Uptime,
+    UptimeHistory,
+)
+from helios_desktop.core.model.observation import RECEIVING, Phase
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.topics import Topic
+
+PUSH_TIMEOUT_NS: Final = 30 * NS
+"""Three times the slowest period: a topic that was pushed within this time need not be polled."""
+
+
+_POLLED: Final[tuple[tuple[Topic, type[PolledBody]], ...]] = (
+    (Topic.LATENCY, Latency),
+    (Topic.UPTIME, Uptime),
+    (Topic.UPTIME, UptimeHistory),
+    (Topic.SNAPSHOT, Snapshot),
+    (Topic.CUSTOM_METRICS, CustomMetrics),
+)
+
+_PUSHED_ON_CHANGE: Final = frozenset({Topic.SNAPSHOT, Topic.CUSTOM_METRICS})
+"""Topics without a period: the documented API pushes each change, so no message means no change."""
+
+
+def messages_to_poll(state: ClusterState, observer: ObserverState, now_ns: int) -> frozenset[type[PolledBody]]:
+    """Return the types of messages to poll at a gateway: those of subscribed topics that it does not push.
+
+    A status is also requested once when the leader or its gateway is lost, instead of waiting for the next one.
+
+    The Go gateway pushes only two kinds of changes (wire.md §3). Its statuses show which gateway it is.
+    """
+    if observer.phase not in RECEIVING or observer.opened_ns is None:
+        return frozenset()
+    if is_reported_down(observer):
+        return frozenset()  # the gateway also reports when the node runs again
+    if observer.raft_disabled is not None:
+        return frozenset({Status})
+    messages = {message for topic, message in _POLLED if _must_poll(observer, topic, message, now_ns)}
+    if is_missing_status(observer, now_ns) or (observer.is_go_gateway and observer.last_report_ns < _lost_ns(state)):
+        messages.add(Status)
+    return frozenset(messages)
+
+
+def _lost_ns(state: ClusterState) -> int:
+    """Return when the leader changed, or the connection to its gateway was lost; 0 before the first leader."""
+    span = state.leaderships[-1] if state.leaderships else None
+    if span is None:
+        return 0
+    lost = [
+        observer.since_ns or 0
+        for observer in state.observers.values()
+        if observer.node == span.leader and observer.phase is Phase.BACKOFF and observer.attempt <= 1
+    ]
+    return max([span.since_ns if span.until_ns is None else span.until_ns, *lost])
+
+
+def _must_poll(observer: ObserverState, topic: Topic, message: type[PolledBody], now_ns: int) -> bool:
+    stats = observer.topics[topic]
+    if not stats.requested or observer.report.status is None or observer.opened_ns is None:
+        return False
+    is_pushed = stats.last_seen_ns is not None and now_ns - stats.last_seen_ns <= PUSH_TIMEOUT_NS
+    if observer.is_go_gateway:
+        # No message of it contains the uptime history, even if it pushes the uptime one day.
+        return message is UptimeHistory or not is_pushed
+    if topic in _PUSHED_ON_CHANGE or message is UptimeHistory:
+        return False
+    return now_ns - observer.opened_ns > PUSH_TIMEOUT_NS and not is_pushed

@@ -1,0 +1,132 @@
+"""Parses the addresses of all sources: as users type them, from saved clusters, and from `helios://` links."""
+
+import ipaddress
+import re
+from typing import Final
+
+from helios_desktop.core.sources.address import Address, AddressError, Scheme, split_location
+from helios_desktop.core.sources.registry import SOURCES
+
+_SCHEMES: Final[dict[str, Scheme]] = {"http": "http", "ws": "http", "https": "https", "wss": "https"}
+
+_DEFAULT_PORTS: Final[dict[Scheme, int]] = {"http": 80, "https": 443}
+
+_EXPLICIT_SCHEME: Final = re.compile(r"([A-Za-z][A-Za-z0-9+.-]*)://")
+
+_SECRET_KEY: Final = re.compile(r"(?:^|[?&;#])(?:access_)?(?:token|password|passwd|secret|jwt)=", re.IGNORECASE)
+
+_API_PATHS: Final = tuple(path for source in SOURCES.values() for path in source.api_paths)
+"""Users copy these together with the address, so they are removed."""
+
+_SEPARATORS: Final = re.compile(r"[\s,]+")
+
+_ZONED: Final = re.compile(r"([0-9a-f:.]+%[\w.-]+)(:\d+)?", re.IGNORECASE | re.ASCII)
+"""An IPv6 address with a zone and an optional port: `fe80::1%eth0:8080`."""
+
+_LINK_SCHEME: Final = "helios:"
+
+_LINK: Final = re.compile(r"helios://([a-z0-9.-]{1,253}|\[[0-9a-f:.]{2,45}\]):(\d{1,5})/?", re.ASCII | re.IGNORECASE)
+"""Only ASCII letters: others can imitate a host name that the user knows."""
+
+
+class LinkError(ValueError):
+    """The link is invalid. The message is a sentence for the user and repeats nothing from the link."""
+
+
+def parse_address(text: str) -> Address:
+    """Parse `http://host`, `wss://host:8443/prefix`, `host:8080`, `[::1]:8080`, `::1` or `[fe80::1%eth0]:8080`.
+
+    Without a scheme, this machine is contacted over http and any other over https. Quotes around the address and the
+    paths of the gateway's own API are removed. Raises `AddressError` for anything else, and for an address that
+    contains a username or a token.
+    """
+    text = text.strip(" \t\r\n\"'<>\ufeff")
+    if not text:
+        raise AddressError("The address is empty. Enter one like localhost:8080.")
+    explicit = _EXPLICIT_SCHEME.match(text)
+    name = "" if explicit is None else explicit[1].lower()
+    source = SOURCES.get(name) or SOURCES.get(name.removesuffix("s"))
+    if name and name not in _SCHEMES and source is None:
+        raise AddressError(f"Unsupported scheme “{name}”: use http, https, ws or wss.")
+    if _SECRET_KEY.search(text) is not None:
+        raise AddressError("An address must not contain a token or password: remove it, and sign in instead.")
+    host, port, path = split_location(text[explicit.end() :] if explicit is not None else _bracketed(text))
+    path = _prefix(path)
+    if name and source is not None:
+        return Address("http" if name == source.name else "https", host, port or source.default_port, path, source.name)
+    is_local = Address("http", host, 80).is_loopback
+    scheme = _SCHEMES[name] if name else "http" if is_local else "https"
+    return Address(scheme, host, port or _DEFAULT_PORTS[scheme], path)
+
+
+def parse_server_name(text: str) -> str:
+    """Return the host in a host name, an address or a URL, "" for an empty text. Raises `AddressError`."""
+    return parse_address(text).server_name if text.strip() else ""
+
+
+def split_addresses(text: str) -> tuple[str, ...]:
+    """Split a text at commas, spaces and line ends. The parts are not checked."""
+    return tuple(part for part in _SEPARATORS.split(text) if part)
+
+
+def parse_addresses(text: str) -> tuple[Address, ...]:
+    """Parse the addresses of a cluster's gateways; there must be at least one.
+
+    Raises `AddressError` for the first address that is invalid or a duplicate. If there are several, the message
+    contains its number.
+    """
+    parts = split_addresses(text)
+    scheme = _EXPLICIT_SCHEME.match(text.strip())
+    if scheme is not None and scheme[1].lower() not in _SCHEMES:
+        # As in `etcd://one:2379,two:2379`: the scheme of another source is that of all addresses.
+        parts = tuple(part if "://" in part else scheme[0] + part for part in parts)
+    if len(parts) < 2:
+        return (parse_address("".join(parts)),)
+    addresses: dict[str, Address] = {}
+    for number, part in enumerate(parts, 1):
+        try:
+            address = parse_address(part)
+        except AddressError as error:
+            raise AddressError(f"Address {number}: {error}") from None
+        if address.name in addresses:
+            first = list(addresses).index(address.name) + 1
+            raise AddressError(f"Address {number} is the same gateway as address {first}: remove one of them.")
+        addresses[address.name] = address
+    return tuple(addresses.values())
+
+
+def is_link(text: str) -> bool:
+    """Return whether the text is meant as a `helios:` link, valid or not."""
+    return text.strip().lower().startswith(_LINK_SCHEME)
+
+
+def address_in(link: str) -> str:
+    """Return the `HOST:PORT` of a link. Raises `LinkError`.
+
+    Links come from anywhere: show the address to the user, and never connect to it without asking.
+    """
+    match = _LINK.fullmatch(link.strip())
+    try:
+        if match is not None:
+            address = f"{match[1].lower()}:{match[2]}"
+            parse_address(address)
+            return address
+    except AddressError:
+        pass
+    raise LinkError("Invalid link: it must be helios://HOST:PORT, without username, password, path or query.")
+
+
+def _bracketed(text: str) -> str:
+    zoned = _ZONED.fullmatch(text)
+    if zoned is not None:
+        return f"[{zoned[1]}]{zoned[2] or ''}"
+    try:
+        return f"[{ipaddress.IPv6Address(text)}]"
+    except ValueError:
+        return text
+
+
+def _prefix(path: str) -> str:
+    path = path.rstrip("/")
+    api_path = next((known for known in _API_PATHS if path.endswith(known)), "")
+    return path.removesuffix(api_path).rstrip("/")
