@@ -26,6 +26,7 @@ from helios_desktop.core.sources.address_parser import parse_addresses, parse_se
 from helios_desktop.core.sources.credentials import Credentials, clean_token
 from helios_desktop.core.sources.failures import explain
 from helios_desktop.core.sources.registry import SOURCES
+from helios_desktop.core.system.root import open_secret
 
 _PASSWORD_VARIABLE: Final = "HELIOS_PASSWORD"  # noqa: S105 - the variable's name
 _TOKEN_VARIABLE: Final = "HELIOS_TOKEN"  # noqa: S105 - the variable's name
@@ -283,7 +284,7 @@ def _secret_in(path: Path | None, read: Callable[[str], str] = _first_line) -> s
         return None
     try:
         # The size is not known in advance if this is a pipe, as with `<(…)` in a shell.
-        with path.open("rb") as file:
+        with open_secret(path) as file:
             secret = read(file.read(_MAX_SECRET_BYTES).decode("utf-8-sig"))
     except UnicodeDecodeError:
         raise ResolveError(f"{path} is not a text file: its first line must be the secret.") from None

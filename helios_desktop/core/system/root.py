@@ -11,7 +11,7 @@ import sys
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
-from typing import Final
+from typing import BinaryIO, Final
 
 _MAX_LINKS: Final = 40
 """As on Linux."""
@@ -93,6 +93,17 @@ def resolve_output(path: Path) -> Path:
         if status.st_uid != 0 or _is_shared(resolved.parent.stat()):
             raise UntrustedError(f"{resolved} is a link of another user")
     return resolved
+
+
+def open_secret(path: Path) -> BinaryIO:
+    """Open a file whose content will be sent to a server. It may be another user's. Raises OSError.
+
+    As root, raises `UntrustedError` for a link that another user can have placed: it could lead to any file.
+    """
+    # With another name, it is root's own link, like /dev/stdin, which can lead to a pipe without a path.
+    if sys.platform != "win32" and is_root() and (resolved := resolve_output(path)).name == path.name:
+        return open(resolved, "rb", opener=lambda name, flags: os.open(name, flags | os.O_NOFOLLOW))
+    return path.open("rb")
 
 
 def keep_permissions(old: Path, new_descriptor: int) -> None:

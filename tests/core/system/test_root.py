@@ -12,6 +12,7 @@ from typing import Final
 
 import pytest
 
+from helios_desktop.core.config.resolve import ResolveError, _secret_in
 from helios_desktop.core.config.text_file import FileError, read_whole, write_whole
 from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.monitor.notifications import _DeliveryError, _run
@@ -192,3 +193,18 @@ def test_nothing_is_refused_to_other_users(home: Path, victim: Path, monkeypatch
     monkeypatch.setattr(os, "geteuid", lambda: USER)
     export(plant(home / "out", victim))
     assert read_whole(home / "out") == "new"
+
+
+@as_root
+def test_password_file_is_not_read_through_a_link_of_another_user(
+    home: Path, victim: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    victim.write_text("only for root")
+    (home / "own").write_text("secret")
+    assert _secret_in(given_away(home / "own")) == "secret"
+    for path in (plant(home / "password", victim), plant(home / "folder", victim.parent) / victim.name):
+        with pytest.raises(ResolveError, match="link of another user"):
+            _secret_in(path)
+    monkeypatch.setattr(root, "resolve_output", lambda path: path)  # the link appears just after the check
+    with pytest.raises(ResolveError, match="Cannot read"):
+        _secret_in(home / "password")
