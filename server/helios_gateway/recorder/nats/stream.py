@@ -120,10 +120,15 @@ async def find_access(servers: str, secrets: Secrets) -> NatsAccess:
     """
     urls, user = [], ""
     for text in servers.split(","):
-        url = urlsplit(text if "://" in text else f"nats://{text}")
-        if url.password is not None:
+        # Not by `urlsplit`, which takes a password with a slash for a port and a path.
+        if ":" in text.split("://", 1)[-1].rpartition("@")[0]:
             raise ValueError("the address of NATS contains a password: store it as the credential nats.password")
-        if url.scheme not in {"nats", "tls"} or not url.hostname:
+        try:
+            url = urlsplit(text if "://" in text else f"nats://{text}")
+            is_valid = url.scheme in {"nats", "tls"} and bool(url.hostname) and url.port != 0
+        except ValueError:
+            is_valid = False
+        if not is_valid:
             raise ValueError(f"{text} is not an address of NATS, such as nats://10.0.0.1:4222")
         user = user or url.username or ""
         urls.append(f"{url.scheme}://{url.netloc.rpartition('@')[2]}")

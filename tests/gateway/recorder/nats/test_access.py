@@ -30,9 +30,16 @@ async def test_credentials_of_the_service_belong_to_the_user_in_the_address(secr
     assert (await find_access("10.0.0.1:4222", secrets)).token == "battery staple"
 
 
-async def test_address_with_a_password_is_refused(secrets: Secrets) -> None:
+@pytest.mark.parametrize("password", ["secret", "sec/ret", "sec#ret", "sec[ret"])
+async def test_address_with_a_password_is_refused(secrets: Secrets, password: str) -> None:
     with pytest.raises(ValueError, match=r"store it as the credential nats\.password"):
-        await find_access("nats://gateway:secret@10.0.0.1", secrets)
+        await find_access(f"nats://gateway:{password}@10.0.0.1", secrets)
+
+
+@pytest.mark.parametrize("address", ["nats://a:99999", "nats://a:port", "nats://[::1", "http://a"])
+async def test_invalid_address_is_refused_at_the_start(secrets: Secrets, address: str) -> None:
+    with pytest.raises(ValueError, match="is not an address of NATS"):
+        await find_access(address, secrets)
 
 
 async def test_each_of_three_servers_keeps_a_copy(secrets: Secrets) -> None:
