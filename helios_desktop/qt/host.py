@@ -1,4 +1,4 @@
-"""The interface that the application provides to its windows."""
+"""The interface that the application provides to its window."""
 
 from pathlib import Path
 from typing import Protocol
@@ -11,10 +11,10 @@ from helios_desktop.qt.live_settings import LiveSettings
 
 
 class AppInterface(Protocol):
-    """Implemented by `app`, once per window, which runs the coroutines as its tasks.
+    """Implemented by `WindowHost`. The window runs the coroutines as its tasks.
 
-    Several clusters can be open, for all windows. The application calls `MainWindow.show_monitor` if the cluster of
-    this window changes, and notifies its pacer if others do.
+    Several clusters can be open. The application calls `MainWindow.show_monitor` if the shown cluster changes, and
+    notifies the window's pacer if others do.
     """
 
     @property
@@ -38,7 +38,7 @@ class AppInterface(Protocol):
 
     @property
     def shown(self) -> OpenCluster | None:
-        """The cluster that this window shows."""
+        """The cluster that the window shows."""
 
     @property
     def waiting(self) -> tuple[Profile, ...]:
@@ -46,7 +46,7 @@ class AppInterface(Protocol):
 
     @property
     def demo(self) -> DemoAccess | None:
-        """The gateway that this program started; None unless this window shows its cluster."""
+        """The gateway that this program started; None unless the window shows its cluster."""
 
     async def start_demo(self) -> str | None:
         """Open and show the demo cluster. Return None, or a sentence with the reason for a failure."""
@@ -61,19 +61,13 @@ class AppInterface(Protocol):
         """
 
     def show(self, opened: OpenCluster) -> None:
-        """Show this cluster in this window."""
-
-    def show_in_new_window(self, opened: OpenCluster) -> None:
-        """Show this cluster in a new window."""
+        """Show this cluster in the window."""
 
     async def reconnect(self, opened: OpenCluster) -> str | None:
-        """Connect now, like `connect`, but show the result in this window."""
+        """Connect now, like `connect`, but show the result in the window."""
 
     async def close(self, opened: OpenCluster) -> None:
-        """Close a cluster. Windows that show it switch to another one."""
+        """Close a cluster. If it is shown, the window switches to another one."""
 
     def discard(self, profile: Profile) -> None:
         """Remove a cluster from `waiting`."""
-
-    def quit(self) -> None:
-        """Close all windows and exit."""

@@ -33,29 +33,24 @@ _TICK: Final = Kind.TICK  # by itself, since each message asks, and Python 3.11 
 
 
 class UpdateNotifier:
-    """Notes what a monitor sees for some pacers: once, until one of them drew. Give `see` to `listen`.
+    """Tells a pacer when a monitor has news, at most once per frame. Give `see` to `listen`."""
 
-    Each message asks it, so it is a plain object: an attribute of a Qt object is looked up ten times as slowly.
-    """
-
-    def __init__(self, *pacers: "Pacer") -> None:
-        self._pacers = pacers
+    def __init__(self, pacer: "Pacer") -> None:
+        self._pacer = pacer
         self._is_noted = False
         self._waiting = 0
-        for pacer in pacers:
-            pacer.drawing.connect(self._renew)
+        pacer.drawing.connect(self._renew)
 
     def see(self, observation: Observation, events: tuple[Event, ...]) -> None:
         """Take an observation with its events."""
         if self._is_noted or (observation.kind is _TICK and not events):
-            return  # after a tick nothing but the ages are new, which the pacers follow by themselves
+            return  # after a tick nothing but the ages are new, which the pacer follows by itself
         if self._waiting < FEW and all(event.type in PERIODIC_TYPES for event in events):
             self._waiting += 1
-            if all(pacer.is_calm for pacer in self._pacers):
+            if self._pacer.is_calm:
                 return
         self._is_noted = True
-        for pacer in self._pacers:
-            pacer.note()
+        self._pacer.note()
 
     def _renew(self) -> None:
         self._is_noted = False

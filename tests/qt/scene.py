@@ -198,10 +198,6 @@ class FakeHost:
         """Write it down."""
         self.asked.append(("show", opened))
 
-    def show_in_new_window(self, opened: OpenCluster) -> None:
-        """Write it down."""
-        self.asked.append(("new window", opened))
-
     async def reconnect(self, opened: OpenCluster) -> str | None:
         """Write it down."""
         self.asked.append(("reconnect", opened))
@@ -214,10 +210,6 @@ class FakeHost:
     def discard(self, profile: Profile) -> None:
         """Write it down."""
         self.asked.append(("forget", profile))
-
-    def quit(self) -> None:
-        """Write it down."""
-        self.asked.append(("quit", None))
 
 
 def view_of(story: Story, times: TimeStyle = TimeStyle.UTC) -> ViewContext:

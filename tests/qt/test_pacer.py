@@ -131,28 +131,6 @@ def test_a_panel_that_fails_is_shown_and_keeps_no_other_from_the_present(
     assert reported == [StopIteration]
 
 
-def test_each_of_two_windows_shows_what_came_since_it_was_drawn_last(qtbot: QtBot) -> None:
-    stages = [PacerStage(qtbot), PacerStage(qtbot)]
-    news = UpdateNotifier(*(stage.pacer for stage in stages))
-    for stage in stages:
-        stage.show(qtbot)
-    for drawn in (1, 2, 3):
-        for _number in range(100):
-            news.see(FRAME, ())
-        for stage in stages:
-            qtbot.waitUntil(lambda stage=stage, drawn=drawn: stage.count > drawn)  # type: ignore[misc]  # a lambda with a default
-
-
-def test_news_while_hidden_are_shown_again_when_visible_again(qtbot: QtBot) -> None:
-    stages = [PacerStage(qtbot), PacerStage(qtbot)]
-    news = UpdateNotifier(*(stage.pacer for stage in stages))
-    news.see(FRAME, ())
-    stages[1].show(qtbot)
-    news.see(FRAME, ())
-    qtbot.waitUntil(lambda: stages[1].count == 2)
-    assert stages[0].count == 0
-
-
 def test_usual_messages_of_a_calm_cluster_are_drawn_together(qtbot: QtBot) -> None:
     stage = PacerStage(qtbot, lambda: True)
     news = UpdateNotifier(stage.pacer)

@@ -41,7 +41,7 @@ from helios_desktop.qt.app.notifications import Notifications
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.session_restore import LastOpenFile, Reopening
 from helios_desktop.qt.app.single_instance import OpenRequest, SingleInstance
-from helios_desktop.qt.app.windows import WindowHost, Windows
+from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.live_settings import LiveSettings, take_over
 from helios_desktop.qt.loop import first_paint
 from helios_desktop.qt.style.theme import DARK, LIGHT, load_fonts
@@ -62,9 +62,9 @@ def run(
     is_offscreen: bool,
     opened: Callable[[MainWindow], None] = lambda window: None,
 ) -> int:
-    """Open a window, wait until all windows are closed, and return the exit code.
+    """Open the window, wait until it is closed, and return the exit code.
 
-    If the app is already running, it opens the window instead. `opened` is called with the new window.
+    If the app is already running, its window opens what `options` name. `opened` is called with the new window.
     """
     app = QApplication([PROGRAM])
     app.setApplicationName(PROGRAM)
@@ -103,24 +103,25 @@ async def _main(
             limits=lambda: _limits(settings),
         )
         reopening = Reopening(program, LastOpenFile(journals.parent / LAST_OPEN))
-        windows = Windows(app, program, reopening, layout, settings, theme)
-        notifications = Notifications(app, program, windows, settings)
-        asyncio.get_running_loop().set_exception_handler(faults.handler(windows.say))
+        host = WindowHost(app, program, reopening, layout, settings, theme)
+        window = host.window
+        notifications = Notifications(app, program, window, settings)
+        asyncio.get_running_loop().set_exception_handler(faults.handler(window.say))
         requests = Tasks(_report)
-        window, host = windows.open()
         if is_offscreen:
             window.resize(options.window.width, options.window.height)
         opened(window)
+        window.show()
         await first_paint(window)
         settings.watch(program.profiles.path)
         if instance is not None:
             notifications.begin()
-            instance.serve(lambda request: requests.start(_open_request(request, program, windows)))
+            instance.serve(lambda request: requests.start(_open_request(request, program, host)))
         try:
             if is_offscreen and options.window.screenshot is None:
                 return await _in_terminal(options, program, window)
-            restore = partial(reopening.run, windows.say, reopens=settings.now.window.reopen)
-            await _show(options, windows, window, host, restore)
+            restore = partial(reopening.run, window.say, reopens=settings.now.window.reopen)
+            await _show(options, host, restore)
         except CommandError as error:
             print(f"helios-desktop: {error}", file=sys.stderr)
             return error.code
@@ -129,23 +130,18 @@ async def _main(
                 instance.close()
             await requests.close()
             await notifications.close()
-            await windows.close()
+            await host.shut_down()
             await program.fleet.end()
     return ExitCode.SUCCESS
 
 
-async def _show(
-    options: Options,
-    windows: Windows,
-    window: MainWindow,
-    host: WindowHost,
-    restore: Callable[[], Coroutine[Any, Any, None]],
-) -> None:
-    """Open what the command line specifies, or restore the last session. Return when all windows are closed."""
+async def _show(options: Options, host: WindowHost, restore: Callable[[], Coroutine[Any, Any, None]]) -> None:
+    """Open what the command line specifies, or restore the last session. Return when the window is closed."""
+    window = host.window
     if options.replay is not None:
-        await _replay(options.replay, host, window)
+        await _replay(options.replay, host)
     elif options.source.is_given:
-        await _open(options, host, window)
+        await _open(options, host)
     elif options.window.link:
         window.follow_link(options.window.link)
     if options.window.screenshot is not None:
@@ -153,12 +149,12 @@ async def _show(
         _save_picture(window, options.window.screenshot)
     elif options.replay is not None or options.source.is_given or options.window.link:
         # This start opens only what the command line specifies. The next plain start restores the last session.
-        await windows.wait_closed()
+        await window.wait_closed()
     else:
         tasks = Tasks()
         tasks.start(restore(), "session restore")
         try:
-            await windows.wait_closed()
+            await window.wait_closed()
         finally:
             await tasks.close()
 
@@ -174,15 +170,15 @@ def _report(error: BaseException) -> None:
     asyncio.get_running_loop().call_exception_handler(context)
 
 
-async def _open_request(request: OpenRequest, program: Program, windows: Windows) -> None:
-    """Open what another start asked for, and bring its window to the front."""
+async def _open_request(request: OpenRequest, program: Program, host: WindowHost) -> None:
+    """Open what another start asked for, and bring the window to the front."""
+    window = host.window
     try:
         if request.recording is not None:
-            window, host = windows.free()
             window.say(await host.show_recording(request.recording))
         elif request.source.is_demo:
             program.demo_options = request.demo
-            window = windows.show(await program.fleet.open_demo())
+            host.show(await program.fleet.open_demo())
         elif request.source.name:
             # The user is not at the terminal of this process, so missing credentials are entered in the window.
             target = await resolve_target(
@@ -194,41 +190,36 @@ async def _open_request(request: OpenRequest, program: Program, windows: Windows
                 allows_anonymous=True,
             )
             if target.lacks_login:
-                window, _host = windows.free()
                 window.sign_in(target)
             else:
-                window = windows.show(await program.fleet.open(target))
-        else:
-            window = windows.bring_up()
-            if request.link:
-                window.follow_link(request.link)
+                host.show(await program.fleet.open(target))
+        elif request.link:
+            window.follow_link(request.link)
     except OSError as error:
-        window = windows.bring_up()
         window.say(why_no_demo(error))
     except (ResolveError, RecordingError) as error:
-        window = windows.bring_up()
         window.say(str(error))
     window.bring_up()
 
 
-async def _replay(path: Path, host: WindowHost, window: MainWindow) -> None:
+async def _replay(path: Path, host: WindowHost) -> None:
     """Show the recording on the command line. Raises `CommandError` if it cannot be opened."""
     try:
         sentence = await host.show_recording(path)
     except RecordingError as error:
         raise CommandError(ExitCode.FAILURE, str(error)) from None
     if sentence:
-        window.say(sentence)
+        host.window.say(sentence)
 
 
-async def _open(options: Options, host: WindowHost, window: MainWindow) -> None:
+async def _open(options: Options, host: WindowHost) -> None:
     """Show the cluster on the command line."""
     if options.source.is_demo:
         problem = await host.start_demo()
     else:
         problem = await host.connect(await named_target(options, host.profiles, host.secrets))
     if problem is not None:
-        window.say(problem)
+        host.window.say(problem)
 
 
 async def _in_terminal(options: Options, program: Program, window: MainWindow) -> int:

@@ -1,4 +1,4 @@
-"""Shows the alerts of all clusters: as desktop notifications, with a tray icon, and in a list in each window."""
+"""Shows the alerts of all clusters: as desktop notifications, with a tray icon, and in a list in the window."""
 
 import asyncio
 import sys
@@ -20,7 +20,6 @@ from helios_desktop.qt.alerts.alerting import Alerting, ClusterAlert
 from helios_desktop.qt.alerts.notifications import DesktopNotifications
 from helios_desktop.qt.alerts.tray import Tray
 from helios_desktop.qt.app.program import Program
-from helios_desktop.qt.app.windows import Windows
 from helios_desktop.qt.graphs.definitions import crossed
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.window.main_window import MainWindow
@@ -30,15 +29,15 @@ if TYPE_CHECKING:
 
 
 class Notifications:
-    """Connects alerts to the desktop and to each window that is opened.
+    """Connects alerts to the desktop and to the window.
 
-    Call `begin` after the first window is painted, and `close` before the windows are closed.
+    Call `begin` after the window is painted, and `close` before it is shut down.
     """
 
-    def __init__(self, app: QApplication, program: Program, windows: Windows, settings: LiveSettings) -> None:
+    def __init__(self, app: QApplication, program: Program, window: MainWindow, settings: LiveSettings) -> None:
         self._app = app
-        self._now_ns = program.now_ns
-        self._windows = windows
+        self._window = window
+        self._bell = window.panels.header.bell
         self._settings = settings
         self._tasks = Tasks(_report)
         self._shown_count = 0
@@ -51,11 +50,13 @@ class Notifications:
         )
         self.alerting.changed.connect(self._show_alerts)
         self.notifying.changed.connect(self._show_alerts)
-        self.tray.window_requested.connect(windows.bring_up)
+        self.tray.window_requested.connect(window.bring_up)
         self.tray.cluster_requested.connect(self._show_cluster)
         self.tray.message_clicked.connect(self._go_to)
-        self.tray.quit_requested.connect(windows.quit)
-        windows.joined = self._connect_window
+        self.tray.quit_requested.connect(window.close)
+        self._bell.now_ns = program.now_ns
+        self._bell.seen.connect(lambda: self.alerting.mark_seen(self.alerting.all))
+        self._bell.chosen.connect(self._show_alert)
 
     def begin(self) -> None:
         """Allow notifications, and show the tray icon."""
@@ -83,22 +84,12 @@ class Notifications:
         self.tray.set_wanted(self._settings.now.alerts.tray)
         self._show_alerts()
 
-    def _connect_window(self, window: MainWindow) -> None:
-        bell = window.panels.header.bell
-        bell.now_ns, bell.problem = self._now_ns, self.notifying.problem
-        bell.seen.connect(lambda: self.alerting.mark_seen(self.alerting.all))
-        bell.chosen.connect(window.go_to_alert)
-        bell.chosen.connect(lambda alert: self.alerting.mark_seen((alert,)))
-        window.show_alerts(self.alerting.all)
-
     def _count(self) -> int:
         return sum(alert.is_open for alert in self.alerting.all)
 
     def _show_alerts(self) -> None:
-        alerts = self.alerting.all
-        for window in self._windows.windows:
-            window.panels.header.bell.problem = self.notifying.problem
-            window.show_alerts(alerts)
+        self._bell.problem = self.notifying.problem
+        self._window.show_alerts(self.alerting.all)
         count = self._count()
         if count == self._shown_count:
             return
@@ -112,11 +103,16 @@ class Notifications:
         """Show the alert of a notification that was clicked."""
         alert: ClusterAlert | None = self.notifying.find(key)
         if alert is not None:
-            self._windows.bring_up(alert.opened).go_to_alert(alert)
-            self.alerting.mark_seen((alert,))
+            self._window.bring_up()
+            self._show_alert(alert)
+
+    def _show_alert(self, alert: ClusterAlert) -> None:
+        self._window.go_to_alert(alert)
+        self.alerting.mark_seen((alert,))
 
     def _show_cluster(self, opened: OpenCluster) -> None:
-        self._windows.bring_up(opened).show_cluster(opened)
+        self._window.bring_up()
+        self._window.show_cluster(opened)
 
 
 def _find_service(opened: Callable[[object], None]) -> "NotificationService | None":

@@ -1,4 +1,4 @@
-"""What all windows share: the saved clusters with their secrets, the open clusters, and the way to open recordings."""
+"""What the window works with: the saved clusters with their secrets, the open clusters, and recordings."""
 
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
@@ -42,7 +42,6 @@ class Program:
         self.fleet = Fleet(self._watch, self._serve_demo)
         self.demo_options = demo_options
         self.journals = journals
-        self.scratch = scratch
         self._limits = limits
         self._opener = Opener(scratch)
 

@@ -31,7 +31,7 @@ class LastCluster(Struct, frozen=True, omit_defaults=True):
     """A cluster of the last session.
 
     profile:  how to reach it; if it is saved, only the id is used. None for the demo cluster
-    is_shown: whether a window showed it last
+    is_shown: whether the window showed it last
     """
 
     profile: Profile | None = None
@@ -71,7 +71,7 @@ class Reopening:
     """Restores and saves the session while `run` runs.
 
     waiting: clusters that need the user to sign in, because their secret is not saved or their profile has a mistake
-    shown:   the cluster that a window showed last; set by the windows
+    shown:   the cluster that the window showed last; set by `WindowHost`
     """
 
     def __init__(self, program: Program, file: LastOpenFile) -> None:
@@ -84,7 +84,7 @@ class Reopening:
         self._changed = asyncio.Event()
 
     async def run(self, show_error: Callable[[str], None], *, reopens: bool) -> None:
-        """Restore the last session if `reopens`, and save this one until cancelled. `say` shows an error."""
+        """Restore the last session if `reopens`, and save this one until cancelled."""
         stop = self._program.fleet.listen(self._on_fleet_changed)
         try:
             async with asyncio.TaskGroup() as group:

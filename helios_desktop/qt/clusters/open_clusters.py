@@ -161,7 +161,7 @@ class Clusters:
         self.saved: tuple[Profile, ...] = ()
 
     def offers(self) -> tuple[Action, ...]:
-        """Return the actions for all clusters, and for the cluster of this window."""
+        """Return the actions for all clusters, and for the shown one."""
         return (
             Action(
                 "clusters.all",
@@ -171,14 +171,6 @@ class Clusters:
                 "Ctrl+Shift+A",
                 "Show the state of all open clusters, the worst first",
                 synonyms="overview fleet dashboard",
-            ),
-            Action(
-                "cluster.beside",
-                "Open in a new &window",
-                self.show_beside,
-                MenuSection.CLUSTER,
-                "Ctrl+Shift+N",
-                needs=something_live,
             ),
             Action("cluster.close", "C&lose the cluster", self.close_shown, MenuSection.CLUSTER, needs=something_live),
         )
@@ -210,12 +202,7 @@ class Clusters:
         menu.addActions(more)
         return menu
 
-    def show_beside(self) -> None:
-        """Show this window's cluster in another one, too."""
-        if self._host.shown is not None:
-            self._host.show_in_new_window(self._host.shown)
-
     def close_shown(self) -> None:
-        """Stop watching this window's cluster."""
+        """Stop watching the shown cluster."""
         if self._host.shown is not None:
             self._tasks.start(self._host.close(self._host.shown))

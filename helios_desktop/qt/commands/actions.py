@@ -54,7 +54,7 @@ def a_cluster(situation: ActionContext) -> str:
     if situation.is_replay:
         return "Not available in a replay: it is not connected to a cluster."
     if situation.is_watching:
-        return "Shared view: another window owns the connection to this cluster."
+        return "Shared view: another process owns the connection to this cluster."
     return "No cluster is open."
 
 
@@ -70,7 +70,7 @@ def comparable_data(situation: ActionContext) -> str:
 
 def something_live(situation: ActionContext) -> str:
     """Available if a cluster is live, shown or behind a replay."""
-    return "" if situation.has_live else "No cluster is open in this window."
+    return "" if situation.has_live else "No cluster is open."
 
 
 def a_history(situation: ActionContext) -> str:

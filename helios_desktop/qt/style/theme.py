@@ -309,8 +309,7 @@ def apply_colours(app: QApplication, theme: Theme) -> None:
 def apply_style_sheet(window: QWidget, theme: Theme) -> None:
     """Apply the style sheet to a window and everything in it, once that has been created.
 
-    Custom-painted widgets also need their own `set_theme`. A style sheet for the whole application would be evaluated
-    again for each widget of another window, which takes twice as long as everything else.
+    Custom-painted widgets also need their own `set_theme`.
     """
     colours = {name: colour for name, colour in vars(theme).items() if isinstance(colour, QColor)}
     sheet = style_sheet(theme.name, **colours)

@@ -2,9 +2,9 @@
 
 from collections.abc import Callable, Iterator
 from functools import partial
-from typing import TYPE_CHECKING
 
 from PySide6.QtCore import Qt
+from PySide6.QtWidgets import QWidget
 
 from helios_desktop.qt.commands.actions import (
     Action,
@@ -13,41 +13,41 @@ from helios_desktop.qt.commands.actions import (
     a_demo,
     something_shown,
 )
+from helios_desktop.qt.window.panels import Panels
+from helios_desktop.qt.window.wall import WallDisplay
 
-if TYPE_CHECKING:
-    from helios_desktop.qt.window.main_window import MainWindow
 
-
-def window_actions(window: "MainWindow", quit_program: Callable[[], None]) -> Iterator[Action]:
+def window_actions(
+    window: QWidget, panels: Panels, wall: WallDisplay, *, toggle_pause: Callable[[], None], go_live: Callable[[], None]
+) -> Iterator[Action]:
     """Yield the actions that do not belong to one of the panels."""
-    hold, live, shown = "&Pause", "Go &live", something_shown
-    freeze = "Pause the view. Recording continues."
+    shown = something_shown
     yield Action(
         "view.hold",
-        hold,
-        window.toggle_pause,
+        "&Pause",
+        toggle_pause,
         MenuSection.HOLDING,
         "Space",
-        freeze,
+        "Pause the view. Recording continues.",
         needs=shown,
         title_in=_hold_title,
         synonyms="freeze hold stop",
     )
     yield Action(
         "view.live",
-        live,
-        window.go_live,
+        "Go &live",
+        go_live,
         MenuSection.HOLDING,
         "L",
         needs=shown,
         title_in=_live_title,
         synonyms="resume unfreeze now",
     )
-    side = window.panels.side
+    side = panels.side
     yield Action(
         "verdict.why",
         "&Explain cluster health",
-        partial(_toggle_why, window),
+        partial(_toggle_why, panels),
         MenuSection.DETAILS,
         "W",
         needs=shown,
@@ -66,12 +66,12 @@ def window_actions(window: "MainWindow", quit_program: Callable[[], None]) -> It
     yield Action(
         "quality.show",
         "Data &quality…",
-        window.panels.show_quality,
+        panels.show_quality,
         MenuSection.DETAILS,
         "Ctrl+I",
         synonyms="dropped lost messages gaps clock skew",
     )
-    forwards, back = partial(_jump, window, 1), partial(_jump, window, -1)
+    forwards, back = partial(_jump, panels, 1), partial(_jump, panels, -1)
     words = "election failover leader problem error outage"
     yield Action("events.next", "&Next incident", forwards, MenuSection.EVENTS, "E", needs=shown, synonyms=words)
     yield Action(
@@ -95,37 +95,36 @@ def window_actions(window: "MainWindow", quit_program: Callable[[], None]) -> It
     yield Action(
         "wall.show",
         "&Wall display",
-        window.wall.toggle,
+        wall.toggle,
         MenuSection.WINDOW,
         "Shift+F11",
         "Show the cluster in large type on the whole screen. Escape leaves it.",
         needs=shown,
-        is_on=window.wall.isVisible,
+        is_on=wall.isVisible,
         synonyms="tv kiosk big screen dashboard",
     )
-    yield Action("window.close", "Clos&e this window", partial(_close, window), MenuSection.PROGRAM, "Ctrl+W")
-    yield Action("program.quit", "&Quit", quit_program, MenuSection.PROGRAM, "Ctrl+Q", synonyms="exit")
+    yield Action("program.quit", "&Quit", partial(_close, window), MenuSection.PROGRAM, "Ctrl+Q", synonyms="exit")
 
 
-def _jump(window: "MainWindow", step: int) -> None:
-    window.panels.timeline.jump_to_problem(step)
-    window.panels.timeline.setFocus()  # so that Enter opens the event, and the arrows go on from there
+def _jump(panels: Panels, step: int) -> None:
+    panels.timeline.jump_to_problem(step)
+    panels.timeline.setFocus()  # so that Enter opens the event, and the arrows go on from there
 
 
-def _toggle_why(window: "MainWindow") -> None:
-    side = window.panels.side
+def _toggle_why(panels: Panels) -> None:
+    side = panels.side
     if side.is_open("why"):
         side.close_page()
     else:
-        window.panels.show_why()
+        panels.show_why()
 
 
-def _toggle_full_screen(window: "MainWindow") -> None:
+def _toggle_full_screen(window: QWidget) -> None:
     # Unlike showNormal(), this keeps a maximized window maximized.
     window.setWindowState(window.windowState() ^ Qt.WindowState.WindowFullScreen)
 
 
-def _close(window: "MainWindow") -> None:
+def _close(window: QWidget) -> None:
     window.close()
 
 

@@ -1,4 +1,4 @@
-"""Theme and time format of all windows, as in the settings."""
+"""Theme and time format of the window, as in the settings."""
 
 from functools import partial
 
@@ -14,12 +14,12 @@ from helios_desktop.qt.wording.times import TimeStyle, style_name
 
 
 class Appearance(QObject):
-    """The theme follows the system at first; `fixed` holds until the user chooses. One for all windows."""
+    """The theme follows the system at first; `fixed` holds until the user chooses."""
 
     theme_changed = Signal(object)
-    """Emitted with the `Theme` that all windows must use. It can be the same, if only `choice` changed."""
+    """Emitted with the `Theme` to use. It can be the same, if only `choice` changed."""
     times_changed = Signal(object)
-    """Emitted with the `TimeStyle` that all windows must use."""
+    """Emitted with the `TimeStyle` to use."""
     failed = Signal(str)
     """A change could not be saved, and was not applied; carries a sentence."""
 

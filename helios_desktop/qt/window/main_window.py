@@ -73,8 +73,8 @@ def window_settings() -> QSettings:
 class MainWindow(QMainWindow):
     """A window for one cluster at a time, live or replayed. Create it on the loop of `loop.run`, after `load_fonts`.
 
-    Closing hides it, and lets `wait_closed` return; then call `shut_down`. All windows share one `looks`. Without it,
-    the window has its own: with `theme` (for a screenshot), or else as in the settings.
+    Closing hides it, and lets `wait_closed` return; then call `shut_down`. `theme` overrides the settings until the
+    user chooses one.
     """
 
     def __init__(
@@ -83,7 +83,6 @@ class MainWindow(QMainWindow):
         app: QApplication,
         settings: QSettings,
         theme: Theme | None = None,
-        looks: Appearance | None = None,
     ) -> None:
         super().__init__()
         self._host = host
@@ -95,10 +94,10 @@ class MainWindow(QMainWindow):
         self._closed = asyncio.Event()
         self._tasks = Tasks(self._report)
         self.pacer = Pacer(self, self._can_wait)
-        self._looks = looks or Appearance(app, host.settings, theme)
-        worn = self._looks.theme
+        self.appearance = Appearance(app, host.settings, theme)
+        theme = self.appearance.theme
         self._filters = SavedFilters(host.profiles.path.parent)
-        self.view = ViewContext(worn, self._looks.times)
+        self.view = ViewContext(theme, self.appearance.times)
         self.view.setParent(self)  # so that its connections to functions end with the window
         self._starting = StartPage(
             host, self.view, settings, self._tasks, say=self.say, list_profiles=self._list_profiles
@@ -117,7 +116,7 @@ class MainWindow(QMainWindow):
             host, self._connecting, self._tasks, show=self.show_cluster, show_all=self.show_all_clusters
         )
         self.managing = SettingsController(
-            host, self, self._tasks, worn, self._connecting, self._list_profiles, self.say
+            host, self, self._tasks, theme, self._connecting, self._list_profiles, self.say
         )
         self._reaching = ConnectionActions(self._connecting, self.pacer.refresh)
         self.recorded = HistoryController(
@@ -136,7 +135,7 @@ class MainWindow(QMainWindow):
         self.commanding = CommandController(
             self,
             settings,
-            worn,
+            theme,
             self._all_actions(),
             self._connecting.open_profile,
             self._sources(),
@@ -146,10 +145,10 @@ class MainWindow(QMainWindow):
         self.commands = self.commanding.commands
         self._news = UpdateNotifier(self.pacer)
         self._build()
-        apply_style_sheet(self, worn)
+        apply_style_sheet(self, theme)
         self._connect_signals()
         restore_geometry(settings, self)
-        self._apply_time_style(self._looks.times)
+        self._apply_time_style(self.appearance.times)
         host.settings.expect(("shortcuts",), tuple(action.id for action in self.commands))
         self._follow_settings()
         self.show_monitor(None)
@@ -169,7 +168,7 @@ class MainWindow(QMainWindow):
     def show_monitor(self, monitor: Monitor | None) -> None:
         """Show this live cluster; None shows the start page. A replay is closed.
 
-        A replay stays open if the new monitor only continues with the same journal, for example after another window
+        A replay stays open if the new monitor only continues with the same journal, for example after another process
         that recorded the cluster was closed.
         """
         before, self._live = self._live, monitor
@@ -488,9 +487,9 @@ class MainWindow(QMainWindow):
         self.setMinimumSize(*MINIMUM)
 
     def _connect_signals(self) -> None:
-        self._looks.theme_changed.connect(self._apply_theme)
-        self._looks.times_changed.connect(self._apply_time_style)
-        self._looks.failed.connect(self.say)
+        self.appearance.theme_changed.connect(self._apply_theme)
+        self.appearance.times_changed.connect(self._apply_time_style)
+        self.appearance.failed.connect(self.say)
         self._host.settings.changed.connect(self._follow_settings)
         self.panels.charts.thresholds_chosen.connect(partial(self.managing.put, ("graphs", "thresholds")))
         self.managing.names_for = self._names_for
@@ -544,11 +543,11 @@ class MainWindow(QMainWindow):
             *self.recorded.offers(),
             *self.panels.timeline.offers(),
             *self.panels.graph_actions.offers(),
-            *self._looks.offers(),
+            *self.appearance.offers(),
             *self.managing.offers(),
             *self.clusters.offers(),
             *self.panels.header.bell.offers(),
-            *window_actions(self, self._host.quit),
+            *window_actions(self, self.panels, self.wall, toggle_pause=self.toggle_pause, go_live=self.go_live),
         )
 
     def _sources(self) -> tuple[Source, ...]:
@@ -563,7 +562,7 @@ class MainWindow(QMainWindow):
             ),
             lambda: node_entries(self._shown, self.view.open_node, self.panels.timeline.show_only_node),
             lambda: filter_entries(self._filters, self.panels.timeline.show_only),
-            lambda: note_entries(self.recorded.history.notes, self.recorded.go_to_note, self._looks.times),
+            lambda: note_entries(self.recorded.history.notes, self.recorded.go_to_note, self.appearance.times),
         )
 
     def bring_up(self) -> None:

@@ -17,7 +17,7 @@ from helios_desktop.qt.app.desktop import _open_request
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.session_restore import LastOpenFile, Reopening
 from helios_desktop.qt.app.single_instance import OpenRequest
-from helios_desktop.qt.app.windows import Windows
+from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK
@@ -40,49 +40,51 @@ async def program(tmp_path: Path) -> AsyncIterator[Program]:
 
 
 @pytest.fixture
-async def windows(qapp: QApplication, program: Program, settings: QSettings, tmp_path: Path) -> AsyncIterator[Windows]:
-    """Give its windows; one is open, and empty."""
+async def host(qapp: QApplication, program: Program, settings: QSettings, tmp_path: Path) -> AsyncIterator[WindowHost]:
+    """Give the host of its window, which is open and empty."""
     reopening = Reopening(program, LastOpenFile(tmp_path / "last_open.json"))
-    made = Windows(qapp, program, reopening, settings, LiveSettings(SettingsFile(tmp_path)), DARK)
-    made.open()
+    made = WindowHost(qapp, program, reopening, settings, LiveSettings(SettingsFile(tmp_path)), DARK)
+    made.window.show()
     yield made
-    await made.close()
+    await made.shut_down()
 
 
 def request_for(name: str) -> OpenRequest:
     return OpenRequest(SourceOptions(name=name))
 
 
-async def test_a_requested_cluster_is_shown_once(windows: Windows, program: Program) -> None:
+async def test_a_requested_cluster_is_shown_once(host: WindowHost, program: Program) -> None:
     for _start in range(2):
-        await _open_request(request_for("a"), program, windows)
-        assert [window.windowTitle() for window in windows.windows] == ["a · Helios"]
+        await _open_request(request_for("a"), program, host)
+        assert host.window.windowTitle() == "a · Helios"
+        assert len(program.fleet.opened) == 1
 
 
-async def test_a_requested_cluster_does_not_replace_another_one(windows: Windows, program: Program) -> None:
-    await _open_request(request_for("a"), program, windows)
+async def test_a_requested_cluster_is_shown_and_the_other_stays_open(host: WindowHost, program: Program) -> None:
+    await _open_request(request_for("a"), program, host)
     await program.secrets.set("b", "password", "pw")
-    await _open_request(request_for("b"), program, windows)
-    assert [window.windowTitle() for window in windows.windows] == ["a · Helios", "b · Helios"]
+    await _open_request(request_for("b"), program, host)
+    assert host.window.windowTitle() == "b · Helios"
+    assert [opened.target.name for opened in program.fleet.opened] == ["a", "b"]
 
 
-async def test_missing_credentials_are_entered_in_the_window(windows: Windows, program: Program, until: Until) -> None:
-    await _open_request(request_for("b"), program, windows)
-    (window,) = windows.windows
+async def test_missing_credentials_are_entered_in_the_window(host: WindowHost, program: Program, until: Until) -> None:
+    await _open_request(request_for("b"), program, host)
+    window = host.window
     await until(lambda: any(dialog.isVisible() for dialog in window.findChildren(ConnectDialog)))
     (dialog,) = window.findChildren(ConnectDialog)
     dialog.reject()
     assert not program.fleet.opened
 
 
-async def test_an_unknown_name_is_reported_in_the_window(windows: Windows, program: Program) -> None:
-    await _open_request(request_for("nonsense"), program, windows)
-    assert "“nonsense”" in windows.windows[0].panels.banner.text
+async def test_an_unknown_name_is_reported_in_the_window(host: WindowHost, program: Program) -> None:
+    await _open_request(request_for("nonsense"), program, host)
+    assert "“nonsense”" in host.window.panels.banner.text
 
 
-async def test_a_missing_recording_is_reported_in_the_window(windows: Windows, program: Program) -> None:
-    await _open_request(OpenRequest(recording=Path("/nowhere/a.helios")), program, windows)
-    assert "/nowhere/a.helios" in windows.windows[0].panels.banner.text
+async def test_a_missing_recording_is_reported_in_the_window(host: WindowHost, program: Program) -> None:
+    await _open_request(OpenRequest(recording=Path("/nowhere/a.helios")), program, host)
+    assert "/nowhere/a.helios" in host.window.panels.banner.text
 
 
 def test_a_request_has_no_secrets_and_absolute_paths(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:

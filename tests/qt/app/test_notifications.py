@@ -1,4 +1,4 @@
-"""Alerts in the real windows: the count in the title, the way to the event, and none in a replay."""
+"""Alerts in the real window: the count in the title, the way to the event, and none in a replay."""
 
 import asyncio
 import json
@@ -20,7 +20,7 @@ from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.app.notifications import Notifications
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.session_restore import LastOpenFile, Reopening
-from helios_desktop.qt.app.windows import Windows
+from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK
 from helios_gateway.demo_cluster import DemoOptions
@@ -32,10 +32,10 @@ pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
 
 class Desk(NamedTuple):
-    """A program, its windows, and its alerts."""
+    """A program, its window, and its alerts."""
 
     program: Program
-    windows: Windows
+    host: WindowHost
     telling: Notifications
 
     def open(self, story: Story) -> OpenCluster:
@@ -50,45 +50,46 @@ class Desk(NamedTuple):
 async def desk(
     qapp: QApplication, settings: QSettings, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> AsyncIterator[Desk]:
-    """Return the alerts of a program without windows yet, on a desktop without notifications."""
+    """Return the alerts of a program, on a desktop without notifications."""
     monkeypatch.setenv("DBUS_SESSION_BUS_ADDRESS", "unix:path=/nowhere")
     profiles, secrets, live = Profiles(tmp_path), Secrets(lambda: None), LiveSettings(SettingsFile(tmp_path))
     program = Program(DemoOptions(), lambda: 0, profiles, secrets, journals=tmp_path / "journals", scratch=tmp_path)
     reopening = Reopening(program, LastOpenFile(tmp_path / "last_open.json"))
-    windows = Windows(qapp, program, reopening, settings, live, DARK)
-    made = Desk(program, windows, Notifications(qapp, program, windows, live))
+    host = WindowHost(qapp, program, reopening, settings, live, DARK)
+    made = Desk(program, host, Notifications(qapp, program, host.window, live))
+    host.window.show()
     made.telling.begin()
     # Between a fixture and its test, Qt runs tasks without asyncio knowing the loop, so they must be waiting by then.
     for _step in range(5):
         await asyncio.sleep(0)
     yield made
     await made.telling.close()
-    await windows.close()
+    await host.shut_down()
     await program.fleet.end()
 
 
 async def test_a_click_on_a_notification_brings_a_window_to_the_event(desk: Desk, live: Story, until: Until) -> None:
-    first, host = desk.windows.open()
+    window, host = desk.host.window, desk.host
     opened = desk.open(live)
     other = desk.open(Story(name="Staging"))
     host.show(other)
     lose_leader(live)
     wait(5, live)
-    assert first.windowTitle() == "(1) Staging [DEMO] · Helios"
-    assert first.panels.header.bell.accessibleName() == "1 open alert"
+    assert window.windowTitle() == "(1) Staging [DEMO] · Helios"
+    assert window.panels.header.bell.accessibleName() == "1 open alert"
     desk.telling.tray.message_clicked.emit((opened, "incident", "node1"))
-    assert first.live is live.monitor
-    assert first.panels.inspector.shown is not None
-    assert first.panels.inspector.shown.type == "incident"
+    assert window.live is live.monitor
+    assert window.panels.inspector.shown is not None
+    assert window.panels.inspector.shown.type == "incident"
     recover(live)
     wait(5, live)
-    assert first.windowTitle() == "Demo [DEMO] · Helios"
+    assert window.windowTitle() == "Demo [DEMO] · Helios"
 
 
 async def test_a_replay_has_no_alerts(desk: Desk, tmp_path: Path, until: Until) -> None:
     story = await journal(tmp_path / "demo.journal")
     path = await written(story, until)
-    window, host = desk.windows.open()
+    window, host = desk.host.window, desk.host
     host.show(desk.open(story))
     replay = await open_replay(path, story.monitor.target, story.now_ns - 25 * NS)
     window.show_replay(replay)

@@ -36,7 +36,7 @@ class Home:
 
     @asynccontextmanager
     async def run(self, *, reopens: bool = True) -> AsyncIterator[tuple[Program, Reopening]]:
-        """Start the program without windows, and stop it as closing the last window does."""
+        """Start the program without a window, and stop it as closing the window does."""
         program = Program(
             DemoOptions(is_calm=True),
             make_clock(),

@@ -129,12 +129,11 @@ async def test_menu_lists_open_clusters_with_their_state_and_then_saved_ones(
     assert host.asked == [("show", host.opened[1])]
 
 
-async def test_cluster_of_the_window_opens_beside_and_closes(window: MainWindow, host: FakeHost, until: Until) -> None:
+async def test_cluster_of_the_window_closes(window: MainWindow, host: FakeHost, until: Until) -> None:
     first = host.opened[0]
-    window.commands["cluster.beside"].trigger()
     window.commands["cluster.close"].trigger()
-    await until(lambda: len(host.asked) == 2)
-    assert host.asked == [("new window", first), ("close", first)]
+    await until(lambda: bool(host.asked))
+    assert host.asked == [("close", first)]
 
 
 # The rail

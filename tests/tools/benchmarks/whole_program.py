@@ -15,7 +15,7 @@ from helios_desktop.core.system.process import tune
 from helios_desktop.qt import loop
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.session_restore import LastOpenFile, Reopening
-from helios_desktop.qt.app.windows import WindowHost, Windows
+from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK, load_fonts
 from helios_desktop.qt.window.main_window import MainWindow
@@ -36,11 +36,12 @@ def measure_program(folder: Path, options: DemoOptions, measure: Measure) -> int
         )
         reopening = Reopening(program, LastOpenFile(folder / "last_open.json"))
         layout = QSettings(f"{folder}/window.ini", QSettings.Format.IniFormat)
-        windows = Windows(app, program, reopening, layout, LiveSettings(SettingsFile(folder)), DARK)
-        window, host = windows.open()
+        host = WindowHost(app, program, reopening, layout, LiveSettings(SettingsFile(folder)), DARK)
+        window = host.window
         window.resize(1280, 800)
+        window.show()
         found = await measure(window, host)
-        await windows.close()
+        await host.shut_down()
         await program.fleet.end()
         print(json.dumps(found), flush=True)
         return 0

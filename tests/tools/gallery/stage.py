@@ -129,11 +129,10 @@ async def staged(
             opened = host.open(cluster.story)
             if opened.target.environment == "DEMO":
                 opened.demo = host.demo = FakeDemo()
-        looks = Appearance(app, host.settings, theme)
         settings = QSettings(str(folder / "window.ini"), QSettings.Format.IniFormat)
-        window = MainWindow(host, app, settings, looks=looks)
+        window = MainWindow(host, app, settings, theme)
         window.resize(*size_px)
-        stage = Stage(window, looks, host, cluster)
+        stage = Stage(window, window.appearance, host, cluster)
         try:
             if cluster is not None:
                 await _enter(stage, cluster, state)

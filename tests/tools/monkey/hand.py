@@ -1,7 +1,7 @@
-"""A hand that does anything to the windows: clicks, keys, the wheel, sizes, actions. By a seed."""
+"""A hand that does anything to the window: clicks, keys, the wheel, sizes, actions. By a seed."""
 
 import random
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from typing import Final
 
 from PySide6.QtCore import QPoint, QPointF, Qt
@@ -12,8 +12,6 @@ from shiboken6 import isValid
 
 from helios_desktop.qt.window.main_window import MainWindow
 
-ENDING: Final = frozenset({"program.quit", "window.close"})
-"""Actions that would end what is tried. Windows are closed by the runner, which opens others."""
 _KEYS: Final = (
     *(Qt.Key.Key_Tab, Qt.Key.Key_Backtab, Qt.Key.Key_Return, Qt.Key.Key_Escape, Qt.Key.Key_Space, Qt.Key.Key_Delete),
     *(Qt.Key.Key_Up, Qt.Key.Key_Down, Qt.Key.Key_Left, Qt.Key.Key_Right, Qt.Key.Key_Home, Qt.Key.Key_End),
@@ -38,21 +36,16 @@ _CHOICES: Final = (
 
 
 class Hand:
-    """`step` does one thing, and first says which. By the same `rng`, the same windows get the same steps."""
+    """`step` does one thing, and first says which. By the same `rng`, the same window gets the same steps."""
 
-    def __init__(
-        self, windows: Callable[[], Sequence[MainWindow]], rng: random.Random, say: Callable[[str], None]
-    ) -> None:
-        self._windows = windows
+    def __init__(self, window: MainWindow, rng: random.Random, say: Callable[[str], None]) -> None:
+        self._window = window
         self._rng = rng
         self._say = say
 
     def step(self) -> None:
         """Do something. What it does may run a menu's own loop: call it from a timer, never in a coroutine."""
-        windows = [window for window in self._windows() if window.isVisible()]
-        if not windows:
-            return
-        window, on_top = self._rng.choice(windows), QApplication.activeModalWidget()
+        window, on_top = self._window, QApplication.activeModalWidget()
         if isinstance(on_top, QFileDialog):
             self._answer(on_top)
             return
@@ -134,7 +127,7 @@ class Hand:
         offered = [
             action.id
             for action in window.commands
-            if action.id not in ENDING and window.commands[action.id].isEnabled()
+            if action.id != "program.quit" and window.commands[action.id].isEnabled()
         ]
         name = self._rng.choice(offered)
         self._say(f"action {name}")
@@ -152,7 +145,7 @@ class Hand:
             chooser.reject()
 
     def _close(self) -> None:
-        """Close something that is open above the windows, if anything is."""
+        """Close something that is open above the window, if anything is."""
         popup = QApplication.activePopupWidget()
         tops = (top for top in QApplication.topLevelWidgets() if isValid(top) and top.isVisible())
         above = sorted((top for top in tops if not isinstance(top, MainWindow)), key=_name)

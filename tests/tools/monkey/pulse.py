@@ -20,7 +20,7 @@ LONGEST_MS: Final = 250.0
 ONCE_MS: Final = 1_000.0
 ONCE: Final = (f"in {MainWindow._apply_theme.__name__}", f"in {apply_colours.__name__}", "importlib._bootstrap")
 """Where it may block for `ONCE_MS`, as the user asks for it and sees why: another theme, for which Qt dresses
-every widget of all windows again; and what is loaded when it is used first."""
+every widget of the window again; and what is loaded when it is used first."""
 _SHOWN: Final = 8
 
 

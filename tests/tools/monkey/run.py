@@ -1,4 +1,4 @@
-"""The real program with all its windows, on a demo and on a cluster whose gateway fails, in a monkey's hands."""
+"""The real program with its window, on a demo and on a cluster whose gateway fails, in a monkey's hands."""
 
 import asyncio
 import gc
@@ -27,9 +27,10 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.session_restore import LastOpenFile, Reopening
-from helios_desktop.qt.app.windows import Windows
+from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK
+from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.demo_cluster import DemoOptions
 from helios_gateway.gateway import embedded_gateway
 from tests.tools.monkey.hand import Hand
@@ -66,9 +67,9 @@ async def play(
         before = _alive()
         pulse = Pulse(lambda hang: findings.add(_words(hang)))
         beating = asyncio.create_task(pulse.run(), name="pulse")
-        async with _program(app, home, random.Random(f"{seed} faults")) as (windows, wire):
+        async with _program(app, home, random.Random(f"{seed} faults")) as (window, wire):
             troubles = asyncio.create_task(_trouble(wire, random.Random(f"{seed} wire"), findings), name="troubles")
-            await _steps(windows, random.Random(seed), lasts_s, findings, say)
+            await _steps(window, random.Random(seed), lasts_s, findings, say)
             troubles.cancel()
             await asyncio.gather(troubles, return_exceptions=True)
         beating.cancel()
@@ -84,20 +85,16 @@ def _words(hang: Hang) -> str:
 
 
 async def _steps(
-    windows: Windows, rng: random.Random, lasts_s: float, findings: Findings, say: Callable[[str], None]
+    window: MainWindow, rng: random.Random, lasts_s: float, findings: Findings, say: Callable[[str], None]
 ) -> None:
     def log_step(step: str) -> None:
         findings.steps.append(step)
         say(step)
 
-    hand = Hand(lambda: windows.windows, rng, log_step)
+    hand = Hand(window, rng, log_step)
     loop = asyncio.get_running_loop()
     until_s = loop.time() + lasts_s
     while loop.time() < until_s:
-        if not windows.windows:
-            windows.open()
-        elif len(windows.windows) > 3:
-            windows.windows[-1].close()
         # A menu runs a loop of its own, in which no task may be that waits for it.
         QTimer.singleShot(0, hand.step)
         await asyncio.sleep(rng.uniform(*_STEP_S))
@@ -112,7 +109,7 @@ async def _trouble(wire: Wire, rng: random.Random, findings: Findings) -> None:
 
 
 @asynccontextmanager
-async def _program(app: QApplication, home: Path, rng: random.Random) -> AsyncIterator[tuple[Windows, Wire]]:
+async def _program(app: QApplication, home: Path, rng: random.Random) -> AsyncIterator[tuple[MainWindow, Wire]]:
     """Open what `app.desktop` opens, with files of its own; two clusters are live."""
     profiles = Profiles(home / "config")
     settings = LiveSettings(SettingsFile(home / "config"))
@@ -125,10 +122,11 @@ async def _program(app: QApplication, home: Path, rng: random.Random) -> AsyncIt
         scratch=home,
     )
     layout = QSettings(str(home / "window.ini"), QSettings.Format.IniFormat)
-    windows = Windows(app, program, Reopening(program, LastOpenFile(home / "last_open.json")), layout, settings, DARK)
+    host = WindowHost(app, program, Reopening(program, LastOpenFile(home / "last_open.json")), layout, settings, DARK)
     async with embedded_gateway(seed=rng.randrange(1000), speed=4) as gateway, wire_to(gateway.url, rng) as wire:
-        window, host = windows.open()
+        window = host.window
         window.resize(1280, 800)
+        window.show()
         address = parse_address(f"http://127.0.0.1:{wire.port}")
         target = ClusterConfig(
             "prod-eu", (address,), Credentials(gateway.username, gateway.password), environment="PROD"
@@ -136,12 +134,12 @@ async def _program(app: QApplication, home: Path, rng: random.Random) -> AsyncIt
         await host.start_demo()
         await host.connect(target)
         try:
-            yield windows, wire
+            yield window, wire
         finally:
             while (top := QApplication.activePopupWidget() or QApplication.activeModalWidget()) is not None:
                 top.close()
                 await asyncio.sleep(0.01)
-            await windows.close()
+            await host.shut_down()
             await program.fleet.end()
 
 

@@ -1,0 +1,168 @@
+"""Connects the window to the program: opens clusters and recordings, and decides which one is shown."""
+
+from pathlib import Path
+
+from PySide6.QtCore import QSettings
+from PySide6.QtWidgets import QApplication
+
+from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
+from helios_desktop.core.config.saved_clusters import Profile, Profiles
+from helios_desktop.core.config.secrets import Secrets
+from helios_desktop.core.journal.recording import RecordingError
+from helios_desktop.core.monitor.fleet import OpenCluster
+from helios_desktop.core.monitor.recorded import saved_journal
+from helios_desktop.qt.app.program import Program
+from helios_desktop.qt.app.session_restore import Reopening
+from helios_desktop.qt.live_settings import LiveSettings
+from helios_desktop.qt.style.theme import Theme
+from helios_desktop.qt.window.main_window import MainWindow
+from helios_gateway.demo_cluster import why_no_demo
+
+
+class WindowHost:
+    """Creates `window`, and implements `AppInterface` for it. Call `shut_down` at the end.
+
+    If the cluster in the window is closed, the next one in the list takes its place. An empty window shows the first
+    cluster that is opened.
+    """
+
+    def __init__(
+        self,
+        app: QApplication,
+        program: Program,
+        reopening: Reopening,
+        layout: QSettings,
+        settings: LiveSettings,
+        theme: Theme | None,
+    ) -> None:
+        self._program = program
+        self._reopening = reopening
+        self.settings = settings
+        self._shown: OpenCluster | None = None
+        self._last_sentence = ""
+        self._opened = self.opened
+        self.window = MainWindow(self, app, layout, theme)
+        self._stop_listening = program.fleet.listen(self._on_fleet_changed)
+
+    async def shut_down(self) -> None:
+        """Close the window, and wait until it has stopped its tasks and closed its files."""
+        self._stop_listening()
+        self.window.close()
+        await self.window.shut_down()
+        self.window.deleteLater()
+
+    @property
+    def profiles(self) -> Profiles:
+        """The saved clusters."""
+        return self._program.profiles
+
+    @property
+    def secrets(self) -> Secrets:
+        """The saved passwords and tokens."""
+        return self._program.secrets
+
+    def journal_of(self, profile: Profile) -> Path:
+        """Return where a saved cluster is recorded."""
+        return saved_journal(profile.id, self._program.journals)
+
+    @property
+    def opened(self) -> tuple[OpenCluster, ...]:
+        """All open clusters."""
+        return self._program.fleet.opened
+
+    @property
+    def shown(self) -> OpenCluster | None:
+        """The cluster in the window."""
+        return self._shown
+
+    @property
+    def waiting(self) -> tuple[Profile, ...]:
+        """The clusters of the last session that need the user to sign in."""
+        return self._reopening.waiting
+
+    @property
+    def demo(self) -> DemoAccess | None:
+        """The gateway of the demo, if the window shows the demo cluster."""
+        return None if self._shown is None else self._shown.demo
+
+    async def start_demo(self) -> str | None:
+        """Open the demo cluster and show it. Return an error message, or None."""
+        try:
+            self.show(await self._program.fleet.open_demo())
+        except OSError as error:
+            return why_no_demo(error)
+        return None
+
+    async def connect(self, target: ClusterConfig) -> str | None:
+        """Open a cluster and show it. The window shows whether it can be reached."""
+        self.show(await self._program.fleet.open(target))
+        return None
+
+    async def open_recording(self, path: Path) -> str | None:
+        """Show a recording. Return a message if it cannot be opened or is incomplete."""
+        try:
+            return await self.show_recording(path) or None
+        except RecordingError as error:
+            return str(error)
+
+    async def show_recording(self, path: Path) -> str:
+        """Show a recording. Return a message about missing parts, "" if it is complete. Raises `RecordingError`."""
+        replay, sentence = await self._program.open_recording(path)
+        if self.window.is_closed:
+            await replay.close()
+        else:
+            self.window.show_replay(replay, path)
+        return sentence
+
+    def show(self, opened: OpenCluster) -> None:
+        """Show this cluster in the window. If it is shown already, the window stays paused; a replay is closed."""
+        is_shown = self.window.shown is not None and self.window.shown is opened.monitor
+        if opened is not self._shown or not is_shown:
+            self._select(opened)
+        else:
+            self.window.show_page()
+
+    async def reconnect(self, opened: OpenCluster) -> str | None:
+        """Connect again immediately. Return an error message, or None."""
+        try:
+            await self._program.fleet.reconnect(opened)
+        except OSError as error:
+            return why_no_demo(error)
+        return None
+
+    async def close(self, opened: OpenCluster) -> None:
+        """Stop watching a cluster."""
+        await self._program.fleet.close(opened)
+
+    def discard(self, profile: Profile) -> None:
+        """Remove a cluster from `waiting`."""
+        self._reopening.discard(profile)
+
+    def _select(self, opened: OpenCluster | None) -> None:
+        self._shown = self._reopening.shown = opened
+        self._last_sentence = ""
+        self.window.show_monitor(None if opened is None else opened.monitor)
+        self._show_message()
+
+    def _show_message(self) -> None:
+        """Show a new message of the cluster once, so that the user can dismiss it."""
+        sentence = "" if self._shown is None else self._shown.message
+        if sentence and sentence != self._last_sentence:
+            self.window.say(sentence)
+        self._last_sentence = sentence
+
+    def _on_fleet_changed(self) -> None:
+        """Update the window after a cluster was opened or closed, or has a new monitor or message."""
+        before, self._opened = self._opened, self.opened
+        window, shown = self.window, self._shown
+        if shown is None:
+            first = next((opened for opened in self._opened if opened.monitor), None)
+            if window.shown is None and first is not None:
+                self._select(first)
+        elif shown not in self._opened:
+            position = min(before.index(shown), len(self._opened) - 1)
+            self._select(self._opened[position] if self._opened else None)
+        elif shown.monitor is not window.live:
+            self._select(shown)
+        self._show_message()
+        window.pacer.note()

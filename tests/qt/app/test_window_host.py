@@ -1,0 +1,103 @@
+"""The window of the real program: which cluster it shows, its theme, and how it ends."""
+
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+import pytest
+from PySide6.QtCore import QSettings
+from PySide6.QtWidgets import QApplication
+
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.config.saved_clusters import Profiles
+from helios_desktop.core.config.secrets import Secrets
+from helios_desktop.core.config.settings_file import SettingsFile
+from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.core.recordings.replay import Replay
+from helios_desktop.core.sources.address import parse_address
+from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.qt.app.program import Program
+from helios_desktop.qt.app.session_restore import LastOpenFile, Reopening
+from helios_desktop.qt.app.window_host import WindowHost
+from helios_desktop.qt.clusters.saved_clusters import recent_recordings
+from helios_desktop.qt.live_settings import LiveSettings
+from helios_desktop.qt.style.theme import DARK, LIGHT
+from helios_gateway.demo_cluster import DemoOptions
+from tests.qt.recordings import Until
+
+pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
+
+
+def cluster(name: str, port: int) -> ClusterConfig:
+    """A cluster without a gateway. It is monitored and recorded anyway."""
+    return ClusterConfig(name, (parse_address(f"http://127.0.0.1:{port}"),), Credentials("ops", "pw"))
+
+
+@pytest.fixture
+async def program(tmp_path: Path) -> AsyncIterator[Program]:
+    """Give a program on folders of its own, without a keyring."""
+    profiles, secrets = Profiles(tmp_path), Secrets(lambda: None)
+    made = Program(DemoOptions(), make_clock(), profiles, secrets, journals=tmp_path / "journals", scratch=tmp_path)
+    yield made
+    await made.fleet.end()
+
+
+@pytest.fixture
+async def host(qapp: QApplication, program: Program, settings: QSettings, tmp_path: Path) -> AsyncIterator[WindowHost]:
+    """Give the host of its window, which is open and empty."""
+    reopening = Reopening(program, LastOpenFile(tmp_path / "last_open.json"))
+    made = WindowHost(qapp, program, reopening, settings, LiveSettings(SettingsFile(tmp_path)), DARK)
+    made.window.show()
+    yield made
+    await made.shut_down()
+
+
+async def test_cluster_that_is_open_is_shown_instead_of_the_page_of_all_clusters(host: WindowHost) -> None:
+    window = host.window
+    await host.connect(cluster("a", 9))
+    window.show_all_clusters()
+    await host.connect(cluster("a", 9))
+    assert window.pages.currentWidget() is window.panels
+
+
+async def test_closing_a_cluster_leads_to_the_next_one_and_the_last_to_the_first_page(
+    host: WindowHost, program: Program
+) -> None:
+    window = host.window
+    for name, port in (("a", 9), ("b", 10), ("c", 11)):
+        await host.connect(cluster(name, port))
+    a, b, c = program.fleet.opened
+    host.show(b)
+    await host.close(b)
+    assert host.shown is c
+    assert window.live is c.monitor
+    await host.close(c)
+    await host.close(a)
+    assert program.fleet.opened == ()
+    assert window.pages.currentWidget() is window.welcome
+
+
+async def test_chosen_theme_and_times_are_applied_and_saved(host: WindowHost) -> None:
+    window = host.window
+    window.commands["theme.light"].trigger()
+    window.commands["times.local"].trigger()
+    assert window.commands["theme.light"].isChecked()
+    assert window.commands["times.local"].isChecked()
+    assert window.panels.grab().toImage().pixelColor(0, 0) == LIGHT.background
+    assert (host.settings.now.window.theme, host.settings.now.window.times) == ("light", "local")
+
+
+async def test_quit_closes_the_window_and_saves_its_layout(host: WindowHost, settings: QSettings) -> None:
+    host.window.commands["program.quit"].trigger()
+    assert host.window.is_closed
+    assert settings.value("geometry") is not None
+
+
+async def test_example_of_the_start_page_plays_and_is_no_recent_recording(
+    host: WindowHost, settings: QSettings, until: Until
+) -> None:
+    window = host.window
+    window.welcome.example.replay.click()
+    await until(lambda: isinstance(window.shown, Replay))
+    assert isinstance(window.shown, Replay)
+    assert window.shown.is_playing
+    assert recent_recordings(settings) == ()
