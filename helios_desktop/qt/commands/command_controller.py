@@ -60,7 +60,7 @@ class CommandController:
 
     def _all_actions(self) -> tuple[Action, ...]:
         find, keys = "Find &anything…", "&Keyboard shortcuts"
-        tip = "Search all actions, nodes, saved clusters, filters and bookmarks"
+        tip = "Search all actions, nodes, saved clusters and bookmarks"
         return (
             Action(PALETTE, find, self.palette.open, MenuSection.SEARCH, "Ctrl+K", tip=tip),
             Action(

@@ -7,10 +7,8 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Final, NamedTuple
 
-from helios_desktop.core.config.filters import FiltersError, SavedFilters
 from helios_desktop.core.config.saved_clusters import Profile
 from helios_desktop.core.journal.notes import Note
-from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.qt.commands.commands import Commands, group_names, menu_names
@@ -191,16 +189,6 @@ def cluster_entries(
                 symbol="dot_outline",
                 label=profile.environment,
             )
-
-
-def filter_entries(saved: SavedFilters, choose: Callable[[EventFilter], None]) -> Iterator[PaletteEntry]:
-    """Each filter that has a name. A file that cannot be read offers none: its menu says why."""
-    try:
-        filters = saved.list()
-    except FiltersError:
-        return
-    for name, chosen in filters.items():
-        yield PaletteEntry(f"filter.{name}", name, "Filters", partial(choose, chosen), symbol="search")
 
 
 def note_entries(notes: Iterable[Note], go_to: Callable[[Note], None], style: TimeStyle) -> Iterator[PaletteEntry]:

@@ -1,16 +1,14 @@
 """The header of the timeline: its views, and the filter as text, which menus and buttons change as well."""
 
-from collections.abc import Callable, Iterable, Mapping
 from enum import StrEnum
 from functools import partial
 from typing import Final
 
 from msgspec.structs import replace
-from PySide6.QtCore import QObject, QPoint, QStringListModel, Qt, QTimer, Signal
+from PySide6.QtCore import QPoint, QStringListModel, Qt, QTimer, Signal
 from PySide6.QtGui import QFocusEvent, QFont, QResizeEvent
-from PySide6.QtWidgets import QButtonGroup, QCompleter, QHBoxLayout, QLineEdit, QMenu, QWidget, QWidgetAction
+from PySide6.QtWidgets import QButtonGroup, QCompleter, QHBoxLayout, QMenu, QWidget
 
-from helios_desktop.core.config.filters import FiltersError, SavedFilters
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
 from helios_desktop.core.model.incident_list import INCIDENT_TYPES
 from helios_desktop.qt.style.measures import MARGIN, measures_for
@@ -27,56 +25,6 @@ _TYPING_MS: Final = 120
 _FIELD_PX: Final = 300
 _LEAST_FIELD_PX: Final = 120
 _SWITCHES_FROM_PX: Final = 1_920
-
-
-class NamedEntries(QObject):
-    """Asks `names` whenever the menu opens, since others may have changed them; what the menu has already stays above.
-
-    `question` stands in the field that takes a new name, `label` names that field.
-    """
-
-    chosen = Signal(str)
-    kept = Signal(str)
-    removed = Signal(str)
-
-    def __init__(self, menu: QMenu, names: Callable[[], Iterable[str]], *, question: str, label: str) -> None:
-        super().__init__(menu)
-        self.name = QLineEdit()
-        self._menu = menu
-        self._names = names
-        self._fixed = len(menu.actions())
-        self._removing = QMenu("Remove", menu)
-        self.name.setPlaceholderText(question)
-        self.name.setAccessibleName(label)
-        self.name.returnPressed.connect(self._keep)
-        self._field = QWidgetAction(self)  # the menu would delete its own when it is emptied
-        self._field.setDefaultWidget(self.name)
-        menu.aboutToShow.connect(self._fill)
-
-    def _fill(self) -> None:
-        menu = self._menu
-        self.name.clear()
-        self._removing.clear()
-        for action in menu.actions()[self._fixed :]:
-            menu.removeAction(action)
-        names = tuple(self._names())
-        if self._fixed:
-            menu.addSeparator()
-        for name in names:
-            text = name.replace("&", "&&")  # an ampersand would mark a letter
-            menu.addAction(text, partial(self.chosen.emit, name))
-            self._removing.addAction(text, partial(self.removed.emit, name))
-        if names:
-            menu.addSeparator()
-        menu.addAction(self._field)
-        if names:
-            menu.addMenu(self._removing)
-
-    def _keep(self) -> None:
-        name = self.name.text().strip()
-        if name:
-            self.kept.emit(name)
-            self._menu.close()
 
 
 class Tab(StrEnum):
@@ -109,11 +57,9 @@ class TimelineHeader(QWidget):
     left = Signal()
     """The user pressed a key that leads to the list."""
 
-    def __init__(self, view: ViewContext, saved: SavedFilters) -> None:
+    def __init__(self, view: ViewContext) -> None:
         super().__init__()
         self._view = view
-        self._saved = saved
-        self._filters: Mapping[str, EventFilter] = {}
         self._tab = Tab.INCIDENTS
         self._has_error = False
         self._is_typing = False
@@ -128,14 +74,12 @@ class TimelineHeader(QWidget):
         self.stop = FlatButton("Cancel")
         self.search_button = FlatButton("Search", "search")
         self.search = _FilterField()
-        self.saved = FlatButton(opens=True)
         self.nodes = FlatButton("All nodes", opens=True)
         self.topics_button = FlatButton("Topics", opens=True)
         self.export = FlatButton("Export…")
         self._words = QStringListModel(self)
         self._completer = QCompleter(self._words, self)
         self._typing = QTimer(self)
-        self._names: NamedEntries
         self._build()
         self._connect()
         self._dress()
@@ -247,7 +191,6 @@ class TimelineHeader(QWidget):
         has_more = replace(self.filter, nodes=None) != EventFilter() or len(nodes) > 1
         is_open = has_more or self._is_typing
         self.search.setVisible(is_open)
-        self.saved.setVisible(is_open)
         self.search_button.setVisible(not is_open)
         text = f"{len(nodes)} nodes" if len(nodes) > 1 else next(iter(nodes), "All nodes")
         self.nodes.show_parts(text, "")
@@ -265,34 +208,13 @@ class TimelineHeader(QWidget):
             menu.addAction(node.replace("&", "&&"), partial(self.choose_node, node))
         _open_below(self.nodes, menu)
 
-    def _list_saved(self) -> Iterable[str]:
-        try:
-            self._filters = self._saved.list()
-        except FiltersError as error:
-            self._filters = {}
-            self.show_message(str(error), is_error=True)
-        return self._filters
-
-    def _change_saved(self, change: Callable[[], None]) -> None:
-        try:
-            change()
-        except FiltersError as error:
-            self.show_message(str(error), is_error=True)
-
     def _dress(self) -> None:
         theme, px = self._view.theme, measures_for(self.window().width()).body
         for tab, button in self.tabs.items():
             is_shown = tab is self._tab
             button.set_type(px, QFont.Weight.DemiBold if is_shown else QFont.Weight.Normal)
             button.set_colours(theme.text if is_shown else theme.text_secondary, theme.text_tertiary, theme.accent)
-        for button in (
-            self.stop,
-            self.search_button,
-            self.saved,
-            self.nodes,
-            self.topics_button,
-            self.export,
-        ):
+        for button in (self.stop, self.search_button, self.nodes, self.topics_button, self.export):
             button.set_type(px)
             button.set_colours(theme.text_secondary, theme.text_tertiary, theme.accent)
 
@@ -324,14 +246,7 @@ class TimelineHeader(QWidget):
         row.addWidget(self.topics)
         row.addWidget(self.message, 1)
         row.addWidget(self.stop)
-        for control in (
-            self.search_button,
-            self.search,
-            self.saved,
-            self.nodes,
-            self.topics_button,
-            self.export,
-        ):
+        for control in (self.search_button, self.search, self.nodes, self.topics_button, self.export):
             row.addWidget(control, 4 if control is self.search else 0)
         self.message.setAlignment(Qt.AlignmentFlag.AlignRight | Qt.AlignmentFlag.AlignVCenter)
         self.stop.hide()
@@ -340,16 +255,8 @@ class TimelineHeader(QWidget):
         self.search.setAccessibleName("Filter the timeline")
         self.search.setMinimumWidth(_LEAST_FIELD_PX)
         self.search.setMaximumWidth(_FIELD_PX)
-        self.saved.setAccessibleName("Saved filters")
-        self.saved.setToolTip("Saved filters")
         self._completer.setCaseSensitivity(Qt.CaseSensitivity.CaseInsensitive)
         self.search.setCompleter(self._completer)
-        menu = QMenu(self)
-        self.saved_menu = menu
-        self._names = NamedEntries(
-            menu, self._list_saved, question="Save filter as…", label="Name for the current filter"
-        )
-        self.name = self._names.name
         self._typing.setSingleShot(True)
         self._typing.setInterval(_TYPING_MS)
 
@@ -364,13 +271,9 @@ class TimelineHeader(QWidget):
         self.search.blurred.connect(self._blurred)
         self._typing.timeout.connect(self._take_text)
         self.nodes.clicked.connect(self._node_clicked)
-        self.saved.clicked.connect(lambda: _open_below(self.saved, self.saved_menu))
         self.topics_button.clicked.connect(lambda: _open_below(self.topics_button, self.topics.menu))
         self.export.clicked.connect(self.export_requested)
         self.stop.clicked.connect(self.stop_requested)
-        self._names.chosen.connect(lambda name: self.choose(self._filters[name]))
-        self._names.kept.connect(lambda name: self._change_saved(lambda: self._saved.save(name, self.filter)))
-        self._names.removed.connect(lambda name: self._change_saved(lambda: self._saved.remove(name)))
         self._view.look_changed.connect(self._dress)
         self._view.source_changed.connect(self._show_topics)
         self._view.node_changed.connect(lambda: self.choose_node(self._view.node))

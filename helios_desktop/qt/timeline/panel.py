@@ -8,7 +8,6 @@ from PySide6.QtGui import QResizeEvent
 from PySide6.QtWidgets import QMenu, QStackedWidget, QVBoxLayout, QWidget
 
 from helios_desktop.core.cluster.health import Health
-from helios_desktop.core.config.filters import SavedFilters
 from helios_desktop.core.export.source import EVERYTHING
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.system.tasks import Tasks
@@ -40,11 +39,11 @@ class TimelinePanel(QWidget):
     pointed = Signal(object)
     """The time under the pointer, in nanoseconds since the epoch; None if there is none."""
 
-    def __init__(self, view: ViewContext, tasks: Tasks, saved: SavedFilters | None = None) -> None:
+    def __init__(self, view: ViewContext, tasks: Tasks) -> None:
         super().__init__()
         self._view = view
         self._tasks = tasks
-        self.header = TimelineHeader(view, saved or SavedFilters())
+        self.header = TimelineHeader(view)
         self.incidents = IncidentModel(view, self)
         self.incident_list = IncidentList(view, self.incidents)
         self.events = EventPage(view)
@@ -126,12 +125,6 @@ class TimelinePanel(QWidget):
             self.incidents.refresh()
         self.events.refresh()
         self._describe()
-
-    def show_only(self, chosen: EventFilter) -> None:
-        """Show the events that match."""
-        if self.header.tab is Tab.INCIDENTS:
-            self.header.choose_tab(Tab.ALL if chosen.types else Tab.CHANGES)
-        self.header.choose(chosen)
 
     def show_only_node(self, node: str) -> None:
         """Show what concerns this node."""

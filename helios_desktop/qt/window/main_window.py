@@ -21,7 +21,6 @@ from PySide6.QtWidgets import (
 )
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.config.filters import SavedFilters
 from helios_desktop.core.config.saved_clusters import ProfileError
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.monitor.fleet import OpenCluster
@@ -40,7 +39,6 @@ from helios_desktop.qt.commands.command_controller import CommandController
 from helios_desktop.qt.commands.palette_entries import (
     Source,
     cluster_entries,
-    filter_entries,
     node_entries,
     note_entries,
 )
@@ -96,7 +94,6 @@ class MainWindow(QMainWindow):
         self.pacer = Pacer(self, self._can_wait)
         self.appearance = Appearance(app, host.settings, theme)
         theme = self.appearance.theme
-        self._filters = SavedFilters(host.profiles.path.parent)
         self.view = ViewContext(theme, self.appearance.times)
         self.view.setParent(self)  # so that its connections to functions end with the window
         self._starting = StartPage(
@@ -106,7 +103,7 @@ class MainWindow(QMainWindow):
         self.all_clusters = AllClusters(self.view, host)
         self.rail = Rail(self.view, host)
         self.wall = WallDisplay(self, self.view)
-        self.panels = Panels(self, self.view, settings, self._filters, self._tasks)
+        self.panels = Panels(self, self.view, settings, self._tasks)
         self.pages = QStackedWidget()
         self._central = QWidget()
         self._connecting = ConnectController(
@@ -561,7 +558,6 @@ class MainWindow(QMainWindow):
                 self._connecting.open_profile,
             ),
             lambda: node_entries(self._shown, self.view.open_node, self.panels.timeline.show_only_node),
-            lambda: filter_entries(self._filters, self.panels.timeline.show_only),
             lambda: note_entries(self.recorded.history.notes, self.recorded.go_to_note, self.appearance.times),
         )
 

@@ -6,7 +6,6 @@ from PySide6.QtGui import QResizeEvent
 from PySide6.QtWidgets import QGridLayout, QHBoxLayout, QVBoxLayout, QWidget
 
 from helios_desktop.core.config.cluster_config import DemoAccess
-from helios_desktop.core.config.filters import SavedFilters
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.commands.commands import Commands
@@ -37,9 +36,7 @@ class Panels(QWidget):
     event_sought = Signal(object)
     """The user selected the event of this number, so a replay goes to its time."""
 
-    def __init__(
-        self, window: QWidget, view: ViewContext, settings: QSettings, filters: SavedFilters, tasks: Tasks
-    ) -> None:
+    def __init__(self, window: QWidget, view: ViewContext, settings: QSettings, tasks: Tasks) -> None:
         super().__init__()
         self._view = view
         self.selected: int | None = None
@@ -50,7 +47,7 @@ class Panels(QWidget):
         self.node = NodeDetails(view, tasks)
         self.charts = GraphsPanel(view, settings)
         self.graph_actions = GraphActions(self.charts)
-        self.timeline = TimelinePanel(view, tasks, filters)
+        self.timeline = TimelinePanel(view, tasks)
         self.inspector = EventDetails(view, tasks, self._find_older)
         self.demo = DemoPanel(view, tasks)
         self.faults = FlatButton("Faults")

@@ -16,7 +16,6 @@ from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.cluster.event_log import EventLog
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.config.filters import SavedFilters
 from helios_desktop.core.journal.block import plain_event
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
@@ -47,9 +46,9 @@ def event(number: int, event_type: str = "peer_change", node: str = "node1") -> 
 class Timeline:
     """A panel that shows changes, and the view that it reads."""
 
-    def __init__(self, qtbot: QtBot, source: ClusterSource | None, saved: SavedFilters | None = None) -> None:
+    def __init__(self, qtbot: QtBot, source: ClusterSource | None) -> None:
         self.view = ViewContext(DARK, TimeStyle.UTC)
-        self.panel = TimelinePanel(self.view, strict_tasks(), saved)
+        self.panel = TimelinePanel(self.view, strict_tasks())
         self.panel.hold_requested.connect(lambda: self.view.pause(True))
         self.panel.live_requested.connect(lambda: self.view.pause(False))
         qtbot.addWidget(self.panel)
@@ -379,8 +378,7 @@ class Past:
     def __init__(self, qtbot: QtBot, folder: Path) -> None:
         self._qtbot = qtbot
         self.recording = Recording(folder / "test.journal")
-        self.saved = SavedFilters(folder)
-        self.timeline = Timeline(qtbot, None, self.saved)
+        self.timeline = Timeline(qtbot, None)
         self.panel = self.timeline.panel
 
     def watch(self, events: Sequence[Event], capacity: int | None = 40) -> Recorded:
@@ -430,31 +428,6 @@ def test_numbers_of_64_bits_are_carried_whole(qtbot: QtBot, tmp_path: Path) -> N
     assert activated.at(0) == [first + 2]
     past.panel.close_files()
     past.recording.close()
-
-
-def test_filters_are_saved_applied_and_removed(past: Past) -> None:
-    past.watch([frame(n, "leader_lost" if n % 2 else "error") for n in range(10)])
-    header = past.panel.header
-    chosen = EventFilter(types=frozenset({"leader_lost"}))
-    header.choose(chosen)
-    menu = header.saved_menu
-    menu.aboutToShow.emit()
-    header.name.setText("Lost & found")
-    header.name.returnPressed.emit()
-    assert dict(past.saved.list()) == {"Lost & found": chosen}
-    header.choose(EventFilter())
-    menu.aboutToShow.emit()
-    menu.actions()[0].trigger()
-    assert header.search.text() == "type:leader_lost"
-    assert past.panel.model.rowCount() == 5
-
-
-def test_broken_file_of_filters_is_reported(past: Past) -> None:
-    past.watch([frame(1)])
-    past.saved.path.write_text("[filters.a\n")
-    past.panel.header.saved_menu.aboutToShow.emit()
-    assert str(past.saved.path) in past.panel.header.message.accessibleName()
-    assert past.saved.path.read_text() == "[filters.a\n"
 
 
 def test_repeats_share_a_row_that_can_be_expanded(past: Past) -> None:
