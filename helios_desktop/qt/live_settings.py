@@ -1,7 +1,7 @@
 """The user's settings, and changes of their files by another program."""
 
 import os
-from collections.abc import Collection, Iterable
+from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
@@ -64,7 +64,6 @@ class LiveSettings(QObject):
         self.read: tuple[Settings, tuple[Mistake, ...]] = file.read()
         """Never modified, only replaced, so that other threads can read it."""
         self._watch: FileWatch | None = None
-        self._names: dict[tuple[str, ...], Collection[str]] = {}
 
     @property
     def now(self) -> Settings:
@@ -93,14 +92,9 @@ class LiveSettings(QObject):
             self._watch.changed.connect(self.look)
             self._watch.changed.connect(self.profiles_changed)
 
-    def expect(self, path: tuple[str, ...], names: Collection[str]) -> None:
-        """Take any other name in the setting `path`, which is a table, for a mistake."""
-        self._names[path] = names
-        self.look()
-
     def look(self) -> None:
         """Read the file again, and emit `changed` if the settings are different."""
-        read = self.file.read(self._names)
+        read = self.file.read()
         if read != self.read:
             self.read = read
             self.changed.emit()

@@ -224,19 +224,11 @@ class Settings(Struct, frozen=True, forbid_unknown_fields=True):
     ] = RecordingSettings()
     alerts: Annotated[AlertSettings, setting_info("Alerts")] = AlertSettings()
     graphs: Annotated[GraphSettings, setting_info("Graphs")] = GraphSettings()
-    shortcuts: Annotated[
-        Mapping[str, str],
-        setting_info(
-            "Shortcuts",
-            "Changed keys, by the id of the action. Press “?” in the window for a list of all actions.",
-            synonyms="keyboard, keys, hotkeys, bindings",
-            example='"view.hold" = "Ctrl+H"',
-        ),
-    ] = {}
 
 
 def with_present_names(data: Mapping[str, Any]) -> Mapping[str, Any]:
     """Return the data of the file without removed settings, and with the present names for those of version 0.1."""
+    data = {key: value for key, value in data.items() if key not in {"shortcuts"}}
     window = data.get("window")
     if isinstance(window, Mapping):
         data = {**data, "window": {key: value for key, value in window.items() if key != "reduce_motion"}}

@@ -1,7 +1,7 @@
 """`settings.toml`: only the settings that the user changed. People may edit it; a mistake affects only its own line."""
 
 import textwrap
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
@@ -26,7 +26,6 @@ from helios_desktop.core.config.text_file import (
 )
 
 S = TypeVar("S", bound=Struct)
-Names = Mapping[tuple[str, ...], Collection[str]]
 
 FILE: Final = "settings.toml"
 _MAX_SYNTAX_ERRORS: Final = 20
@@ -52,23 +51,13 @@ class SettingsFile:
     def __init__(self, folder: Path | None = None) -> None:
         self.path = place_of(FILE, folder)
 
-    def read(self, names: Names | None = None) -> tuple[Settings, tuple[Mistake, ...]]:
-        """Return the settings and the mistakes in the file. Never raises.
-
-        names: for settings that are tables, all known names; any other name is reported as a mistake
-        """
+    def read(self) -> tuple[Settings, tuple[Mistake, ...]]:
+        """Return the settings and the mistakes in the file. Never raises."""
         try:
             text = read_whole(self.path)
         except FileError as error:
             return Settings(), (Mistake(error.line, error.reason),)
-        settings, mistakes = read_settings(text, Settings)
-        unknown_names = (
-            Mistake(line_of(text, (*path, name)), unknown_key(name, tuple(known)))
-            for path, known in (names or {}).items()
-            for name in find(Settings, path).of(settings)
-            if name not in known
-        )
-        return settings, tuple(sorted({*mistakes, *unknown_names}))
+        return read_settings(text, Settings)
 
     def put(self, path: tuple[str, ...], value: object) -> None:
         """Write the value of a setting. The default value removes its line. Raises `SettingsError`.

@@ -3,12 +3,9 @@
 Each action is declared once, beside the code that runs it. To add one, add it to the `offers` of that part.
 """
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable
 from dataclasses import dataclass
 from enum import Enum, auto
-
-from msgspec import Struct
-from msgspec.structs import replace
 
 
 @dataclass(frozen=True)
@@ -108,7 +105,7 @@ class MenuSection(Enum):
 class Action:
     """Something that the user can do.
 
-    id:    never changed, since changed keys are kept under it; like `timeline.find`
+    id:    unique, like `timeline.find`
     title: with & before the letter that chooses it in its menu, and … at the end where it asks first
     run:   does it; nothing else may be expected of its caller
     place: its menu
@@ -136,27 +133,3 @@ class Action:
 def plain_title(title: str) -> str:
     """The title without the mark of its letter."""
     return title.replace("&&", "\0").replace("&", "").replace("\0", "&")
-
-
-class Shortcuts(Struct, frozen=True):
-    """The user's changes: keys by the id of an action, as in `Action.keys`; "" for none."""
-
-    keys: Mapping[str, str] = {}
-
-    def of(self, action: Action) -> str:
-        """Return the present keys of an action; "" if the user gave them to another one."""
-        changed = self.keys.get(action.id)
-        if changed is not None:
-            return changed
-        return "" if action.keys in self.keys.values() else action.keys
-
-    def holder(self, keys: str, actions: Iterable[Action]) -> Action | None:
-        """Return the action that has these keys; None if they are free."""
-        return next((action for action in actions if keys and self.of(action) == keys), None)
-
-    def with_keys(self, action: Action, keys: str) -> "Shortcuts":
-        """Assign these keys to the action, and take them from any other one. `action.keys` resets it."""
-        changed = {name: held for name, held in self.keys.items() if name != action.id and (not keys or held != keys)}
-        if keys != action.keys:
-            changed[action.id] = keys
-        return replace(self, keys=changed)

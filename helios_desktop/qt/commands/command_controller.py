@@ -8,7 +8,7 @@ from PySide6.QtCore import QSettings
 from PySide6.QtWidgets import QMainWindow
 
 from helios_desktop.core.config.saved_clusters import Profile
-from helios_desktop.qt.commands.actions import Action, MenuSection, Shortcuts
+from helios_desktop.qt.commands.actions import Action, MenuSection
 from helios_desktop.qt.commands.commands import Commands, Menus
 from helios_desktop.qt.commands.palette import Palette
 from helios_desktop.qt.commands.palette_entries import PALETTE, Source, action_entries
@@ -20,10 +20,9 @@ _RECENT: Final = "palette/recent"
 
 
 class CommandController:
-    """Creates and connects menus, command palette and the dialog for shortcuts.
+    """Creates and connects menus, command palette and the list of shortcuts.
 
-    `sources` are the entries of the palette besides the actions. `keep` saves the shortcuts that the user selected;
-    `Commands.set_shortcuts` applies them.
+    `sources` are the entries of the palette besides the actions.
     """
 
     def __init__(
@@ -34,16 +33,12 @@ class CommandController:
         actions: Iterable[Action],
         open_profile: Callable[[Profile], None],
         sources: Sequence[Source],
-        *,
-        shortcuts: Shortcuts,
-        keep: Callable[[Shortcuts], None],
     ) -> None:
         self._window = window
         self._theme = theme
-        self._keep = keep
         self.palette = Palette(window, theme, (lambda: action_entries(self.commands), *sources), _recent(settings))
         self.palette.used.connect(lambda used: settings.setValue(_RECENT, msgspec.json.encode(used).decode()))
-        self.commands = Commands(window, (*actions, *self._all_actions()), shortcuts)
+        self.commands = Commands(window, (*actions, *self._all_actions()))
         self.menus = Menus(window, self.commands, open_profile)
         self.sheet: ShortcutsDialog | None = None
 
@@ -69,16 +64,15 @@ class CommandController:
                 self.show_sheet,
                 MenuSection.HELP,
                 "?",
-                tip="Show, search and change the keyboard shortcuts",
+                tip="Show and search the keyboard shortcuts",
                 synonyms="keys hotkeys help",
             ),
         )
 
     def show_sheet(self) -> None:
-        """All shortcuts, to read and to change."""
+        """Show the list of shortcuts."""
         if self.sheet is None:
             self.sheet = ShortcutsDialog(self.commands, self._theme, self._window)
-            self.sheet.changed.connect(self._keep)
         bring_up(self.sheet)
 
 

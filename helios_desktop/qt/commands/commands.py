@@ -1,4 +1,4 @@
-"""The actions of a window as `QAction`s with their present shortcuts, and the menus with them."""
+"""The actions of a window as `QAction`s with their shortcuts, and the menus with them."""
 
 import re
 from collections.abc import Callable, Iterable, Iterator
@@ -21,7 +21,7 @@ from PySide6.QtWidgets import (
 )
 
 from helios_desktop.core.config.saved_clusters import Profile
-from helios_desktop.qt.commands.actions import Action, ActionContext, MenuSection, Shortcuts, plain_title
+from helios_desktop.qt.commands.actions import Action, ActionContext, MenuSection, plain_title
 from helios_desktop.qt.widgets.labels import show_tip
 from helios_desktop.qt.wording.connection_text import gateways_text
 
@@ -30,11 +30,10 @@ class Commands(QObject):
     """A child of its window; shortcuts work in the whole window. Call `settle` when it shows another source."""
 
     changed = Signal()
-    """Titles, keys, or what can be done are others."""
+    """Titles or the availability of actions changed."""
 
-    def __init__(self, window: QMainWindow, actions: Iterable[Action], shortcuts: Shortcuts) -> None:
+    def __init__(self, window: QMainWindow, actions: Iterable[Action]) -> None:
         super().__init__(window)
-        self._shortcuts = shortcuts
         self._situation = ActionContext()
         self._declared = {action.id: action for action in actions}
         self._made = {action.id: self._make(action) for action in self._declared.values()}
@@ -53,16 +52,6 @@ class Commands(QObject):
         """All declarations, in their order."""
         return iter(self._declared.values())
 
-    @property
-    def shortcuts(self) -> Shortcuts:
-        """The user's shortcuts."""
-        return self._shortcuts
-
-    def set_shortcuts(self, shortcuts: Shortcuts) -> None:
-        """Apply these shortcuts."""
-        self._shortcuts = shortcuts
-        self._write()
-
     def settle(self, situation: ActionContext) -> None:
         """Offer each action only while it can do something, and call it what it does then."""
         self._situation = situation
@@ -78,7 +67,7 @@ class Commands(QObject):
 
     def keys(self, action: Action) -> str:
         """Its keys as people read them on this system; "" for none."""
-        return shown_keys(self._shortcuts.of(action))
+        return shown_keys(action.keys)
 
     def look(self) -> None:
         """Update the check marks. Call this before the actions are shown."""
@@ -105,7 +94,7 @@ class Commands(QObject):
         self._plain.clear()
         for action in self._declared.values():
             made, why_not, title = self._made[action.id], self.why_not(action), self._marked_title(action)
-            keys = self._shortcuts.of(action)
+            keys = action.keys
             if is_plain(keys):
                 # They come and go with the focus, while the menu goes on showing them: what stands behind a tab.
                 self._plain.append((made, keys))

@@ -1,27 +1,18 @@
-"""All keyboard shortcuts in one dialog, to be searched, read and changed."""
+"""All keyboard shortcuts in one dialog, with a search."""
 
-from collections.abc import Callable
 from typing import Any, Final
 
 from PySide6.QtCore import (
-    QAbstractItemModel,
     QAbstractListModel,
-    QEvent,
     QModelIndex,
-    QObject,
     QPointF,
-    QRect,
     QRectF,
     QSize,
     Qt,
-    Signal,
 )
-from PySide6.QtGui import QKeyEvent, QKeySequence, QPainter
+from PySide6.QtGui import QPainter
 from PySide6.QtWidgets import (
     QAbstractItemView,
-    QHBoxLayout,
-    QKeySequenceEdit,
-    QLineEdit,
     QListView,
     QPushButton,
     QStyle,
@@ -30,121 +21,41 @@ from PySide6.QtWidgets import (
     QWidget,
 )
 
-from helios_desktop.qt.commands.actions import Action, Shortcuts, plain_title
-from helios_desktop.qt.commands.commands import Commands, menu_names, shown_keys
+from helios_desktop.qt.commands.actions import Action, plain_title
+from helios_desktop.qt.commands.commands import Commands, menu_names
 from helios_desktop.qt.commands.palette_entries import Titles
-from helios_desktop.qt.style.style_sheet import GAP, SPACE
+from helios_desktop.qt.style.style_sheet import GAP
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.widgets.dialogs import PADDING, Index, ModalDialog
 from helios_desktop.qt.widgets.fields import ClearableField
-from helios_desktop.qt.widgets.labels import ElidedLabel
+from helios_desktop.qt.widgets.labels import make_note
 from helios_desktop.qt.widgets.painting import draw_ground, draw_text, draw_text_before
 
 _SIZE_PX: Final = (640, 640)
 
 
 class ShortcutsDialog(ModalDialog):
-    """It changes nothing itself, but says what the user wants."""
-
-    changed = Signal(object)
-    """Emitted with the new `Shortcuts`."""
+    """Lists all actions by menu, with their keys."""
 
     def __init__(self, commands: Commands, theme: Theme, parent: QWidget) -> None:
         super().__init__("Keyboard shortcuts", parent, *_SIZE_PX)
-        self._commands = commands
-        self._asked: tuple[Action, str] | None = None
         self.search = ClearableField()
         self.model = ShortcutsModel(commands)
         self.list = QListView()
-        self.said = ElidedLabel("dim")
-        self.take = QPushButton("Reassign")
-        self.leave = QPushButton("Keep")
-        self.change = QPushButton("Change…")
-        self.clear = QPushButton("Clear")
-        self.reset = QPushButton("Reset")
-        self.reset_all = QPushButton("Reset all")
-        self._row = ShortcutsRow(self.model, theme, self._give)
+        self.nothing = make_note("No results.")
+        self._row = ShortcutsRow(self.model, theme)
         self._build()
-        self._connect_signals()
-        self._choose_first()
+        self.search.textChanged.connect(self._search)
+        commands.changed.connect(self.model.refresh)
 
     def set_theme(self, theme: Theme) -> None:
         """Apply a theme."""
         self._row.theme = theme
         self.list.viewport().update()
 
-    @property
-    def _chosen(self) -> Action | None:
-        return self.model.action(self.list.currentIndex().row())
-
-    def _give(self, action: Action, keys: str) -> None:
-        """Assign these keys to the action. Ask first if another action has them."""
-        holder = self._commands.shortcuts.holder(keys, self._commands)
-        if holder is None or holder is action:
-            self._change(self._commands.shortcuts.with_keys(action, keys))
-            return
-        self._ask(action, keys)
-        self.said.show_line(f"{shown_keys(keys)} is already used by “{self._commands.title(holder)}”.")
-        self.take.setFocus()
-
-    def _ask(self, action: Action | None, keys: str = "") -> None:
-        self._asked = None if action is None else (action, keys)
-        for button in (self.take, self.leave):
-            button.setVisible(action is not None)
-        for button in (self.change, self.clear, self.reset):
-            button.setVisible(action is None)
-
-    def _take(self) -> None:
-        if self._asked is not None:
-            action, keys = self._asked
-            self._change(self._commands.shortcuts.with_keys(action, keys))
-
-    def _change(self, shortcuts: Shortcuts) -> None:
-        self.changed.emit(shortcuts)
-        self._settle()
-
-    def _settle(self) -> None:
-        """Hide the question, and show what can be done with the selected row."""
-        self._ask(None)
-        self.list.setFocus()
-        self._describe()
-
-    def _describe(self) -> None:
-        action, kept = self._chosen, self._commands.shortcuts
-        self._ask(None)
-        self.change.setEnabled(action is not None)
-        self.clear.setEnabled(action is not None and bool(kept.of(action)))
-        self.reset.setEnabled(action is not None and kept.of(action) != action.keys)
-        self.reset_all.setEnabled(bool(kept.keys))
-        if action is None:
-            self.said.show_line("" if self.model.rowCount() else "No results.")
-        elif kept.of(action) != action.keys:
-            usual = shown_keys(action.keys) or "none"
-            self.said.show_line(f"Changed. The default is {usual}.")
-        else:
-            self.said.show_line("Press Enter to change the selected shortcut.")
-
     def _search(self, query: str) -> None:
         self.model.search(query)
-        self._choose_first()
-
-    def _choose_first(self) -> None:
-        # The first row is the name of a menu.
-        self.list.setCurrentIndex(self.model.index(1) if self.model.rowCount() else QModelIndex())
-        self._describe()
-
-    def _edit(self) -> None:
-        # Pressed again while it asks for the keys, the button changes nothing.
-        if self._chosen is not None and not self.list.findChildren(QKeySequenceEdit):
-            self.list.edit(self.list.currentIndex())
-
-    def _clear(self) -> None:
-        if self._chosen is not None:
-            self._change(self._commands.shortcuts.with_keys(self._chosen, ""))
-
-    def _reset(self) -> None:
-        if self._chosen is not None:
-            self._give(self._chosen, self._chosen.keys)
+        self.nothing.setVisible(not self.model.rowCount())
 
     def _build(self) -> None:
         self.search.setPlaceholderText("Search by name or keys, for example Ctrl+B")
@@ -154,40 +65,18 @@ class ShortcutsDialog(ModalDialog):
         self.list.setAccessibleName("Shortcuts")
         self.list.setVerticalScrollMode(QAbstractItemView.ScrollMode.ScrollPerPixel)
         self.list.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
-        self.list.setEditTriggers(
-            QAbstractItemView.EditTrigger.DoubleClicked | QAbstractItemView.EditTrigger.EditKeyPressed
-        )
         self.list.setProperty("kind", "bare")
+        self.nothing.setIndent(GAP)
+        self.nothing.hide()
         self.header.addSpacing(PADDING)
         self.header.addWidget(self.search, 1)
         self.header.addSpacing(GAP)
-        asked = QHBoxLayout()
-        asked.setSpacing(GAP)
-        asked.setContentsMargins(GAP, 0, GAP, 0)
-        asked.addWidget(self.said, 1)
-        for button in (self.take, self.leave, self.change, self.clear, self.reset):
-            asked.addWidget(button)
         done = QPushButton("Done")
         done.clicked.connect(self.accept)
         self.body.setContentsMargins(PADDING - GAP, 0, PADDING - GAP, GAP)
+        self.body.addWidget(self.nothing)
         self.body.addWidget(self.list, 1)
-        self.body.addLayout(asked)
-        self.add_buttons(done, left=(self.reset_all,), takes_enter=False)
-        # So that nothing moves when the two come: as high as they are in the window's looks.
-        asked.addStrut(self.take.sizeHint().height())
-
-    def _connect_signals(self) -> None:
-        self.search.textChanged.connect(self._search)
-        self.search.returnPressed.connect(self._edit)
-        self.list.selectionModel().currentChanged.connect(lambda _now, _before: self._describe())
-        self.list.activated.connect(self._edit)
-        self.take.clicked.connect(self._take)
-        self.leave.clicked.connect(self._settle)
-        self.change.clicked.connect(self._edit)
-        self.clear.clicked.connect(self._clear)
-        self.reset.clicked.connect(self._reset)
-        self.reset_all.clicked.connect(lambda: self._change(Shortcuts()))
-        self._commands.changed.connect(self.model.refresh)
+        self.add_buttons(done, takes_enter=False)
 
 
 class ShortcutsModel(QAbstractListModel):
@@ -215,7 +104,7 @@ class ShortcutsModel(QAbstractListModel):
         self.endResetModel()
 
     def refresh(self) -> None:
-        """Keys or titles are others."""
+        """Draw all rows again, since titles changed."""
         if self._rows:
             self.dataChanged.emit(self.index(0), self.index(len(self._rows) - 1))
 
@@ -223,10 +112,6 @@ class ShortcutsModel(QAbstractListModel):
         """Return the action of a row; None for the title of a menu, and if there is no such row."""
         one = self._rows[row] if 0 <= row < len(self._rows) else ""
         return one if isinstance(one, Action) else None
-
-    def row_of(self, action: Action) -> int | None:
-        """Return the row of an action; None if it does not match the search."""
-        return next((row for row, one in enumerate(self._rows) if one is action), None)
 
     def keys(self, row: int) -> str:
         """Return the shortcut as text; "" for none."""
@@ -241,7 +126,7 @@ class ShortcutsModel(QAbstractListModel):
         """The names of menus are only read."""
         if self.action(index.row()) is None:
             return Qt.ItemFlag.NoItemFlags
-        return Qt.ItemFlag.ItemIsEnabled | Qt.ItemFlag.ItemIsSelectable | Qt.ItemFlag.ItemIsEditable
+        return Qt.ItemFlag.ItemIsEnabled | Qt.ItemFlag.ItemIsSelectable
 
     def data(self, index: Index, role: int = Qt.ItemDataRole.DisplayRole) -> Any:
         """Return what a cell shows."""
@@ -262,19 +147,15 @@ class ShortcutsModel(QAbstractListModel):
 
 _ROW_PX: Final = 30
 _HEADING_PX: Final = 14
-_FIELD_PX: Final = 170
-_KEYS_OF_QT: Final = frozenset({Qt.Key.Key_Return, Qt.Key.Key_Enter, Qt.Key.Key_Tab, Qt.Key.Key_Backtab})
-"""With these a delegate ends the editing by itself, after the field has done so."""
 
 
 class ShortcutsRow(QStyledItemDelegate):
-    """Edits rows of a `ShortcutsModel`. `give` is called with the keys that were pressed for an action."""
+    """Draws the rows of a `ShortcutsModel`."""
 
-    def __init__(self, model: ShortcutsModel, theme: Theme, give: Callable[[Action, str], None]) -> None:
+    def __init__(self, model: ShortcutsModel, theme: Theme) -> None:
         super().__init__()
         self.theme = theme
         self._model = model
-        self._give = give
 
     def sizeHint(self, _option: QStyleOptionViewItem, index: Index) -> QSize:
         """The name of a menu has room above it, except for the first."""
@@ -297,40 +178,3 @@ class ShortcutsRow(QStyledItemDelegate):
         right = draw_text_before(painter, at, self._model.keys(row), quiet)
         at = QPointF(room.left() + GAP, middle)
         draw_text(painter, at, str(index.data()), theme.text, width=right - at.x() - GAP)
-
-    # Qt's, for editing
-
-    def createEditor(self, parent: QWidget, _option: QStyleOptionViewItem, _index: Index) -> QWidget:
-        """Return a field for one combination of keys."""
-        editor = QKeySequenceEdit(parent)
-        editor.setMaximumSequenceLength(1)
-        editor.setAccessibleName("Press the new shortcut")
-        for field in editor.findChildren(QLineEdit):
-            field.setPlaceholderText("Press the new shortcut")
-        editor.editingFinished.connect(lambda: self._finish(editor))
-        return editor
-
-    def setEditorData(self, editor: QWidget, index: Index) -> None:
-        """It begins empty."""
-
-    def updateEditorGeometry(self, editor: QWidget, option: QStyleOptionViewItem, _index: Index) -> None:
-        """Put the field over the column with the shortcut."""
-        room: QRect = option.rect
-        editor.setGeometry(room.right() - _FIELD_PX - SPACE, room.top(), _FIELD_PX, room.height())
-
-    def setModelData(self, editor: QWidget, _model: QAbstractItemModel, index: Index) -> None:
-        """Says what was pressed. Leaving without a key changes nothing."""
-        action = self._model.action(index.row())
-        if isinstance(editor, QKeySequenceEdit) and action is not None and not editor.keySequence().isEmpty():
-            self._give(action, editor.keySequence().toString(QKeySequence.SequenceFormat.PortableText))
-
-    def eventFilter(self, editor: QObject, event: QEvent) -> bool:
-        """Return and Tab are keys like others here, and not the end of the editing."""
-        is_taken = event.type() is QEvent.Type.KeyPress and isinstance(event, QKeyEvent) and event.key() in _KEYS_OF_QT
-        return False if is_taken else super().eventFilter(editor, event)
-
-    def _finish(self, editor: QKeySequenceEdit) -> None:
-        # Where the focus left it, the list has taken the keys and hidden it by now.
-        if editor.isVisible() and not editor.keySequence().isEmpty():
-            self.commitData.emit(editor)
-            self.closeEditor.emit(editor)

@@ -45,8 +45,6 @@ class SettingsController:
         self._reported_problem = ""
         self.names_for: Callable[[tuple[str, ...]], Mapping[str, str]] = lambda _path: {}
         """Returns the possible keys of a setting that is a table, with their titles."""
-        self.editors: Mapping[tuple[str, ...], Callable[[], None]] = {}
-        """Functions that open the dialogs of settings that have their own."""
         self.settings: SettingsDialog | None = None
         self.profiles: ProfilesDialog | None = None
 
@@ -100,7 +98,6 @@ class SettingsController:
                 self._host.settings,
                 self._window,
                 self.names_for,
-                self.editors,
                 footers={("alerts", "command"): AlertTest(self._host.settings, self._tasks)},
             )
         bring_up(self.settings)

@@ -50,17 +50,6 @@ def control_for(setting: Setting, chosen: Chosen, names: Mapping[str, str]) -> C
     return control
 
 
-def opener(setting: Setting, edit: Callable[[], None]) -> Control:
-    """A button that opens the dialog which this setting has of its own."""
-    button = QPushButton("Change…")
-    button.setFixedWidth(_WIDTH_PX)
-    button.setAutoDefault(False)
-    button.setAccessibleName(f"Change: {setting.title}")
-    button.setAccessibleDescription(setting.about)
-    button.clicked.connect(edit)
-    return Control(button, lambda _value: None)
-
-
 def _control(setting: Setting, of: inspect.Type, chosen: Chosen, names: Mapping[str, str]) -> Control:
     match of:
         case inspect.BoolType():

@@ -26,7 +26,7 @@ from helios_desktop.core.config.settings_file import SettingsError
 from helios_desktop.core.monitor.notifications import Notifier, target_name
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.live_settings import LiveSettings
-from helios_desktop.qt.manage.settings_controls import control_for, opener
+from helios_desktop.qt.manage.settings_controls import control_for
 from helios_desktop.qt.style.style_sheet import GAP, PAD
 from helios_desktop.qt.style.theme import theme_of
 from helios_desktop.qt.widgets.dialogs import PADDING, Index, ModalDialog
@@ -49,11 +49,11 @@ Put = Callable[[tuple[str, ...], Any], None]
 class SettingRow(QWidget):
     """One setting: its title, what it is for, its control, and a way back to the default if it was changed."""
 
-    def __init__(self, setting: Setting, put: Put, names: Mapping[str, str], edit: Callable[[], None] | None) -> None:
+    def __init__(self, setting: Setting, put: Put, names: Mapping[str, str]) -> None:
         super().__init__()
         self.setting = setting
         self._put = put
-        self.control = control_for(setting, self._change, names) if edit is None else opener(setting, edit)
+        self.control = control_for(setting, self._change, names)
         self.title, self.about = make_label(), make_note()
         self.back = QPushButton(_reset_text(setting))
         self.error = make_note(kind="problem")
@@ -129,7 +129,6 @@ class SettingsDialog(ModalDialog):
     """Changes apply immediately.
 
     names_for: returns the possible keys of a setting that is a table, with their titles
-    editors:   open the settings that have a dialog of their own
     footers:   widgets below a setting, by its path
     """
 
@@ -138,13 +137,11 @@ class SettingsDialog(ModalDialog):
         settings: LiveSettings,
         parent: QWidget | None = None,
         names_for: Callable[[tuple[str, ...]], Mapping[str, str]] = lambda _path: {},
-        editors: Mapping[tuple[str, ...], Callable[[], None]] | None = None,
         footers: Mapping[tuple[str, ...], QWidget] | None = None,
     ) -> None:
         super().__init__("Settings", parent, height=_HEIGHT_PX)
         self._settings = settings
         self._names_for = names_for
-        self._editors = editors or {}
         self._footers = footers or {}
         self.search = ClearableField()
         self.sections = QListWidget()
@@ -267,9 +264,7 @@ class SettingsDialog(ModalDialog):
         column.addWidget(heading)
         self._headings[section.name] = heading
         for setting in section.settings:
-            row = SettingRow(
-                setting, self._settings.put, self._names_for(setting.path), self._editors.get(setting.path)
-            )
+            row = SettingRow(setting, self._settings.put, self._names_for(setting.path))
             self.rows[setting.path] = row
             column.addWidget(row)
             if setting.path in self._footers:

@@ -33,7 +33,6 @@ from helios_desktop.qt.clusters.open_clusters import Clusters, Rail
 from helios_desktop.qt.commands.actions import (
     Action,
     ActionContext,
-    Shortcuts,
 )
 from helios_desktop.qt.commands.command_controller import CommandController
 from helios_desktop.qt.commands.palette_entries import (
@@ -136,8 +135,6 @@ class MainWindow(QMainWindow):
             self._all_actions(),
             self._connecting.open_profile,
             self._sources(),
-            shortcuts=Shortcuts(host.settings.now.shortcuts),
-            keep=lambda shortcuts: self.managing.put(("shortcuts",), shortcuts.keys),
         )
         self.commands = self.commanding.commands
         self._news = UpdateNotifier(self.pacer)
@@ -146,7 +143,6 @@ class MainWindow(QMainWindow):
         self._connect_signals()
         restore_geometry(settings, self)
         self._apply_time_style(self.appearance.times)
-        host.settings.expect(("shortcuts",), tuple(action.id for action in self.commands))
         self._follow_settings()
         self.show_monitor(None)
 
@@ -434,8 +430,6 @@ class MainWindow(QMainWindow):
     def _follow_settings(self) -> None:
         now = self._host.settings.now
         self.panels.charts.set_thresholds(now.graphs.thresholds)
-        if self.commands.shortcuts.keys != now.shortcuts:
-            self.commands.set_shortcuts(Shortcuts(now.shortcuts))
         self.managing.show_mistakes()
 
     def _names_for(self, setting: tuple[str, ...]) -> Mapping[str, str]:
@@ -490,7 +484,6 @@ class MainWindow(QMainWindow):
         self._host.settings.changed.connect(self._follow_settings)
         self.panels.charts.thresholds_chosen.connect(partial(self.managing.put, ("graphs", "thresholds")))
         self.managing.names_for = self._names_for
-        self.managing.editors = {("shortcuts",): self.commanding.show_sheet}
         self._host.settings.profiles_changed.connect(self._list_profiles)
         header = self.panels.header
         header.pause.clicked.connect(

@@ -142,13 +142,6 @@ def test_a_mistake_is_reported_with_its_line_and_affects_only_that_line(text: st
     assert settings.window.theme == "system"
 
 
-def test_an_unknown_name_in_a_table_is_a_mistake(tmp_path: Path) -> None:
-    file = write(tmp_path, '[shortcuts]\n"view.hold" = "H"\n"view.hodl" = "G"\n')
-    settings, mistakes = file.read({("shortcuts",): ["view.hold", "view.live"]})
-    assert settings.shortcuts == {"view.hold": "H", "view.hodl": "G"}
-    assert [(one.line, one.reason) for one in mistakes] == [(3, "Unknown key “view.hodl”; did you mean “view.hold”?")]
-
-
 def test_keys_below_an_invalid_header_are_ignored() -> None:
     assert mistakes_in("[window]\n[record ing\ntheme = 'dark'\n[recording]\nkeep_days = 0") == [
         (2, "Expected ']' at the end of a table declaration"),

@@ -4,7 +4,6 @@ from collections.abc import Callable
 
 import pytest
 from PySide6.QtCore import Qt
-from PySide6.QtGui import QKeySequence
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import (
     QApplication,
@@ -22,7 +21,6 @@ from helios_desktop.qt.commands.actions import (
     Action,
     ActionContext,
     MenuSection,
-    Shortcuts,
     a_cluster,
     a_history,
     a_replay,
@@ -57,7 +55,7 @@ class CommandsScene:
             ),
             Action("one.dark", "&Dark", self.switch, MenuSection.THEME, is_on=lambda: self.is_on),
         )
-        self.commands = Commands(self.window, self.actions, Shortcuts())
+        self.commands = Commands(self.window, self.actions)
         self.window.show()
 
     def does(self, name: str) -> Callable[[], None]:
@@ -127,19 +125,6 @@ def test_what_is_not_offered_has_no_keys(scene: CommandsScene) -> None:
     assert press(scene, scene.window, Qt.Key.Key_Right) == []
 
 
-def test_other_keys_hold_at_once_and_are_shown(scene: CommandsScene) -> None:
-    hold = scene.actions[0]
-    scene.commands.explain(scene.button, "one.hold")
-    assert scene.button.toolTip() == "Hold (Space)"
-    scene.commands.set_shortcuts(Shortcuts().with_keys(hold, "Ctrl+H"))
-    assert press(scene, scene.window, Qt.Key.Key_Space) == []
-    QTest.keyClick(scene.field, Qt.Key.Key_H, Qt.KeyboardModifier.ControlModifier)
-    assert scene.done == ["hold"]
-    assert scene.button.toolTip() == "Hold (Ctrl+H)"
-    assert scene.commands["one.hold"].text() == "&Hold"
-    assert scene.commands["one.hold"].shortcut() == QKeySequence("Ctrl+H")
-
-
 def test_keys_hold_where_the_menu_bar_is_hidden(scene: CommandsScene) -> None:
     scene.commands.settle(LIVE)
     scene.window.menuBar().hide()
@@ -171,20 +156,3 @@ def test_each_place_is_in_one_menu() -> None:
     places = [place for within in menu_names().values() for place in within]
     assert sorted(places, key=str) == sorted(MenuSection, key=str)
     assert group_names()[MenuSection.THEME] == "Theme"
-
-
-# Keys that the user changed
-
-
-def test_given_keys_outrank_declared_ones_and_give_them_back(scene: CommandsScene) -> None:
-    hold, live, *_others = scene.actions
-    kept = Shortcuts().with_keys(live, "Space")
-    assert (kept.of(hold), kept.of(live)) == ("", "Space")
-    assert kept.holder("Space", scene.actions) is live
-    assert kept.holder("L", scene.actions) is None
-    assert kept.holder("", scene.actions) is None
-    assert kept.with_keys(live, live.keys) == Shortcuts()
-    taken = kept.with_keys(hold, "Space")
-    assert taken == Shortcuts()
-    none = Shortcuts().with_keys(hold, "").with_keys(live, "")
-    assert (none.of(hold), none.of(live)) == ("", "")

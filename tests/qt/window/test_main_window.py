@@ -15,7 +15,6 @@ from PySide6.QtWidgets import (
     QAbstractButton,
     QApplication,
     QDialog,
-    QLabel,
     QMenu,
     QStyle,
 )
@@ -450,43 +449,11 @@ async def test_ctrl_k_offers_every_action_node_and_profile_with_its_keys(
     assert "node.node2" in settings.value("palette/recent")
 
 
-async def test_a_threshold_is_in_the_settings_and_holds_whoever_sets_it(watching: MainWindow, host: FakeHost) -> None:
-    charts = watching.panels.charts
-    charts.thresholds_chosen.emit({"latency": 30.0})
-    assert host.settings.now.graphs.thresholds == {"latency": 30.0}
-    host.settings.put(("graphs", "thresholds"), {"latency": 40.0})
-    assert charts.selection.thresholds == {"latency": 40.0}
-    watching.managing.show_settings()
-    dialog = watching.managing.settings
-    assert dialog is not None
-    row = dialog.rows["graphs", "thresholds"]
-    assert "p99 latency" in [label.text() for label in row.findChildren(QLabel)]
-    row.back.click()
-    assert not host.settings.now.graphs.thresholds
-    keys = dialog.rows[("shortcuts",)].control.widget
-    assert isinstance(keys, QAbstractButton)
-    keys.click()
-    assert watching.commanding.sheet is not None
-
-
-async def test_a_shortcut_for_what_is_no_action_is_shown(window: MainWindow, host: FakeHost) -> None:
-    host.settings.put(("shortcuts",), {"view.hodl": "Ctrl+H"})
-    assert "Unknown key “view.hodl”; did you mean “view.hold”?" in window.panels.banner.text
-
-
-async def test_changed_keys_are_kept_for_the_next_run(
-    qapp: QApplication, window: MainWindow, host: FakeHost, settings: QSettings
-) -> None:
+async def test_question_mark_shows_the_shortcuts(window: MainWindow) -> None:
     QTest.keyClicks(window, "?")
     sheet = window.commanding.sheet
     assert sheet is not None
     assert sheet.isVisible()
-    hold = next(action for action in window.commands if action.id == "view.hold")
-    sheet.changed.emit(window.commands.shortcuts.with_keys(hold, "Ctrl+H"))
-    again = MainWindow(host, qapp, settings, theme=DARK)
-    assert again.commands.keys(hold) == "Ctrl+H"
-    await again.shut_down()
-    again.deleteLater()
 
 
 # The end
