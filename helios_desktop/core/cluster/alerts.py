@@ -65,8 +65,6 @@ def find_conditions(
     unknown: set[AlertKind] = set()
     if is_blind and (wanted or not state.observers):
         unknown.add("observer_lost")  # if all gateways are lost together, that is one condition
-    if missing:
-        unknown.add("threshold")  # a value that is no longer reported may still be too high
     if not state.members:
         unknown.add("incident")
     nodes = {incident.node for incident in state.open_incidents.incidents if incident.cause not in PROBLEMS}
@@ -157,7 +155,7 @@ def _lost_gateways(missing: list[ObserverState], nodes: Container[str], *, is_bl
 MAX_OVER: Final = 200
 """Resolved alerts that are kept."""
 DELAYS_S: Final[Mapping[AlertKind, float]] = MappingProxyType(
-    {"incident": 3.0, "observer_lost": 15.0, "not_recording": 10.0, "threshold": 10.0}
+    {"incident": 3.0, "observer_lost": 15.0, "not_recording": 10.0}
 )
 """How long a condition must last before there is an alert."""
 BLIND_NS: Final = 5 * NS

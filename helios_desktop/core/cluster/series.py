@@ -1,7 +1,7 @@
 """The values over time that graphs show.
 
 A `SeriesBook` has all series of one cluster and adds the samples of each step of the fold. Each checkpoint stores the
-samples since the last one as bytes. `crossings` and `catch_up_s` are what alerts and graphs compute from a series.
+samples since the last one as bytes.
 """
 
 import math
@@ -26,8 +26,6 @@ MAX_METRICS: Final = 128
 """Custom metrics with a series, per gateway: the first ones that were reported."""
 MAX_SERIES: Final = 2_000
 """A server can invent a new kind of RPC, or a new peer, with each message."""
-HYSTERESIS: Final = 0.1
-"""A value counts as below a threshold again only if it is a tenth of the threshold lower."""
 TREND_S: Final = 30.0
 """The period that the trend of a lag is computed from: six status messages."""
 _MIN_TREND_SAMPLES: Final = 3
@@ -541,29 +539,6 @@ class Sampled(Protocol):
     @property
     def breaks_s(self) -> Array:
         """The times of samples that come after a gap, oldest first."""
-
-
-class Crossing(Struct, frozen=True, gc=False):
-    """A value exceeded its threshold, or fell below it again, at the sample of `at_s` (seconds since the epoch)."""
-
-    at_s: float
-    is_over: bool
-
-
-def crossings(samples: Sampled, threshold: float) -> list[Crossing]:
-    """Return when the value exceeded `threshold` and when it was back below, with `HYSTERESIS`; oldest first.
-
-    A value that swings around the threshold crosses it once. A gap changes nothing: if the value is too high before and
-    after it, nothing shows that it fell in between.
-    """
-    values = samples.values
-    is_over = values > threshold
-    is_clear = is_over | (values <= threshold - abs(threshold) * HYSTERESIS)
-    clear = np.flatnonzero(is_clear)
-    # The value counts as low before the first sample.
-    before = np.concatenate(([False], is_over[clear][:-1]))
-    changed = clear[is_over[clear] != before] if len(clear) else clear
-    return [Crossing(float(samples.times_s[at]), bool(is_over[at])) for at in changed.tolist()]
 
 
 def catch_up_s(lag: Sampled, at_s: float) -> float | None:

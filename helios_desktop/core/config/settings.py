@@ -21,7 +21,6 @@ _KIND_NAMES: Final = {
     "incident": "Incidents",
     "observer_lost": "Gateway unreachable",
     "not_recording": "Recording failed",
-    "threshold": "Graph threshold crossed",
 }
 _INCIDENTS_IN_0_1: Final = frozenset({"leader_lost", "no_quorum", "disagreement"})
 """What version 0.1 called them."""
@@ -200,20 +199,6 @@ class AlertSettings(Struct, frozen=True, forbid_unknown_fields=True):
         return ALL_DAYS[day.weekday()] in self.quiet_days
 
 
-class GraphSettings(Struct, frozen=True, forbid_unknown_fields=True):
-    """The section [graphs]."""
-
-    thresholds: Annotated[
-        Mapping[str, float],
-        setting_info(
-            "Thresholds",
-            "Drawn as a line in the graph, in its unit. Crossing it raises an alert.",
-            synonyms="limit, alarm, latency, lag",
-            example="latency = 50.0",
-        ),
-    ] = {}
-
-
 class Settings(Struct, frozen=True, forbid_unknown_fields=True):
     """The whole file. A new section is one more field here."""
 
@@ -223,12 +208,11 @@ class Settings(Struct, frozen=True, forbid_unknown_fields=True):
         setting_info("Recording", "While settings.toml has a mistake, no recorded data is deleted."),
     ] = RecordingSettings()
     alerts: Annotated[AlertSettings, setting_info("Alerts")] = AlertSettings()
-    graphs: Annotated[GraphSettings, setting_info("Graphs")] = GraphSettings()
 
 
 def with_present_names(data: Mapping[str, Any]) -> Mapping[str, Any]:
     """Return the data of the file without removed settings, and with the present names for those of version 0.1."""
-    data = {key: value for key, value in data.items() if key not in {"shortcuts"}}
+    data = {key: value for key, value in data.items() if key not in {"graphs", "shortcuts"}}
     window = data.get("window")
     if isinstance(window, Mapping):
         data = {**data, "window": {key: value for key, value in window.items() if key != "reduce_motion"}}
@@ -245,4 +229,8 @@ def with_present_names(data: Mapping[str, Any]) -> Mapping[str, Any]:
 def _present_kinds(kinds: object) -> object:
     if not isinstance(kinds, list):
         return kinds
-    return ["incident" if isinstance(kind, str) and kind in _INCIDENTS_IN_0_1 else kind for kind in kinds]
+    return [
+        "incident" if isinstance(kind, str) and kind in _INCIDENTS_IN_0_1 else kind
+        for kind in kinds
+        if kind != "threshold"
+    ]

@@ -639,7 +639,7 @@ def restore_fact(stored: StoredFact) -> Fact:
     return fact
 
 
-AlertKind = Literal["incident", "observer_lost", "not_recording", "threshold"]
+AlertKind = Literal["incident", "observer_lost", "not_recording"]
 
 AlertKey = tuple[AlertKind, str]
 """Kind and subject."""

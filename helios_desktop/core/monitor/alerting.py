@@ -17,9 +17,6 @@ from helios_desktop.core.monitor.cluster_source import ClusterSource, environmen
 from helios_desktop.core.monitor.notifications import Notification, Notifier
 from helios_desktop.core.system.tasks import in_background
 
-FindLimits = Callable[[ClusterSource], Sequence[Condition]]
-"""Returns which thresholds of the user are crossed at present."""
-
 
 def local_time() -> datetime:
     """Return the present in local time."""
@@ -38,7 +35,6 @@ class ClusterAlerting:
         settings: Callable[[], AlertSettings],
         notify: Callable[[Alert], None],
         *,
-        find_limits: FindLimits = lambda _source: (),
         on_change: Callable[[], None] = lambda: None,
         now: Callable[[], datetime] = local_time,
     ) -> None:
@@ -46,7 +42,6 @@ class ClusterAlerting:
         self._settings = settings
         self._notify = notify
         self._profile_id = ""
-        self._find_limits = find_limits
         self._on_change = on_change
         self._now = now
         # So a number does not return when the program is started again, or the cluster opened again.
@@ -96,7 +91,7 @@ class ClusterAlerting:
             loss for loss in self._data_losses if observation.received_ns - loss.since_ns <= DATA_LOSS_NS
         )
         found = find_conditions(self.source.state, events, self._data_losses)
-        conditions = (*found.conditions, *_not_recording(self.source), *self._find_limits(self.source))
+        conditions = (*found.conditions, *_not_recording(self.source))
         before = self._alerts
         self._alerts, changed = check_alerts(before, replace(found, conditions=conditions), observation.received_ns)
         if changed or _texts(before) != _texts(self._alerts):

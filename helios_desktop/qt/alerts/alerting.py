@@ -8,7 +8,7 @@ from PySide6.QtCore import QObject, Signal
 
 from helios_desktop.core.cluster.event_log import event_of_alert
 from helios_desktop.core.model.event import Alert
-from helios_desktop.core.monitor.alerting import ClusterAlerting, FindLimits, local_time
+from helios_desktop.core.monitor.alerting import ClusterAlerting, local_time
 from helios_desktop.core.monitor.fleet import Fleet, OpenCluster
 from helios_desktop.qt.live_settings import LiveSettings
 
@@ -44,13 +44,11 @@ class Alerting(QObject):
     def __init__(
         self,
         fleet: Fleet,
-        find_limits: FindLimits,
         settings: LiveSettings,
         now: Callable[[], datetime] = local_time,
     ) -> None:
         super().__init__()
         self._fleet = fleet
-        self._find_limits = find_limits
         self._settings = settings
         self._now = now
         self._clusters: dict[OpenCluster, _Cluster] = {}
@@ -91,7 +89,6 @@ class Alerting(QObject):
         return ClusterAlerting(
             lambda: self._settings.now.alerts,
             lambda alert: self.notified.emit(self._clusters[opened].entry(alert)),
-            find_limits=self._find_limits,
             on_change=lambda: self._update(self._clusters[opened]),
             now=self._now,
         )

@@ -47,8 +47,6 @@ def title_of(alert: Alert) -> str:
             return "Gateway unreachable"
         case "not_recording":
             return "Recording failed"
-        case "threshold":
-            return "Threshold exceeded"
 
 
 def level_of(alert: Alert) -> Health:

@@ -2,16 +2,14 @@
 
 import asyncio
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from importlib.resources import files
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from PySide6.QtWidgets import QApplication
 
-from helios_desktop.core.model.event import Condition
 from helios_desktop.core.monitor.alerting import send_alert
-from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.monitor.notifications import Notifier
 from helios_desktop.core.system.tasks import Tasks
@@ -20,7 +18,6 @@ from helios_desktop.qt.alerts.alerting import Alerting, ClusterAlert
 from helios_desktop.qt.alerts.notifications import DesktopNotifications
 from helios_desktop.qt.alerts.tray import Tray
 from helios_desktop.qt.app.program import Program
-from helios_desktop.qt.graphs.definitions import crossed
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.window.main_window import MainWindow
 
@@ -42,7 +39,7 @@ class Notifications:
         self._tasks = Tasks(_report)
         self._shown_count = 0
         self._service = _find_service(self._go_to)
-        self.alerting = Alerting(program.fleet, self._crossed, settings)
+        self.alerting = Alerting(program.fleet, settings)
         self._notifier = Notifier(lambda: settings.now.alerts)
         self.tray = Tray(lambda: program.fleet.opened, self._count)
         self.notifying = DesktopNotifications(
@@ -76,9 +73,6 @@ class Notifications:
     def _send(self, alert: ClusterAlert) -> None:
         if alert.opened.monitor is not None:
             send_alert(self._notifier, alert.opened.monitor, alert.alert)
-
-    def _crossed(self, cluster: ClusterSource) -> Sequence[Condition]:
-        return crossed(cluster, self._settings.now.graphs.thresholds)
 
     def _apply_settings(self) -> None:
         self.tray.set_wanted(self._settings.now.alerts.tray)

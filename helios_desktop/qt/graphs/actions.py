@@ -1,12 +1,12 @@
-"""What the user can do with graphs: select them, set scale and thresholds, copy the values, or show them as a table."""
+"""What the user can do with graphs: select them, set their scale, copy the values, or show them as a table."""
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 from typing import Any, Final, NamedTuple
 
-from PySide6.QtCore import QAbstractTableModel, QModelIndex, QPoint, QPointF, QRectF, Qt, Signal
+from PySide6.QtCore import QAbstractTableModel, QModelIndex, QPoint, QPointF, QRectF, Qt
 from PySide6.QtGui import QCursor, QGuiApplication, QKeySequence, QPainter, QPixmap, QShortcut
-from PySide6.QtWidgets import QDoubleSpinBox, QHeaderView, QMenu, QPushButton, QWidget
+from PySide6.QtWidgets import QHeaderView, QMenu, QPushButton, QWidget
 
 from helios_desktop.core.export.csv_columns import table_line
 from helios_desktop.qt.commands.actions import Action, MenuSection, something_shown
@@ -16,8 +16,7 @@ from helios_desktop.qt.graphs.painting import draw_text
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.time_range import RangeDialog
 from helios_desktop.qt.style.style_sheet import BODY
-from helios_desktop.qt.widgets.dialogs import DialogTable, FramedDialog, Index, ModalDialog, add_row, make_form
-from helios_desktop.qt.widgets.labels import make_note
+from helios_desktop.qt.widgets.dialogs import DialogTable, FramedDialog, Index
 from helios_desktop.qt.wording.times import NS, TimeStyle, clock_style, date_text, second_text, time_text, zone_label
 
 MAX_ROWS: Final = 2_000
@@ -25,8 +24,6 @@ Cell = tuple[float, str, str]
 """Seconds since the epoch, column, text."""
 _CAPTION_PX: Final = 24
 _VALUES_PX: Final = 560
-_THRESHOLD_PX: Final = 400
-_MAX_THRESHOLD: Final = 1e12
 
 
 class ValueTable(NamedTuple):
@@ -96,29 +93,6 @@ class ValuesDialog(FramedDialog):
         self.add_buttons(close)
 
 
-class ThresholdDialog(ModalDialog):
-    """Asks above which value a graph warns."""
-
-    chosen = Signal(float)
-
-    def __init__(self, parent: QWidget, graph: GraphRow, value: float) -> None:
-        super().__init__("Threshold", parent, _THRESHOLD_PX)
-        self.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
-        self.value = QDoubleSpinBox(decimals=3, minimum=0.0, maximum=_MAX_THRESHOLD)
-        self.value.setValue(float(f"{value:.3g}"))
-        self.value.setSuffix(f" {graph.definition.quantity.unit}".rstrip())
-        self.value.selectAll()
-        cancel, save = QPushButton("Cancel"), QPushButton("Set threshold")
-        cancel.clicked.connect(self.reject)
-        save.clicked.connect(self.accept)
-        self.accepted.connect(lambda: self.chosen.emit(self.value.value()))
-        form = make_form()
-        add_row(form, "Warn above", self.value)
-        self.body.addWidget(make_note(graph.definition.title))
-        self.body.addLayout(form)
-        self.add_buttons(cancel, save)
-
-
 class GraphActions:
     """The context menu of the graphs, and the actions of the window."""
 
@@ -150,17 +124,17 @@ class GraphActions:
     # The context menu
 
     def _open_menu(self, at: QPoint) -> None:
-        self.menu(self._panel.graph_at(QPointF(at)), at).popup(self._panel.mapToGlobal(at))
+        self.menu(self._panel.graph_at(QPointF(at))).popup(self._panel.mapToGlobal(at))
 
-    def menu(self, graph: GraphRow | None, at: QPoint) -> QMenu:
-        """Return the menu for a place of the panel, with what can be done with the graph there."""
+    def menu(self, graph: GraphRow | None) -> QMenu:
+        """Return the menu of the panel, with what can be done with this graph."""
         panel = self._panel
         menu = QMenu(panel)
         menu.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
         self._add_choice(menu)
         menu.addSeparator()
         if graph is not None:
-            self._add_graph(menu, graph, at)
+            self._add_graph(menu, graph)
         menu.addAction("Show the values as a table", self.show_table)
         menu.addAction("Time range from … to …", self.ask_range)
         return menu
@@ -174,7 +148,7 @@ class GraphActions:
             action.triggered.connect(partial(self.toggle, key))
         menu.addMenu(metrics).setEnabled(not metrics.isEmpty())
 
-    def _add_graph(self, menu: QMenu, graph: GraphRow, at: QPoint) -> None:
+    def _add_graph(self, menu: QMenu, graph: GraphRow) -> None:
         panel, key = self._panel, graph.definition.key
         shown = self._shown_keys
         if key == LATENCY and panel.view.source is not None:
@@ -183,11 +157,6 @@ class GraphActions:
             menu.addAction("Move up", partial(self._move, key, -1)).setEnabled(key != shown[0])
             menu.addAction("Move down", partial(self._move, key, 1)).setEnabled(key != shown[-1])
             menu.addSeparator()
-        area = panel.area_of(graph)
-        value = graph.value_at((area.bottom() - at.y()) / area.height())
-        menu.addAction("Set threshold…", partial(self.ask_threshold, graph, value))
-        if graph.threshold is not None:
-            menu.addAction("Remove threshold", partial(self._set_threshold, graph, None))
         if graph.definition.can_be_log:
             log = menu.addAction("Logarithmic scale")
             log.setCheckable(True)
@@ -237,22 +206,11 @@ class GraphActions:
         self._panel.heights_changed.emit()
         self._panel.redraw()
 
-    # Scale and threshold
+    # Scale
 
     def _set_log(self, graph: GraphRow, is_log: bool) -> None:
         self._panel.selection.set_log(graph.definition.key, is_log)
         self._panel.redraw()
-
-    def ask_threshold(self, graph: GraphRow, value: float) -> None:
-        """Ask for the threshold, with `value` as the suggestion if there is none."""
-        dialog = ThresholdDialog(self._panel, graph, value if graph.threshold is None else graph.threshold)
-        dialog.chosen.connect(partial(self._set_threshold, graph))
-        dialog.open()
-
-    def _set_threshold(self, graph: GraphRow, value: float | None) -> None:
-        key = graph.definition.key
-        others = {one: threshold for one, threshold in self._panel.selection.thresholds.items() if one != key}
-        self._panel.thresholds_chosen.emit(others if value is None else others | {key: value})
 
     # Time range, table, copying
 

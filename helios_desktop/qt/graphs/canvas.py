@@ -1,6 +1,6 @@
 """Draws the lanes, the selected graphs and the time axis, with names and current values in the gutter at the left."""
 
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Final
 
 import msgspec
@@ -76,7 +76,6 @@ class GraphSelection:
             self._choice = msgspec.json.decode(str(settings.value(_SETTING, "{}")), type=GraphChoice)
         except msgspec.MsgspecError:  # of an earlier version
             self._choice = GraphChoice()
-        self._thresholds: Mapping[str, float] = {}
         self.graphs: dict[str, GraphRow] = {}
         self.latency = LATENCY
         """The key of the latency that decides how long a write takes: of the leader's RPCs, or of the disks."""
@@ -105,17 +104,6 @@ class GraphSelection:
         self.graphs[key].is_log = is_log
         self._store(log=self._choice.log | {key} if is_log else self._choice.log - {key})
 
-    @property
-    def thresholds(self) -> Mapping[str, float]:
-        """The thresholds by key."""
-        return self._thresholds
-
-    def set_thresholds(self, thresholds: Mapping[str, float]) -> None:
-        """Draw these thresholds."""
-        self._thresholds = thresholds
-        for key, graph in self.graphs.items():
-            graph.threshold = thresholds.get(key)
-
     def update_source(self, keys: Collection[SeriesKey]) -> None:
         """Offer the graphs that only some sources have, if they are among these series."""
         disks = disk_graphs(keys)
@@ -134,7 +122,6 @@ class GraphSelection:
     def _add(self, definitions: Iterable[GraphDefinition]) -> None:
         for definition in definitions:
             graph = self.graphs[definition.key] = GraphRow(definition)
-            graph.threshold = self._thresholds.get(definition.key)
             graph.is_log = definition.key in self._choice.log
 
     def _store(self, **changes: object) -> None:
@@ -236,11 +223,6 @@ class GraphCanvas(QWidget):
     def known_s(self) -> Span:
         """From the first data to the present, in seconds since the epoch."""
         return self._first_s(), self.view.now_ns / NS
-
-    def set_thresholds(self, thresholds: Mapping[str, float]) -> None:
-        """Draw these thresholds."""
-        self.selection.set_thresholds(thresholds)
-        self.redraw()
 
     def close_files(self) -> None:
         """Close the recording."""

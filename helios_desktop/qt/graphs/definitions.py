@@ -1,7 +1,7 @@
-"""Which graphs there are: their lines, units, why one is empty, and which thresholds are exceeded."""
+"""Which graphs there are: their lines, units, and why one is empty."""
 
 import math
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import Final, NamedTuple
@@ -10,20 +10,16 @@ from msgspec import Struct
 
 from helios_desktop.core.cluster.problems import IN_FLIGHT_LAG, NEARLY_FULL
 from helios_desktop.core.cluster.series import (
-    HYSTERESIS,
     Sampled,
     SeriesBook,
     SeriesKey,
     SeriesKind,
     Stat,
     catch_up_s,
-    crossings,
 )
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.model.event import Condition
-from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.monitor.cluster_source import ClusterSource
-from helios_desktop.qt.graphs.samples import FRESH_S, growth, value_at
+from helios_desktop.qt.graphs.samples import FRESH_S, value_at
 from helios_desktop.qt.wording.absences import (
     beat_absence,
     commit_absence,
@@ -108,7 +104,7 @@ class GraphDefinition:
     is_ranked:  the highest line is the most important one at any time
     note:       an addition to the value of a line
     is_stepped: a value is valid until the next one
-    high:       a higher value is drawn like a warning, even if the user has set no threshold
+    high:       a higher value is drawn like a warning
     """
 
     key: str
@@ -312,32 +308,6 @@ def _by_gateway(kind: SeriesKind, name: str, keys: Collection[SeriesKey], state:
 def _keys(keys: Iterable[SeriesKey], *kinds: SeriesKind) -> list[SeriesKey]:
     """Return the keys of these kinds in order: first the whole cluster, then single gateways."""
     return sorted((key for key in keys if key.kind in kinds), key=lambda key: (key.observer, key))
-
-
-def crossed(source: ClusterSource, thresholds: Mapping[str, float]) -> list[Condition]:
-    """Return a condition for each line above the threshold of its graph; `thresholds` has the keys of graphs."""
-    now_s = source.now_ns() / NS
-    found = []
-    for key, threshold in thresholds.items():
-        for graph, line in _lines(source, key, now_s):
-            series = source.series.get(line.key)
-            samples = growth(series) if series is not None and line.key.kind == "counter" else series
-            since_s = _exceeded_since_s(samples, threshold, now_s)
-            if since_s is not None:
-                text = f"{graph.title}, {line.name}: above {graph.quantity.text(threshold)}."
-                name = f"{key}/{line.name}"
-                found.append(Condition("threshold", name, text, Severity.WARNING, round(since_s * NS)))
-    return found
-
-
-def _exceeded_since_s(samples: Sampled | None, threshold: float, now_s: float) -> float | None:
-    """Return since when the value is too high; None if it is not, or if it is old."""
-    if samples is None or not len(samples.times_s) or now_s - samples.times_s[-1] > FRESH_S:
-        return None
-    if samples.values[-1] <= threshold - abs(threshold) * HYSTERESIS:
-        return None  # nearly always, and much faster than what follows
-    last = crossings(samples, threshold)[-1:]
-    return last[0].at_s if last and last[0].is_over else None
 
 
 def _lines(source: ClusterSource, key: str, now_s: float) -> Iterator[tuple[GraphDefinition, GraphLine]]:

@@ -14,7 +14,6 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.qt.graphs.definitions import COMMIT_RATE, GraphDefinition, GraphLine
 from helios_desktop.qt.graphs.history import Outage, Period
 from helios_desktop.qt.graphs.painting import (
-    draw_dashes,
     draw_hatch,
     draw_level,
     draw_marker,
@@ -75,7 +74,7 @@ class VisibleData(NamedTuple):
 class Reading(NamedTuple):
     """What the gutter says: the value of `line`, and a detail.
 
-    An old value is dimmed; a `high` one is above its threshold.
+    An old value is dimmed; a `high` one is drawn like a warning.
     """
 
     value: str = ""
@@ -99,7 +98,6 @@ class GraphRow:
     def __init__(self, definition: GraphDefinition) -> None:
         self.definition = definition
         self.title = definition.title
-        self.threshold: float | None = None
         self.is_log = False
         self.plot: Plot | None = None
         self.reading = Reading()
@@ -149,7 +147,7 @@ class GraphRow:
             self.reading = Reading(detail="no data" if self._lines else "")
             return
         name, samples, (sample_s, current) = found[0]
-        is_high = current > (self.definition.high if self.threshold is None else self.threshold)
+        is_high = current > self.definition.high
         if pointed_ns is None and (now_s - sample_s > FRESH_S or self._data.blind_ns is not None):
             detail = f"{age_text(round((self._data.now_ns / NS - sample_s) * NS))} ago"
             self.reading = Reading(text(current), detail, name, is_old=True)
@@ -181,10 +179,6 @@ class GraphRow:
             part = part_of(samples, scale.since_ns / NS, scale.until_ns / NS)
             for at_s, value in zip(part.times_s.tolist(), part.values.tolist(), strict=True):
                 yield at_s, line.name, value
-
-    def value_at(self, share: float) -> float:
-        """Return the value at a height, from 0 at the bottom to 1 at the top."""
-        return self.axis.value(share)
 
     # Drawing
 
@@ -248,8 +242,6 @@ class GraphRow:
             draw_level(
                 painter, area.left(), area.bottom() - 0.5 - share * (area.height() - 1), area.width(), theme.hairline
             )
-        if self.threshold is not None and self._lines and 0 < (share := self.axis.share(self.threshold)) < 1:
-            draw_dashes(painter, area.left(), area.bottom() - share * area.height(), area.width(), theme.text_tertiary)
         for marker in markers:
             draw_marker(painter, area.left() + scale.x_of(marker.at_ns), area.top(), area.height(), marker.colour)
         if self.absence:
@@ -350,8 +342,6 @@ class GraphRow:
         if 0 < usual * _SPIKE < highest:
             latest = (_value_before(samples, now_s, FRESH_S) for _line, samples, _points in self._lines)
             highest = max(2 * usual, *(0.0 if one is None else one[1] for one in latest))
-        if self.threshold is not None and highest < self.threshold <= _SPIKE * highest:
-            highest = self.threshold
         positive = values[values > 0]
         lowest = float(positive.min()) if len(positive) else 0.0
         is_whole = not self.definition.quantity.unit and bool((values == np.floor(values)).all())

@@ -46,8 +46,6 @@ class GraphsPanel(GraphCanvas):
     """The pointer is at this time, in epoch nanoseconds; None when it left."""
     range_selected = Signal(object)
     """The user selected this time range, in epoch nanoseconds; None for the present."""
-    thresholds_chosen = Signal(object)
-    """The user wants these thresholds, by the keys of the graphs; `set_thresholds` applies them."""
 
     def __init__(self, view: ViewContext, settings: QSettings) -> None:
         super().__init__(view, settings)

@@ -5,7 +5,6 @@ from typing import TYPE_CHECKING
 
 from PySide6.QtWidgets import QWidget
 
-from helios_desktop.core.config.settings_file import SettingsError
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.commands.actions import Action, MenuSection
 from helios_desktop.qt.connect.connect_controller import ConnectController
@@ -73,13 +72,6 @@ class SettingsController:
         """The saved clusters are others."""
         if self.profiles is not None and self.profiles.isVisible():
             self.profiles.refresh()
-
-    def put(self, path: tuple[str, ...], value: object) -> None:
-        """Change a setting, or say why it cannot be."""
-        try:
-            self._host.settings.put(path, value)
-        except SettingsError as error:
-            self._say(str(error))
 
     def show_mistakes(self) -> None:
         """Say what is wrong in the settings file, which may be edited while we run."""

@@ -143,7 +143,6 @@ class MainWindow(QMainWindow):
         self._connect_signals()
         restore_geometry(settings, self)
         self._apply_time_style(self.appearance.times)
-        self._follow_settings()
         self.show_monitor(None)
 
     # What the program calls
@@ -427,20 +426,10 @@ class MainWindow(QMainWindow):
             part.set_theme(theme)
         self.pacer.refresh()
 
-    def _follow_settings(self) -> None:
-        now = self._host.settings.now
-        self.panels.charts.set_thresholds(now.graphs.thresholds)
-        self.managing.show_mistakes()
-
     def _names_for(self, setting: tuple[str, ...]) -> Mapping[str, str]:
         """Return the possible keys of a setting that is a table, with their titles."""
-        match setting:
-            case "graphs", "thresholds":
-                return self.panels.charts.selection.titles
-            case "alerts", "clusters":
-                return {profile.id: profile.name for profile in self.clusters.saved}
-            case _:
-                return {}
+        clusters = self.clusters.saved if setting == ("alerts", "clusters") else ()
+        return {profile.id: profile.name for profile in clusters}
 
     def _apply_time_style(self, style: TimeStyle) -> None:
         self.view.set_look(self.view.theme, style)
@@ -481,8 +470,7 @@ class MainWindow(QMainWindow):
         self.appearance.theme_changed.connect(self._apply_theme)
         self.appearance.times_changed.connect(self._apply_time_style)
         self.appearance.failed.connect(self.say)
-        self._host.settings.changed.connect(self._follow_settings)
-        self.panels.charts.thresholds_chosen.connect(partial(self.managing.put, ("graphs", "thresholds")))
+        self._host.settings.changed.connect(self.managing.show_mistakes)
         self.managing.names_for = self._names_for
         self._host.settings.profiles_changed.connect(self._list_profiles)
         header = self.panels.header

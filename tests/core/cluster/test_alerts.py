@@ -209,7 +209,7 @@ def test_repeated_elections_are_one_alert_with_a_rising_count() -> None:
     assert texts[-1].startswith("Leadership is unstable: 10 elections.")
 
 
-KINDS: tuple[AlertKind, ...] = ("incident", "not_recording", "observer_lost", "threshold")
+KINDS: tuple[AlertKind, ...] = ("incident", "not_recording", "observer_lost")
 conditions = st.builds(
     Condition,
     st.sampled_from(KINDS),

@@ -72,8 +72,7 @@ def test_lost_gateway_is_a_condition_of_its_own() -> None:
     scene.phase("node3", Phase.BACKOFF, Cause.SERVER_CLOSED)
     conditions = find_conditions(scene.state)
     assert [one.key for one in conditions.conditions] == [("observer_lost", "node3")]
-    # Its last value may have been above a threshold, and no report shows that it fell.
-    assert conditions.unknown == {"threshold"}
+    assert not conditions.unknown
 
 
 def test_all_gateways_lost_is_one_condition() -> None:
@@ -83,7 +82,7 @@ def test_all_gateways_lost_is_one_condition() -> None:
         scene.phase(node, Phase.BACKOFF, Cause.SERVER_CLOSED)
     conditions = find_conditions(scene.state)
     assert [one.key for one in conditions.conditions] == [("observer_lost", "")]
-    assert conditions.unknown == {"observer_lost", "threshold"}
+    assert conditions.unknown == {"observer_lost"}
 
 
 def test_missing_status_is_a_condition_unless_the_topic_is_off() -> None:

@@ -21,9 +21,9 @@ def test_all_alerts_notify_by_default() -> None:
 
 
 def test_a_cluster_can_have_its_own_selection() -> None:
-    settings = AlertSettings(kinds=frozenset({"threshold"}), clusters={"demo": frozenset(), "prod": ALL_KINDS})
+    settings = AlertSettings(kinds=frozenset({"not_recording"}), clusters={"demo": frozenset(), "prod": ALL_KINDS})
     assert [settings.notifies("incident", one) for one in ("", "demo", "prod")] == [False, False, True]
-    assert [settings.notifies("threshold", one) for one in ("", "demo", "prod")] == [True, False, True]
+    assert [settings.notifies("not_recording", one) for one in ("", "demo", "prod")] == [True, False, True]
 
 
 @pytest.mark.parametrize(
@@ -67,6 +67,11 @@ def test_webhook_must_be_a_web_address(url: str) -> None:
 def test_kinds_of_version_0_1_mean_incidents() -> None:
     text = '[alerts]\nkinds = ["no_quorum", "threshold"]\n[alerts.clusters]\nprod = ["disagreement"]\nbad = 3'
     settings, (mistake,) = read_settings(text, Settings)
-    assert settings.alerts.kinds == {"incident", "threshold"}
+    assert settings.alerts.kinds == {"incident"}
     assert settings.alerts.clusters == {"prod": {"incident"}}
     assert mistake.line == 5
+
+
+def test_settings_of_removed_features_are_no_mistake() -> None:
+    text = '[alerts]\nkinds = ["threshold"]\n[graphs.thresholds]\nlatency = 50.0\n[shortcuts]\n"view.hold" = "H"'
+    assert read_settings(text, Settings) == (Settings(alerts=AlertSettings(kinds=frozenset())), ())

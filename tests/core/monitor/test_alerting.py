@@ -6,8 +6,7 @@ from datetime import datetime
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.settings import AlertSettings
-from helios_desktop.core.model.event import Alert, Condition, Event
-from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.event import Alert, Event
 from helios_desktop.core.model.observation import ClockChange, Observation, tick
 from helios_desktop.core.monitor.alerting import ClusterAlerting
 from helios_desktop.core.monitor.monitor import Monitor
@@ -27,12 +26,9 @@ class ClusterWithMonitor(Scene):
         super().__init__()
         target = ClusterConfig("Test", (parse_address("http://127.0.0.1:8080"),), Credentials(), profile_id="prod")
         self.monitor = Monitor(target, now_ns=lambda: self.now_ns, rng=random.Random(1))
-        self.limits: tuple[Condition, ...] = ()
         self.clock = DAY
         self.notified: list[Alert] = []
-        self.alerting = ClusterAlerting(
-            lambda: settings, self.notified.append, find_limits=lambda _source: self.limits, now=lambda: self.clock
-        )
+        self.alerting = ClusterAlerting(lambda: settings, self.notified.append, now=lambda: self.clock)
         self.alerting.follow(self.monitor)
         self.live(*THREE)
         self.beat_with_contacts()
@@ -68,11 +64,10 @@ def test_incident_notifies_when_it_begins_and_when_it_is_resolved() -> None:
 
 
 def test_unwanted_kind_neither_notifies_nor_is_listed() -> None:
-    cluster = ClusterWithMonitor(AlertSettings(clusters={"prod": frozenset({"threshold"})}))
-    cluster.limits = (Condition("threshold", "lag/node2", "Too much.", Severity.WARNING),)
+    cluster = ClusterWithMonitor(AlertSettings(clusters={"prod": frozenset({"observer_lost"})}))
     cluster.run(20, but=("node3",))
-    assert cluster.news == [("lag/node2", False)]
-    assert [alert.kind for alert in cluster.alerting.all] == ["threshold"]
+    assert cluster.news == []
+    assert not cluster.alerting.all
 
 
 def test_alert_that_is_active_after_quiet_hours_notifies_then() -> None:

@@ -12,8 +12,6 @@ from PySide6.QtWidgets import QApplication
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
 from helios_desktop.core.config.settings import AlertSettings, Settings
 from helios_desktop.core.config.settings_file import SettingsFile
-from helios_desktop.core.model.event import Condition
-from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.monitor.fleet import Fleet, OpenCluster, Say, Show
 from helios_desktop.core.system.tasks import Tasks
@@ -38,9 +36,8 @@ class World:
 
     def __init__(self, folder: Path) -> None:
         self.settings = LiveSettings(SettingsFile(folder))
-        self.limits: tuple[Condition, ...] = ()
         self.fleet = Fleet(_watch, _serve)
-        self.alerting = Alerting(self.fleet, lambda watched: self.limits, self.settings)
+        self.alerting = Alerting(self.fleet, self.settings)
         self.notified: list[ClusterAlert] = []
         self.alerting.notified.connect(self.notified.append)
 
@@ -121,19 +118,6 @@ def test_an_alert_is_open_until_it_is_over_and_seen(world: World, live: Story) -
     recover(live)
     wait(5, live)
     assert [one.is_open for one in world.alerting.all] == [False]
-
-
-def test_a_crossed_threshold_is_shown_and_that_it_is_back(world: World, live: Story) -> None:
-    world.open(live)
-    world.limits = (Condition("threshold", "lag/node2", "Too much.", Severity.WARNING),)
-    wait(10, live)
-    assert world.notified == []
-    for node in ("node1", "node2", "node3"):
-        live.status(node)
-    wait(1, live)
-    world.limits = ()
-    wait(4, live)
-    assert world.kinds == [("threshold", False), ("threshold", True)]
 
 
 def test_alerts_go_on_when_something_else_watches_the_cluster_and_go_with_it(world: World, live: Story) -> None:

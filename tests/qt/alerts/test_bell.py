@@ -59,7 +59,7 @@ def test_the_bell_counts_what_lasts_and_what_is_not_seen(alert_set: AlertSet) ->
     width = alert_set.bell.width()
     alert_set.add("incident", is_seen=True)
     alert_set.add("not_recording", until_s=12)
-    alert_set.add("threshold", until_s=12, is_seen=True)
+    alert_set.add("observer_lost", until_s=12, is_seen=True)
     assert (alert_set.bell.text(), alert_set.bell.accessibleName()) == ("2", "2 open alerts")
     assert alert_set.bell.width() == width
 

@@ -19,7 +19,7 @@ from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.recordings.replay import open_replay
-from helios_desktop.qt.graphs.actions import GraphActions, ThresholdDialog, ValuesDialog
+from helios_desktop.qt.graphs.actions import GraphActions, ValuesDialog
 from helios_desktop.qt.graphs.graph import GraphRow, Reading
 from helios_desktop.qt.graphs.history import History, Outage, Period
 from helios_desktop.qt.graphs.lanes import Lanes
@@ -377,7 +377,7 @@ def test_selected_graphs_are_remembered(
     view.show(live.monitor)
     actions.toggle("term")
     actions.toggle("latency")
-    menu = actions.menu(graph(panel, "term"), QPoint(500, 200))
+    menu = actions.menu(graph(panel, "term"))
     next(action for action in menu.actions() if action.text() == "Move up").trigger()
     other = GraphsPanel(view, settings)
     qtbot.addWidget(other)
@@ -392,20 +392,6 @@ def test_unreadable_selection_is_ignored(view: ViewContext, settings: QSettings,
     made = GraphsPanel(view, settings)
     qtbot.addWidget(made)
     assert [one.definition.key for one in made.graphs] == ["latency", "commit_rate"]
-
-
-def test_threshold_can_be_set_on_a_graph(
-    panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions
-) -> None:
-    run(live, 10)
-    view.show(live.monitor)
-    panel.thresholds_chosen.connect(panel.set_thresholds)
-    actions.ask_threshold(graph(panel), 3.0)
-    dialog = panel.findChild(ThresholdDialog)
-    assert isinstance(dialog, ThresholdDialog)
-    dialog.accept()
-    assert panel.selection.thresholds == {"latency": 3.0}
-    assert graph(panel).reading.is_high
 
 
 def test_custom_metric_has_a_graph(panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions) -> None:
@@ -428,7 +414,7 @@ def test_other_rpc_can_be_selected(panel: GraphsPanel, view: ViewContext, live: 
     run(live, 5)
     latency_report(live, 40.0, "request_vote")
     view.show(live.monitor)
-    choices = actions.menu(graph(panel), QPoint(500, 80)).findChildren(QAction)
+    choices = actions.menu(graph(panel)).findChildren(QAction)
     next(choice for choice in choices if choice.text() == "request_vote").trigger()
     assert reading(panel)[0] == "40 ms"
 
@@ -439,7 +425,7 @@ def test_menu_of_a_graph_selects_graphs_and_the_scale(
     run(live, 20)
     view.show(live.monitor)
     for title in ("Term", "Logarithmic scale"):
-        entries = actions.menu(graph(panel), QPoint(500, 80)).actions()
+        entries = actions.menu(graph(panel)).actions()
         next(entry for entry in entries if entry.text() == title).trigger()
     assert "term" in [one.definition.key for one in panel.selection.shown(2)]
     assert graph(panel).is_log
@@ -451,7 +437,7 @@ def test_graph_of_an_open_node_has_a_menu(
     run(live, 20)
     view.show(live.monitor)
     view.open_node("node2")
-    texts = [action.text() for action in actions.menu(graph(panel, "lag"), QPoint(500, 80)).actions()]
+    texts = [action.text() for action in actions.menu(graph(panel, "lag")).actions()]
     assert "Copy as data" in texts
     assert "Move up" not in texts, "the graphs of a node are not selected"
 

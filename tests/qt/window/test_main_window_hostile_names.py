@@ -57,7 +57,6 @@ async def test_no_name_is_taken_for_markup(
     window.pacer.refresh()
     graphs.selection.show(list(graphs.selection.titles))
     window.panels.graph_actions.show_table()
-    window.panels.graph_actions.ask_threshold(graphs.graphs[-1], 1.0)
     for opened in ("quality.show", "verdict.why"):
         window.commands[opened].trigger()
     timeline.event_activated.emit(timeline.model.numbers()[-1])

@@ -25,7 +25,7 @@ from helios_desktop.qt.commands.palette import Palette
 from helios_desktop.qt.commands.shortcuts_dialog import ShortcutsDialog
 from helios_desktop.qt.connect.compare_dialog import CompareDialog
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
-from helios_desktop.qt.graphs.actions import ThresholdDialog, ValuesDialog
+from helios_desktop.qt.graphs.actions import ValuesDialog
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.time_range import RangeDialog
 from helios_desktop.qt.history.changes_dialog import ChangesDialog
@@ -110,12 +110,6 @@ async def _compare(stage: Stage) -> QWidget:
     assert isinstance(source, Monitor)
     CompareDialog(stage.window, source, Tasks(lambda _error: None)).open()
     return await stage.find(CompareDialog)
-
-
-async def _threshold(stage: Stage) -> QWidget:
-    panels = stage.window.panels
-    panels.graph_actions.ask_threshold(panels.charts.graphs[0], 3.5)
-    return await stage.find(ThresholdDialog)
 
 
 def _sized(width: int, height: int) -> Find:
@@ -294,7 +288,6 @@ SHOWN: Final = (
     Panel(DIALOGS, "Incident report", SaveDialog, _opened("recording.report", SaveDialog), frozenset({"live"})),
     Panel(DIALOGS, "Export", ExportDialog, _export, SOME),
     Panel(DIALOGS, "Time range", RangeDialog, _opened("graphs.range", RangeDialog), frozenset({"live"})),
-    Panel(DIALOGS, "Threshold", ThresholdDialog, _threshold, frozenset({"live"})),
     Panel(DIALOGS, "Values", ValuesDialog, _opened("graphs.table", ValuesDialog), SOME),
     Panel(DIALOGS, "Recorded history", HistoryTable, _history_table, SOME),
 )
