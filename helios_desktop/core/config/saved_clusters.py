@@ -11,15 +11,14 @@ docs/connect.md, "The profile file", lists all keys. No secret is in this file: 
 import asyncio
 import re
 import unicodedata
-from collections.abc import Container, Coroutine, Iterable, Mapping, Sequence
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Annotated, Any, Final
+from typing import Annotated, Final
 
 import msgspec
 import platformdirs
 from msgspec import Meta, Struct
-from msgspec.structs import replace
 
 from helios_desktop.core.config.secrets import SecretKind, Secrets
 from helios_desktop.core.config.text_file import (
@@ -31,7 +30,7 @@ from helios_desktop.core.config.text_file import (
     parse,
     read_whole,
     unknown_key,
-    with_entry,
+    with_changes,
     with_tables,
     write_whole,
 )
@@ -56,7 +55,6 @@ class Profile(Struct, frozen=True, kw_only=True):
 
     id:          never changes, even if the name does; `Profiles.new_id` makes one. Secrets are saved under it
     addresses:   of the gateways, as the user typed them, one per node; at least one
-    group:       the heading in the list of clusters, "" for none
     environment: the label in the window (PROD, STAGE, DEV), "" for none
     colour:      of that label
     ca_file:     certificates to trust instead of the system's, "" for the system's
@@ -72,7 +70,6 @@ class Profile(Struct, frozen=True, kw_only=True):
     name: str
     addresses: tuple[str, ...]
     username: str = ""
-    group: str = ""
     environment: str = ""
     colour: Colour = ""
     ca_file: str = ""
@@ -91,7 +88,6 @@ class _ClusterEntry(Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tru
     name: str
     addresses: tuple[str, ...]
     username: str = ""
-    group: str = ""
     environment: str = ""
     colour: Colour = ""
     ca_file: str = ""
@@ -125,8 +121,8 @@ class Profiles:
         self.path = place_of(FILE, folder)
 
     def list(self) -> tuple[Profile, ...]:
-        """Return all saved clusters, group by group, in the order of the file."""
-        return grouped(read_profiles(self._read(), self.path))
+        """Return all saved clusters, in the order of the file."""
+        return read_profiles(self._read(), self.path)
 
     def get(self, name: str) -> Profile | None:
         """Find a saved cluster by its name, then by its name in any case, then by its id."""
@@ -143,45 +139,50 @@ class Profiles:
 
     def new_id(self, name: str) -> str:
         """Return an unused id for a new saved cluster, made from its name."""
-        return new_id(name, {profile.id for profile in self.list()})
+        taken = {profile.id for profile in self.list()}
+        ascii_name = unicodedata.normalize("NFKD", name).encode("ascii", "ignore").decode().lower()
+        slug = re.sub(r"[^a-z0-9]+", "-", ascii_name).strip("-") or "profile"
+        number, new = 1, slug
+        while new in taken:
+            number += 1
+            new = f"{slug}-{number}"
+        return new
 
     def save(self, profile: Profile) -> None:
         """Add a saved cluster, or replace the one with the same id. Its name must be unique."""
         with file_lock(self.path, self._not_written):
-            known = self.list()
-            if any(profile.id == other.id for other in known):
-                self._write([profile if other.id == profile.id else other for other in known])
+            self._save(profile)
+
+    def remove(self, profile_id: str) -> FileEdit:
+        """Remove a saved cluster with the comment above it. `restore` reverts that."""
+        with file_lock(self.path, self._not_written):
+            remaining = [profile.id for profile in self.list() if profile.id != profile_id]
+            return self._edit(lambda text: with_tables(text, _SECTION, remaining))
+
+    def restore(self, profile: Profile, removal: FileEdit) -> None:
+        """Put a removed cluster back: exactly as it was, or at the end if the file was changed since."""
+        with file_lock(self.path, self._not_written):
+            if self._read() == removal.after:
+                write_whole(self.path, removal.before)
+            elif self.by_id(profile.id) is None:
+                self._save(profile)
             else:
-                self._write([*known, profile])
+                raise ProfileError(f"Cannot restore “{profile.name}”: a new cluster has its id. Remove that one first.")
 
-    def bring(self, wanted: Sequence[Profile]) -> FileEdit:
-        """Replace all clusters in the file with these, in this order within their groups. `undo` reverts it."""
-        with file_lock(self.path, self._not_written):
-            return self._write(wanted)
+    def _save(self, profile: Profile) -> None:
+        known = self.list()
+        if profile in known:
+            return
+        # Two clusters that people gave one name in an editor do not prevent changes of other clusters.
+        if any(profile.name.casefold() == other.name.casefold() for other in known if other.id != profile.id):
+            raise ProfileError(f"A saved cluster named “{profile.name}” already exists. Choose another name.")
+        changes = dict.fromkeys(_ClusterEntry.__struct_fields__) | table_of(profile)
+        self._edit(lambda text: with_changes(text, (_SECTION, profile.id), changes))
 
-    def undo(self, change: FileEdit) -> None:
-        """Undo a change. If the file was changed again since, only add the clusters that the change removed."""
-        with file_lock(self.path, self._not_written):
-            if self._read() == change.after:
-                write_whole(self.path, change.before)
-                return
-            known = self.list()
-            ids = {profile.id for profile in known}
-            removed = [profile for profile in read_profiles(change.before, self.path) if profile.id not in ids]
-            self._write([*known, *removed])
-
-    def _write(self, wanted: Sequence[Profile]) -> FileEdit:
+    def _edit(self, change: Callable[[str], str]) -> FileEdit:
         text = self._read()
-        known = {profile.id: profile for profile in read_profiles(text, self.path)}
-        wanted = grouped(wanted)
-        new = [profile for profile in wanted if profile != known.get(profile.id)]
-        _check_names(new, wanted)
-        changed = text
         try:
-            for profile in new:
-                changed = with_entry(changed, (_SECTION, profile.id), table_of(profile))
-            if grouped(read_profiles(changed, self.path)) != wanted:
-                changed = with_tables(changed, _SECTION, [profile.id for profile in wanted])
+            changed = change(text)
         except EditError as error:
             raise ProfileError(
                 f"Cannot change {self.path}: {error}. The file was not changed; edit it in an editor."
@@ -205,27 +206,6 @@ def place_of(file: str, folder: Path | None) -> Path:
     return (folder or Path(platformdirs.user_config_dir(APPLICATION, appauthor=False))) / file
 
 
-def new_id(name: str, taken: Container[str]) -> str:
-    """Return an id made from this name that is not in `taken`."""
-    ascii_name = unicodedata.normalize("NFKD", name).encode("ascii", "ignore").decode().lower()
-    slug = re.sub(r"[^a-z0-9]+", "-", ascii_name).strip("-") or "profile"
-    number, new = 1, slug
-    while new in taken:
-        number += 1
-        new = f"{slug}-{number}"
-    return new
-
-
-def _check_names(new: Iterable[Profile], wanted: Iterable[Profile]) -> None:
-    """Raise `ProfileError` if the name of a new or changed cluster is taken.
-
-    Two clusters that people gave one name in an editor do not prevent other changes.
-    """
-    for profile in new:
-        if any(profile.name.casefold() == other.name.casefold() for other in wanted if other.id != profile.id):
-            raise ProfileError(f"A saved cluster named “{profile.name}” already exists. Choose another name.")
-
-
 def read_profiles(text: str, path: Path) -> tuple[Profile, ...]:
     """Return the clusters in the text of the file at `path`. Raises `ProfileError` with the line of a mistake."""
     try:
@@ -242,6 +222,9 @@ def read_profiles(text: str, path: Path) -> tuple[Profile, ...]:
 
 
 def _read_profile(profile_id: str, table: object, text: str, path: Path) -> Profile:
+    if isinstance(table, dict):
+        # Clusters once had groups. The key stays in the file, and means nothing.
+        table = {key: value for key, value in table.items() if key != "group"}
     try:
         entry = msgspec.convert(table, _ClusterEntry)
     except msgspec.ValidationError as error:
@@ -290,112 +273,41 @@ def table_of(profile: Profile) -> dict[str, object]:
     return table
 
 
-Row = Profile | str
-"""An entry of the list of clusters: a cluster, or the name of the group whose clusters follow."""
-
-
-def grouped(profiles: Iterable[Profile]) -> tuple[Profile, ...]:
-    """Sort clusters by group, in the order in which the groups first appear. Those without a group come first."""
-    profiles = tuple(profiles)
-    groups = {"": 0} | {profile.group: 0 for profile in profiles}
-    numbers = {group: number for number, group in enumerate(groups)}
-    return tuple(sorted(profiles, key=lambda profile: numbers[profile.group]))
-
-
-def rows_of(profiles: Iterable[Profile]) -> tuple[Row, ...]:
-    """Return the list of clusters with a heading above each group."""
-    rows: list[Row] = []
-    group = ""
-    for profile in grouped(profiles):
-        if profile.group != group:
-            group = profile.group
-            rows.append(group)
-        rows.append(profile)
-    return tuple(rows)
-
-
-def profiles_of(rows: Iterable[Row]) -> tuple[Profile, ...]:
-    """Return the clusters of a list, each in the group of the heading above it."""
-    profiles: list[Profile] = []
-    group = ""
-    for row in rows:
-        if isinstance(row, str):
-            group = row
-        else:
-            profiles.append(row if row.group == group else replace(row, group=group))
-    return tuple(profiles)
-
-
-def moved(rows: Sequence[Row], at: int, to: int) -> tuple[Row, ...]:
-    """Return the rows with row `at` moved before row `to`. A heading moves its whole group, and splits no other."""
-    end = at + 1
-    if isinstance(rows[at], str):
-        end = _next_heading(rows, end)
-        to = _next_heading(rows, to)
-    if at <= to <= end:
-        return tuple(rows)
-    block = rows[at:end]
-    if to < at:
-        return (*rows[:to], *block, *rows[to:at], *rows[end:])
-    return (*rows[:at], *rows[end:to], *block, *rows[to:])
-
-
-def step(rows: Sequence[Row], at: int, by: int) -> tuple[Row, ...]:
-    """Return the rows with row `at` moved one row up (`by` -1) or down (1). A heading moves past a whole group."""
-    if not isinstance(rows[at], str):
-        return moved(rows, at, at - 1 if by < 0 else at + 2) if 0 <= at + by < len(rows) else tuple(rows)
-    headings = [number for number, row in enumerate(rows) if isinstance(row, str)] + [len(rows)]
-    position = headings.index(at) + (by if by < 0 else 2)
-    return moved(rows, at, headings[position]) if 0 <= position < len(headings) else tuple(rows)
-
-
-def _next_heading(rows: Sequence[Row], at: int) -> int:
-    return next((number for number in range(at, len(rows)) if isinstance(rows[number], str)), len(rows))
-
-
 @dataclass(frozen=True)
-class _UndoStep:
-    name: str
-    change: FileEdit
-    secrets: dict[str, Mapping[SecretKind, str]] = field(default_factory=dict, repr=False)
+class _Removal:
+    profile: Profile
+    edit: FileEdit
+    secrets: dict[SecretKind, str] = field(default_factory=dict, repr=False)
 
 
-class SavedClusters:
-    """Changes of the saved clusters that can be undone. Deleted secrets stay in memory for that, and nowhere else."""
+class Trash:
+    """Removes saved clusters so that it can be undone. Their secrets stay in memory for that, and nowhere else."""
 
     def __init__(self, profiles: Profiles, secrets: Secrets) -> None:
-        self.profiles = profiles
+        self._profiles = profiles
         self._secrets = secrets
-        self._steps: list[_UndoStep] = []
+        self._removals: list[_Removal] = []
         self._lock = asyncio.Lock()
 
     @property
-    def last(self) -> str:
-        """The name of the change that `undo` would undo, "" if there is none."""
-        return self._steps[-1].name if self._steps else ""
+    def last(self) -> Profile | None:
+        """The cluster that `undo` would restore."""
+        return self._removals[-1].profile if self._removals else None
 
-    def bring(self, wanted: Sequence[Profile], name: str, strangers: Iterable[str] = ()) -> Coroutine[Any, Any, None]:
-        """Change the file like `Profiles.bring`. Await the result to delete the secrets of the ids in `strangers`.
-
-        Raises `ProfileError`; nothing changed then.
-        """
-        step = _UndoStep(name, self.profiles.bring(wanted))
-        self._steps.append(step)
-        return self._delete_secrets(step, tuple(strangers))
-
-    async def _delete_secrets(self, step: _UndoStep, profile_ids: Iterable[str]) -> None:
+    async def remove(self, profile: Profile) -> None:
+        """Remove a cluster and its secrets. If this raises `ProfileError`, nothing changed."""
         async with self._lock:
-            for profile_id in profile_ids:
-                step.secrets[profile_id] = await self._secrets.pop_all(profile_id)
+            removal = _Removal(profile, self._profiles.remove(profile.id))
+            self._removals.append(removal)
+            removal.secrets.update(await self._secrets.pop_all(profile.id))
 
     async def undo(self) -> None:
-        """Undo the last change. If this raises `ProfileError`, it can be tried again."""
+        """Restore the cluster that was removed last. If this raises `ProfileError`, it can be tried again."""
         async with self._lock:
-            if not self._steps:
+            if not self._removals:
                 return
-            step = self._steps[-1]
-            self.profiles.undo(step.change)
-            self._steps.remove(step)
-            for profile_id, secrets in step.secrets.items():
-                for kind, secret in secrets.items():
-                    await self._secrets.set(profile_id, kind, secret)
+            removal = self._removals[-1]
+            self._profiles.restore(removal.profile, removal.edit)
+            self._removals.pop()
+            for kind, secret in removal.secrets.items():
+                await self._secrets.set(removal.profile.id, kind, secret)

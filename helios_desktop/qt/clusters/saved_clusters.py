@@ -141,7 +141,7 @@ class SavedClusterRow(RowButton):
         place, count = gateways_text(profile), len(profile.addresses)
         if count > 1:
             place = f"{plural(count, 'gateway')}, {place}"
-        self._place = f"{profile.group}: {place}" if profile.group else place
+        self._place = place
         self._symbol = ""
         self._state = self._opened = ("", "")
         if needs_login:

@@ -220,13 +220,9 @@ class Menus:
                 menu.addSeparator()
 
     def show_profiles(self, profiles: Iterable[Profile]) -> None:
-        """List the saved clusters, in their groups."""
+        """List the saved clusters."""
         self.saved.clear()
-        group = ""
         for profile in profiles:
-            if profile.group != group:
-                group = profile.group
-                self.saved.addAction(group.replace("&", "&&")).setEnabled(False)
             # What stands behind a tab is drawn at the right end, as keys are.
             title = f"{profile.name}\t{gateways_text(profile)}"
             self.saved.addAction(title.replace("&", "&&"), partial(self._open_profile, profile))

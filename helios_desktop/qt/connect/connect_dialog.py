@@ -74,7 +74,6 @@ class ConnectDialog(ModalDialog):
         self.accept_button = QPushButton("Save" if only_saves else "Connect")
         self._build()
         self.more = MoreFields(self._form)
-        self.more.group.addItems(("", *self._groups()))
         # After all fields, so that Tab reaches it last.
         cancel = QPushButton("Cancel")
         cancel.clicked.connect(self.reject)
@@ -163,7 +162,6 @@ class ConnectDialog(ModalDialog):
             name=name,
             addresses=self.address.addresses,
             username=self.username.text().strip(),
-            group=self.more.group.currentText().strip(),
             environment=self.more.label.text().strip() or self.environment.value,
             colour=self.more.colour.colour,
             ca_file=self.more.ca_file.text().strip(),
@@ -173,12 +171,6 @@ class ConnectDialog(ModalDialog):
             allows_plain_text=self.plain_text.isVisibleTo(self) and self.plain_text.isChecked(),
             opaque_token_life_s=self.more.life_s,
         )
-
-    def _groups(self) -> tuple[str, ...]:
-        try:
-            return tuple(dict.fromkeys(profile.group for profile in self._profiles.list() if profile.group))
-        except ProfileError:
-            return ()  # `save` reports a broken file
 
     def _new_id(self, name: str) -> str:
         try:
@@ -233,7 +225,6 @@ class ConnectDialog(ModalDialog):
         self.address.setText("\n".join(profile.addresses))
         self.username.setText(profile.username)
         self.name.setText(profile.name)
-        self.more.group.setCurrentText(profile.group)
         self.environment.show_value(profile.environment)
         self.more.colour.show_colour(profile.colour)
         self.more.ca_file.setText(profile.ca_file)

@@ -6,7 +6,6 @@ from typing import Final
 from PySide6.QtCore import Qt
 from PySide6.QtGui import QIntValidator, QKeyEvent, QShowEvent
 from PySide6.QtWidgets import (
-    QComboBox,
     QFormLayout,
     QHBoxLayout,
     QLabel,
@@ -102,7 +101,6 @@ class MoreFields:
         self.cert_file, self.key_file = QLineEdit(), QLineEdit()
         self.server_name = QLineEdit()
         self.life = QLineEdit()
-        self.group = QComboBox()
         self.label = QLineEdit()
         self.colour = ColourButton()
         self.ca_error, self.name_error = make_note(kind="problem"), make_note(kind="problem")
@@ -129,7 +127,7 @@ class MoreFields:
     def unfold_if_used(self) -> None:
         """Show the rows if one of them does not have its default."""
         files = (self.ca_file.text(), self.cert_file.text())
-        texts = (*files, self.server_name.text(), self.group.currentText(), self.colour.colour)
+        texts = (*files, self.server_name.text(), self.colour.colour)
         if any(texts) or self.life_s != OPAQUE_TOKEN_LIFE_S:
             self.switch.setChecked(True)
 
@@ -141,7 +139,7 @@ class MoreFields:
         label.setVisible(bool(sentence))
 
     def _fold(self, is_open: bool) -> None:
-        self.switch.show_parts("Token, CA file, group", "chevron_down" if is_open else "chevron_right")
+        self.switch.show_parts("Token, CA file, label", "chevron_down" if is_open else "chevron_right")
         for row in range(self._first_row, self._form.rowCount()):
             self._form.setRowVisible(row, is_open)
         for label in (self.ca_error, self.name_error):
@@ -165,7 +163,6 @@ class MoreFields:
         self.server_name.setPlaceholderText("Host name of the address")
         tip = "The host name in the gateway's certificate, if it differs from the address, as with an SSH tunnel"
         show_tip(self.server_name, tip)
-        self.group.setEditable(True)
         self.label.setPlaceholderText("Another label, for example EU-PROD")
         self._choose.setAutoDefault(False)
         self._choose.clicked.connect(self._choose_ca_file)
@@ -181,7 +178,6 @@ class MoreFields:
             ("CA file", "CA file", self.ca_file, stacked(_beside(self.ca_file, self._choose), self.ca_error)),
             ("Client", "Client certificate", self.cert_file, _beside(self.cert_file, self.key_file)),
             ("TLS name", "TLS server name", self.server_name, stacked(self.server_name, self.name_error)),
-            ("Group", "Group in the list of saved clusters", self.group, stacked(self.group)),
             ("Label", "Environment label", self.label, _beside(self.label, self.colour)),
         ):
             field.setAccessibleName(name)

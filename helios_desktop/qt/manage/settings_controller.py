@@ -97,19 +97,13 @@ class SettingsController:
     def show_profiles(self) -> None:
         """The saved clusters."""
         if self.profiles is None:
-            from helios_desktop.core.config.saved_clusters import SavedClusters  # noqa: PLC0415 - see above
-            from helios_desktop.qt.manage.profiles_dialog import ProfilesDialog  # noqa: PLC0415
+            from helios_desktop.qt.manage.profiles_dialog import ProfilesDialog  # noqa: PLC0415 - see above
 
-            shelf = SavedClusters(self._host.profiles, self._host.secrets)
-            self.profiles = ProfilesDialog(shelf, self._tasks, self._theme, self._window)
+            self.profiles = ProfilesDialog(
+                self._host.profiles, self._host.secrets, self._tasks, self._theme, self._window
+            )
             self.profiles.open_asked.connect(self._connecting.open_profile)
             self.profiles.edit_asked.connect(self._connecting.edit)
             self.profiles.changed.connect(self._list_profiles)
         self.profiles.refresh()
         bring_up(self.profiles)
-
-    def import_profiles(self) -> None:
-        """Ask for a file with saved clusters."""
-        self.show_profiles()
-        if self.profiles is not None:
-            self.profiles.import_.click()

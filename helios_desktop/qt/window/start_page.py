@@ -60,7 +60,6 @@ class StartPage:
         page.file_requested.connect(replaying.open)
         page.example_requested.connect(self._open_example)
         page.settings.clicked.connect(managing.show_settings)
-        page.import_requested.connect(managing.import_profiles)
 
     def show_profiles(self, profiles: tuple[Profile, ...], problem: str) -> None:
         """List the saved clusters, or why they cannot be read."""

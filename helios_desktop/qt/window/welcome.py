@@ -54,7 +54,6 @@ class Welcome(QWidget):
     demo_requested = Signal()
     connect_requested = Signal()
     recording_requested = Signal()
-    import_requested = Signal()
     example_requested = Signal()
     all_requested = Signal(object)
     """The user wants to connect to these `Profile`s."""
@@ -97,12 +96,6 @@ class Welcome(QWidget):
             ("document", "Open a recording", "Open…"),
             "Replay a .helios file that someone sent you. Or drop it on this window.",
             "A .helios file. Or drop it on this window.",
-        )
-        self.import_ = StartChoice(
-            view,
-            ("document", "Import saved clusters", "Import…"),
-            "From a file that a colleague exported.",
-            "From a file that a colleague exported.",
         )
         self.example = Example(view)
         self.problem = make_note(kind="problem")
@@ -228,7 +221,7 @@ class Welcome(QWidget):
 
     @property
     def _choices(self) -> tuple["StartChoice", ...]:
-        return self.demo, self.connect_, self.recording, self.import_
+        return self.demo, self.connect_, self.recording
 
     def _choose(self, profile: Profile, _is_checked: bool = False) -> None:
         self.profile_requested.emit(profile)
@@ -279,7 +272,7 @@ class Welcome(QWidget):
         shown = [self.demo, self.connect_, self.recording]
         if has_saved:
             # The list of recordings has a button that opens one.
-            shown = [self.connect_, self.demo, *([] if self.recordings else [self.recording]), self.import_]
+            shown = [self.connect_, self.demo, *([] if self.recordings else [self.recording])]
         column = (width - 2 * (MARGIN - OUTDENT) + 8) / len(shown)
         tall = (
             round(_SMALL_CHOICE_PX * scale_of(self))
@@ -339,7 +332,6 @@ class Welcome(QWidget):
         self.connect_.clicked.connect(self.connect_requested)
         for button in (self.recording, self._open):
             button.clicked.connect(self.recording_requested)
-        self.import_.clicked.connect(self.import_requested)
         self.example.replay.clicked.connect(self.example_requested)
         self.connect_all.clicked.connect(lambda: self.all_requested.emit(tuple(row.profile for row in self.profiles)))
 

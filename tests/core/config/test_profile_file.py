@@ -124,9 +124,9 @@ def test_duplicate_names_are_rejected(tmp_path: Path) -> None:
 
 def test_removing_a_cluster_keeps_the_others(tmp_path: Path) -> None:
     profiles = write(tmp_path, BY_HAND)
-    profiles.bring(profiles.list()[1:])
+    profiles.remove(profiles.list()[0].id)
     assert [profile.name for profile in profiles.list()] == ["Dev"]
-    profiles.bring(())
+    profiles.remove("dev")
     assert profiles.list() == ()
 
 
@@ -142,7 +142,7 @@ def test_saving_keeps_a_symbolic_link(tmp_path: Path) -> None:
     target = tmp_path / "dotfiles" / "mine.toml"
     target.write_text(BY_HAND, "utf-8")
     (tmp_path / "profiles.toml").symlink_to(target)
-    Profiles(tmp_path).bring(Profiles(tmp_path).list()[:1])
+    Profiles(tmp_path).remove("dev")
     assert (tmp_path / "profiles.toml").is_symlink()
     assert "Dev" not in target.read_text("utf-8")
 
@@ -177,7 +177,7 @@ def test_a_mistake_is_reported_with_its_line_and_the_file_is_not_changed(
         profiles.list,
         lambda: profiles.get("Dev"),
         lambda: profiles.save(Profile(id="x", name="X", addresses=("localhost:1",))),
-        lambda: profiles.bring(()),
+        lambda: profiles.remove("dev"),
     ):
         with pytest.raises(ProfileError, match=reason) as failure:
             call()
@@ -200,7 +200,7 @@ def test_a_write_error_is_reported_and_leaves_no_temporary_file(
     profiles = write(tmp_path, BY_HAND)
     monkeypatch.setattr(Path, "replace", replace)
     with pytest.raises(ProfileError, match=r"Cannot write .*: Permission denied\. The saved clusters were not changed"):
-        profiles.bring(())
+        profiles.remove("dev")
     assert profiles.path.read_text("utf-8") == BY_HAND
     assert files_in(tmp_path) == ["profiles.toml"]
 

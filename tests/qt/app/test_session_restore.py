@@ -150,7 +150,7 @@ async def test_a_start_without_session_restore_opens_nothing(home: Home) -> None
 
 async def test_deleted_clusters_and_an_invalid_file_are_ignored(home: Home) -> None:
     home.file.write(LastOpen((LastCluster(PROD),)))
-    home.profiles.bring([STAGE])
+    home.profiles.remove(PROD.id)
     async with home.run() as (program, reopening):
         await until(lambda: home.file.read().clusters == ())
         assert (program.fleet.opened, reopening.waiting) == ((), ())

@@ -95,22 +95,6 @@ async def test_a_cluster_of_several_gateways_is_listed_in_a_few_letters(window: 
     assert action.text() == "R&&D\ta.example.com:443 + 2"
 
 
-async def test_saved_clusters_stand_in_their_groups(window: MainWindow, host: FakeHost) -> None:
-    alone = Profile(id="a", name="a", addresses=("a:1",))
-    host.profiles.bring([Profile(id="b", name="b", addresses=("b:1",), group="R&D"), alone])
-    window.show_monitor(None)
-    assert [row.accessibleName().split(", ")[:2] for row in window.welcome.profiles] == [
-        ["a", "a:1"],
-        ["b", "R&D: b:1"],
-    ]
-    assert [action.text().partition("\t")[0] for action in window.commanding.menus.saved.actions()] == [
-        "a",
-        "R&&D",
-        "b",
-    ]
-    assert not window.commanding.menus.saved.actions()[1].isEnabled()
-
-
 async def test_the_saved_cluster_that_has_the_focus_keeps_it_while_files_change(
     window: MainWindow, host: FakeHost, until: Until
 ) -> None:
@@ -378,8 +362,8 @@ async def test_settings_and_saved_clusters_are_opened_from_the_menu_and_close_wi
     profiles = watching.managing.profiles
     assert profiles is not None
     host.settings.watch(host.profiles.path)
-    host.profiles.save(Profile(id="p1", name="prod", addresses=("https://gw.example.com",), group="EU"))
-    await until(lambda: profiles.model.rowCount() == 2)
+    host.profiles.save(Profile(id="p1", name="prod", addresses=("https://gw.example.com",)))
+    await until(lambda: profiles.model.rowCount() == 1)
     await until(lambda: len(watching.welcome.profiles) == 1)
     watching.close()
     assert not settings.isVisible()

@@ -34,7 +34,8 @@ async def window(qapp: QApplication, host: FakeHost, settings: QSettings) -> Asy
 
 
 def save(window: MainWindow, host: FakeHost, *profiles: Profile) -> None:
-    host.profiles.bring(profiles)
+    for profile in profiles:
+        host.profiles.save(profile)
     window._list_profiles()
 
 
@@ -43,7 +44,6 @@ async def test_first_start_offers_three_choices_and_an_example(window: MainWindo
     assert page.headline[0] == "Watch a Raft cluster"
     for choice in (page.demo, page.connect_, page.recording, page.example):
         assert choice.isVisible()
-    assert not page.import_.isVisible()
 
 
 async def test_example_is_replayed_from_a_recording_that_comes_with_the_program(

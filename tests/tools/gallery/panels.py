@@ -6,7 +6,6 @@
 from collections.abc import AsyncIterator, Awaitable, Callable
 from typing import Final, NamedTuple
 
-from msgspec.structs import replace
 from PySide6.QtWidgets import QWidget
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
@@ -14,7 +13,6 @@ from helios_desktop.core.model.event import Alert, AlertKind
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.monitor.profile_export import Incoming
 from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.check import CheckResult, CheckStep, Outcome
 from helios_desktop.core.system.tasks import Tasks
@@ -34,7 +32,7 @@ from helios_desktop.qt.history.history_table import HistoryTable
 from helios_desktop.qt.history.notes import NoteDialog
 from helios_desktop.qt.history.notes_dialog import NotesDialog
 from helios_desktop.qt.history.saving_dialogs import SaveDialog
-from helios_desktop.qt.manage.profiles_dialog import ImportDialog, ProfilesDialog
+from helios_desktop.qt.manage.profiles_dialog import ProfilesDialog
 from helios_desktop.qt.manage.settings_dialog import SettingsDialog
 from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.timeline.panel import TimelinePanel
@@ -222,15 +220,6 @@ async def _history_table(stage: Stage) -> QWidget:
     return stage.window.recorded.history.table
 
 
-async def _import(stage: Stage) -> QWidget:
-    here, other, new = PROFILES
-    moved = replace(other, addresses=("https://10.40.0.11:8443",), environment="STAGE")
-    incoming = (Incoming(here, here), Incoming(moved, other), Incoming(replace(new, id=""), None))
-    dialog = ImportDialog(incoming, stage.window)
-    dialog.open()
-    return dialog
-
-
 _RESULTS: Final = (
     CheckResult("", CheckStep.ADDRESS, Outcome.OK, 0.012, "The name is known."),
     CheckResult("", CheckStep.TLS, Outcome.OK, 0.031, "TLS 1.3; the certificate is trusted."),
@@ -277,7 +266,6 @@ SHOWN: Final = (
     Panel(DIALOGS, "Connect, tested", ConnectDialog, _tested, frozenset({"refused"})),
     Panel(DIALOGS, "Compare data", CompareDialog, _compare, frozenset({"live"})),
     Panel(DIALOGS, "Saved clusters", ProfilesDialog, _opened("clusters.manage", ProfilesDialog), frozenset({"live"})),
-    Panel(DIALOGS, "Import", ImportDialog, _import, frozenset({"live"})),
     Panel(DIALOGS, "Settings", SettingsDialog, _opened("settings.show", SettingsDialog), frozenset({"live"})),
     Panel(DIALOGS, "Shortcuts", ShortcutsDialog, _opened("shortcuts.show", ShortcutsDialog), frozenset({"live"})),
     Panel(DIALOGS, "Data quality", QualityDialog, _opened("quality.show", QualityDialog), SOME | {"loading"}),

@@ -28,8 +28,8 @@ SIZE_PX: Final = (1280, 800)
 _LONGEST_S: Final = 60.0
 _QUIET_S: Final = 0.05
 PROFILES: Final = (
-    Profile(id="ap", name="prod-ap", addresses=("https://10.20.0.11:8443",), group="Production", environment="PROD"),
-    Profile(id="us", name="prod-us", addresses=("https://10.30.0.11:8443",), group="Production", environment="PROD"),
+    Profile(id="ap", name="prod-ap", addresses=("https://10.20.0.11:8443",), environment="PROD"),
+    Profile(id="us", name="prod-us", addresses=("https://10.30.0.11:8443",), environment="PROD"),
     Profile(
         id="stage",
         name="Staging for the payments ledger of the European region",
