@@ -13,8 +13,10 @@ from helios_desktop.core.cluster.problems import forecast_text, size_text
 from helios_desktop.core.cluster.replication import LinkHealth, find_links
 from helios_desktop.core.cluster.state import ClusterState, NodeReport, NodeState, ObserverState, Role, find_reporters
 from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.export.meta import is_numbered
 from helios_desktop.core.model.event import Disagreement
 from helios_desktop.core.model.messages import StorageReport
+from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS, format_timestamp
 from helios_desktop.core.monitor.check import check
 from helios_desktop.core.monitor.clock import make_clock
@@ -36,7 +38,7 @@ from helios_desktop.qt.inspector.details_page import (
 from helios_desktop.qt.style.theme import role_word
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.wording.connection_text import phase_words
-from helios_desktop.qt.wording.quantities import UNKNOWN, amount_text, bytes_text, latency_text
+from helios_desktop.qt.wording.quantities import UNKNOWN, amount_text, bytes_text, latency_text, offset_text
 from helios_desktop.qt.wording.times import TimeStyle, instant_text, span_text
 
 MAX_HISTORY: Final = 5
@@ -85,8 +87,8 @@ class NodeDetails(DetailsPage):
                 section("Connection test", lines([_test_line(result) for result in self._results], 120)),
                 section("Conflicting reports", *conflicts),
                 section(f"Reports about {node.id}", lines(list(self._reports(node)), 80)),
-                section("Addresses", self._addresses(node)),
                 self._comparison(node),
+                section("Connection from this machine", self._connection(node)),
                 section("Starts and stops", lines(list(_history(node, view.times)), 168)),
                 section("JSON", self._raw_status()),
             )
@@ -95,7 +97,7 @@ class NodeDetails(DetailsPage):
     # Reports
 
     def _reports(self, node: NodeState) -> Iterator[DetailLine]:
-        """Yield what each node reports about this one, and how its gateway responds."""
+        """Yield what each node reports about this one."""
         view, state, now_ns = self._view, self._view.state, self._view.now_ns
         gateways = find_reporters(state.observers.values(), connected_only=True)
         links = {link.source: link for link in find_links(state) if link.target == node.id}
@@ -116,13 +118,14 @@ class NodeDetails(DetailsPage):
                 yield DetailLine(name, strong, " ".join(details), short_time(link.reported_ns, now_ns, view.times))
             else:
                 yield DetailLine(name, "", "Nothing: only a leader reports on other nodes.")
-        own = gateways.get(node.id)
-        if own is None:
-            yield DetailLine("Gateway", "", f"This connection has no gateway for {node.id}.")
-            return
-        word = phase_words(own, now_ns)[1]
-        rtt = "" if own.rtt_ns is None else f"Round trip {latency_text(own.rtt_ns / 1000000.0)}."
-        yield DetailLine(own.server.capitalize(), f"{word}.", rtt, short_time(own.last_ns, now_ns, view.times))
+
+    def _connection(self, node: NodeState) -> str:
+        """Return the node's addresses, and the quality of this program's connection to it."""
+        view = self._view
+        own = find_reporters(view.state.observers.values(), connected_only=True).get(node.id)
+        found = [] if own is None else [("State", phase_words(own, view.now_ns)[1]), *_quality(own)]
+        missing = paragraph("", f"This connection has no gateway for {node.id}.") if own is None else ""
+        return missing + lines([DetailLine(name, "", text) for name, text in (*found, *self._addresses(node))], 120)
 
     def _status(self, state: ClusterState) -> str | None:
         """Return the text of the last status that the node's own gateway sent."""
@@ -153,12 +156,10 @@ class NodeDetails(DetailsPage):
             return replace(parse_address(own.name), scheme=addresses[0].scheme, source=addresses[0].source)
         return next((one for one in addresses if one.name == own.name), addresses[0] if len(addresses) == 1 else None)
 
-    def _addresses(self, node: NodeState) -> str:
-        gateway = self._address()
-        found = [("Gateway", "" if gateway is None else str(gateway)), ("Raft", node.address)]
+    def _addresses(self, node: NodeState) -> list[tuple[str, str]]:
         if member_id := _member_id(self._view.state, node.id):
-            found = [("Client URL", node.address), ("ID for etcdctl", member_id)]
-        return lines([DetailLine(name, address or UNKNOWN) for name, address in found], 120)
+            return [("Client URL", node.address or UNKNOWN), ("ID for etcdctl", member_id)]
+        return [("Gateway", str(self._address() or UNKNOWN)), ("Raft", node.address or UNKNOWN)]
 
     def _copy_addresses(self) -> None:
         gateway, node = self._address(), self._view.state.nodes.get(self.title)
@@ -206,7 +207,7 @@ class NodeDetails(DetailsPage):
             ("Commit index", lambda node: amount_text(node.commit_index)),
             ("Last applied", lambda node: amount_text(node.last_applied)),
             ("Entries behind", lambda node: amount_text(node.lag)),
-            ("Round trip", lambda node: latency_text(_median(node))),
+            ("Round trip, median", lambda node: latency_text(_median(node))),
             ("Round trip, p99", lambda node: latency_text(node.latency.p99_value_ms if node.latency else None)),
             ("Uptime", lambda node: UNKNOWN if node.uptime_ns is None else span_text(node.uptime_ns)),
             ("Snapshot at", self._snapshot),
@@ -248,6 +249,19 @@ class NodeDetails(DetailsPage):
         size = node.snapshot.value.size_bytes
         index = amount_text(node.snapshot.value.index)
         return index if size is None else f"{index}, {bytes_text(size)}"
+
+
+def _quality(gateway: ObserverState) -> Iterator[tuple[str, str]]:
+    """Yield what is known of round trip, clock skew and dropped messages, each with its label."""
+    if gateway.rtt_ns is not None:
+        yield "Round trip", latency_text(gateway.rtt_ns / 1e6)
+    if gateway.clock_offset_ns is not None:
+        yield "Clock skew", offset_text(gateway.clock_offset_ns)
+    if is_numbered(gateway):
+        yield "Dropped", plural(gateway.lost, "message")
+    elif gateway.is_go_gateway:
+        # It does not number its messages, so only missing statuses are noticed.
+        yield "Dropped", f"{plural(gateway.counters.missed_statuses, 'status message')} (estimated)"
 
 
 def _is_about(conflict: Disagreement, node: str) -> bool:

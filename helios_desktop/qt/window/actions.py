@@ -63,14 +63,6 @@ def window_actions(
         is_on=partial(side.is_open, "demo"),
         synonyms="demo chaos stop partition",
     )
-    yield Action(
-        "quality.show",
-        "Data &quality…",
-        panels.show_quality,
-        MenuSection.DETAILS,
-        "Ctrl+I",
-        synonyms="dropped lost messages gaps clock skew",
-    )
     forwards, back = partial(_jump, panels, 1), partial(_jump, panels, -1)
     words = "election failover leader problem error outage"
     yield Action("events.next", "&Next incident", forwards, MenuSection.EVENTS, "E", needs=shown, synonyms=words)

@@ -26,6 +26,7 @@ from helios_desktop.qt.wording.connection_text import (
     ConnectionProblem,
     ProblemTracker,
     needs_sign_in,
+    recording_text,
     standing,
     watched,
 )
@@ -146,6 +147,7 @@ class Header(QWidget):
             text = stands.live_text or stands.text
             self.live.show_parts(text, "dot" if is_live else "dot_outline")
             self.pause.show_parts("Pause", "pause")
+        show_tip(self.live, "" if view.is_replay else recording_text(source))
         if not view.is_replay:
             band = self._band
             if source.target.colour:

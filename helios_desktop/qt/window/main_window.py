@@ -102,7 +102,7 @@ class MainWindow(QMainWindow):
         self.all_clusters = AllClusters(self.view, host)
         self.rail = Rail(self.view, host)
         self.wall = WallDisplay(self, self.view)
-        self.panels = Panels(self, self.view, settings, self._tasks)
+        self.panels = Panels(self.view, settings, self._tasks)
         self.pages = QStackedWidget()
         self._central = QWidget()
         self._connecting = ConnectController(

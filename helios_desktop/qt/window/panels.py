@@ -5,6 +5,7 @@ from PySide6.QtCore import QSettings, Signal
 from PySide6.QtGui import QResizeEvent
 from PySide6.QtWidgets import QGridLayout, QHBoxLayout, QVBoxLayout, QWidget
 
+from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.config.cluster_config import DemoAccess
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.system.tasks import Tasks
@@ -19,15 +20,14 @@ from helios_desktop.qt.pacer import Pacer
 from helios_desktop.qt.style.measures import MARGIN, WIDE_PX, measures_for
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.widgets.dialogs import bring_up
 from helios_desktop.qt.widgets.flat_button import FlatButton
 from helios_desktop.qt.window.banner import Banner
 from helios_desktop.qt.window.demo_panel import DemoPanel
 from helios_desktop.qt.window.header import Header
 from helios_desktop.qt.window.layout import share_height
 from helios_desktop.qt.window.node_tiles import NodeTiles
-from helios_desktop.qt.window.quality_dialog import QualityDialog
 from helios_desktop.qt.window.side_panel import SidePanel
+from helios_desktop.qt.wording.connection_text import standing
 
 
 class Panels(QWidget):
@@ -36,7 +36,7 @@ class Panels(QWidget):
     event_sought = Signal(object)
     """The user selected the event of this number, so a replay goes to its time."""
 
-    def __init__(self, window: QWidget, view: ViewContext, settings: QSettings, tasks: Tasks) -> None:
+    def __init__(self, view: ViewContext, settings: QSettings, tasks: Tasks) -> None:
         super().__init__()
         self._view = view
         self.selected: int | None = None
@@ -51,7 +51,6 @@ class Panels(QWidget):
         self.inspector = EventDetails(view, tasks, self._find_older)
         self.demo = DemoPanel(view, tasks)
         self.faults = FlatButton("Faults")
-        self.quality = QualityDialog(view, window)
         self._main = QWidget()
         self._main.setFocusProxy(self.timeline)
         self.side = SidePanel(view, settings, self._main)
@@ -115,9 +114,14 @@ class Panels(QWidget):
         self.banner.forget_troubles()
         self.charts.redraw()
 
-    def show_quality(self) -> None:
-        """Show how good the data is, above the window."""
-        bring_up(self.quality)
+    def _show_connection(self) -> None:
+        """Open the node with the worst connection; the leader if all are good."""
+        view = self._view
+        connections = standing(view.state, view.now_ns)
+        worst = None if connections.level is Health.HEALTHY else connections.worst
+        node = (worst and worst.node) or view.health.leader or next(iter(view.state.nodes), None)
+        view.open_node(node)
+        self._show_node()
 
     def show_why(self) -> None:
         """Explain the health at the right."""
@@ -222,7 +226,7 @@ class Panels(QWidget):
         self.side.closed.connect(self._side_closed)
         self.faults.clicked.connect(lambda: self.side.toggle("demo"))
         self.header.why_requested.connect(self.show_why)
-        self.header.live.clicked.connect(self.show_quality)
+        self.header.live.clicked.connect(self._show_connection)
         range_menu = RangeMenu(self.header.range, self.charts.range, self.graph_actions.ask_range)
         self.charts.range.changed.connect(lambda: range_menu.show_range(view.times))
         view.look_changed.connect(lambda: range_menu.show_range(view.times))

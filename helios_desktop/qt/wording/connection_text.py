@@ -253,33 +253,16 @@ def is_head_old(node: NodeState, now_ns: int) -> bool:
     return node.is_stale or node.role is Role.UNREACHABLE or is_old
 
 
-class RecordingWords(Struct, frozen=True, gc=False):
-    """The state of the recording; "" if nothing is to be shown."""
-
-    text: str
-    tip: str = ""
-    is_trouble: bool = False
-
-
-def recording_words(watched: ClusterSource) -> RecordingWords:
-    """Return how much is recorded, or why nothing is."""
-    status, path = watched.recording, watched.history
+def recording_text(source: ClusterSource) -> str:
+    """Return how much is recorded and where, or why nothing is."""
+    status, path = source.recording, source.history
     if status is None or path is None:
-        return RecordingWords("")
+        return "Nothing is recorded."
     if status.problem:
-        return RecordingWords(
-            f"✕ not recording: {status.problem}",
-            "Live monitoring continues, and Helios Desktop tries to record again every few seconds. New data "
-            "waits in memory;\nwhat does not fit is missing from the recording. "
-            f"Make sure that this folder exists, is writable and has free space:\n{path.parent}",
-            is_trouble=True,
-        )
+        return f"Not recording: {status.problem}"
     if not status.is_recording:
-        return RecordingWords("starting recording", f"Opening the file:\n{path}")
-    return RecordingWords(
-        f"● recording {bytes_text(status.size_bytes)}",
-        f"Everything received is written to disk within 0.25 s:\n{path}",
-    )
+        return f"Opening {path}"
+    return f"{bytes_text(status.size_bytes)} recorded in {path}"
 
 
 def set_aside_words(aside: Path) -> str:

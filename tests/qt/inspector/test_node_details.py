@@ -1,5 +1,6 @@
 """An open node shows its state, what each gateway reports about it, and how it compares with the leader."""
 
+import json
 from collections.abc import AsyncIterator
 
 import pytest
@@ -7,7 +8,7 @@ from PySide6.QtGui import QGuiApplication
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.model.observation import Cause, Kind, Observation
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.check import CheckResult, CheckStep, Outcome
@@ -56,7 +57,7 @@ def test_follower_is_compared_with_the_leader(qtbot: QtBot, cluster: RealCluster
     assert row(page, "Term") == ["42", "42"]
     assert row(page, "Entries behind") == ["1", "—"]
     assert row(page, "Uptime")[0].startswith("1 d")
-    assert row(page, "Round trip")[0].endswith("µs")
+    assert row(page, "Round trip, median")[0].endswith("µs")
 
 
 def test_unreachable_node_says_what_to_do_and_who_reports_it(qtbot: QtBot, cluster: RealCluster) -> None:
@@ -70,6 +71,26 @@ def test_unreachable_node_says_what_to_do_and_who_reports_it(qtbot: QtBot, clust
     assert "No response." in text
     assert "Nothing: only a leader reports on other nodes." in text
     assert any("ago" in head for head in row(page, "Compared with the leader", 3))
+
+
+def test_connection_has_clock_skew_and_an_estimate_of_dropped_messages(qtbot: QtBot, cluster: RealCluster) -> None:
+    cluster.down = frozenset({"node-1"})
+    cluster.run(10)
+    cluster.down = frozenset()
+    cluster.run(5)
+    page = page_of(qtbot, cluster.story, "node-1")
+    assert row(page, "State", 1) == ["Live"]
+    assert row(page, "Clock skew", 1) == ["+4.90 ms"]
+    assert row(page, "Dropped", 1) == ["2 status messages (estimated)"]
+
+
+def test_dropped_messages_are_unknown_until_they_are_numbered(qtbot: QtBot, live: Story) -> None:
+    assert "Dropped" not in page_of(qtbot, live, "node1").text.plain_text
+    for seq in (7, 9):
+        data = {"node_id": "node1", "state": "Leader", "term": 1}
+        text = json.dumps({"type": "status", "timestamp": "", "data": data, "boot": "b", "seq": seq, "prev": seq - 1})
+        live.see(Observation("node1", 1, live.now_ns, Kind.FRAME, text))
+    assert row(page_of(qtbot, live, "node1"), "Dropped", 1) == ["1 message"]
 
 
 def test_node_without_a_gateway_says_so(qtbot: QtBot) -> None:

@@ -462,9 +462,9 @@ async def test_closing_ends_a_question_that_is_open(window: MainWindow, until: U
 @pytest.mark.qt_log_ignore(r"raise\(\)", extend=True)
 async def test_all_that_stands_beside_the_window_closes_with_it(watching: MainWindow) -> None:
     watching.panels.graph_actions.ask_range()
-    for opened in ("quality.show", "settings.show", "clusters.manage", "shortcuts.show"):
+    for opened in ("settings.show", "clusters.manage", "shortcuts.show"):
         watching.commands[opened].trigger()
-    assert len([dialog for dialog in watching.findChildren(QDialog) if dialog.isVisible()]) == 5
+    assert len([dialog for dialog in watching.findChildren(QDialog) if dialog.isVisible()]) == 4
     watching.close()
     assert [dialog for dialog in watching.findChildren(QDialog) if dialog.isVisible()] == []
 

@@ -57,8 +57,7 @@ async def test_no_name_is_taken_for_markup(
     window.pacer.refresh()
     graphs.selection.show(list(graphs.selection.titles))
     window.panels.graph_actions.show_table()
-    for opened in ("quality.show", "verdict.why"):
-        window.commands[opened].trigger()
+    window.commands["verdict.why"].trigger()
     timeline.event_activated.emit(timeline.model.numbers()[-1])
     assert [text for text in as_markup(window) if PICTURE in text] == []
     window.close()

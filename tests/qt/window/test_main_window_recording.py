@@ -8,9 +8,10 @@ from PySide6.QtCore import QSettings
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.journal.writer_thread import RecordingStatus
+from helios_desktop.core.model.observation import Phase
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
-from helios_desktop.qt.wording.connection_text import recording_words
+from helios_desktop.qt.wording.connection_text import recording_text
 from tests.qt.recordings import Until, journal, written
 from tests.qt.scene import NS, FakeHost, SpyMonitor, Story
 
@@ -50,18 +51,24 @@ def recording_monitor(status: RecordingStatus | None) -> RecordingMonitor:
     return monitor
 
 
-async def test_data_quality_shows_the_size_of_the_recording(window: MainWindow, tmp_path: Path, until: Until) -> None:
+async def test_header_shows_the_size_of_the_recording(window: MainWindow, tmp_path: Path, until: Until) -> None:
     story = await journal(tmp_path / "demo.journal")
     await written(story, until)
     window.show_monitor(story.monitor)
-    window.panels.show_quality()
-    label = window.panels.quality.recording
-    assert label.text().startswith("● recording ")
-    assert label.text().endswith("KiB")
-    assert str(tmp_path / "demo.journal") in label.toolTip()
+    assert window.panels.header.live.toolTip().endswith(f"KiB recorded in {tmp_path / 'demo.journal'}")
     await story.monitor.close_recording()
 
 
+async def test_live_in_the_header_opens_the_node_with_the_worst_connection(window: MainWindow, live: Story) -> None:
+    window.show_monitor(live.monitor)
+    window.panels.header.live.click()
+    assert window.view.node == "node1"
+    live.phase("node3", Phase.BACKOFF)
+    window.panels.header.live.click()
+    assert window.view.node == "node3"
+    assert window.panels.side.is_open("node")
+
+
 def test_before_the_file_is_open_and_where_none_is_to_be() -> None:
-    assert recording_words(recording_monitor(RecordingStatus())).text == "starting recording"
-    assert recording_words(recording_monitor(None)).text == ""
+    assert recording_text(recording_monitor(RecordingStatus())).startswith("Opening ")
+    assert recording_text(recording_monitor(None)) == "Nothing is recorded."

@@ -41,7 +41,6 @@ from helios_desktop.qt.window.banner import Banner
 from helios_desktop.qt.window.header import Header
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.window.node_tiles import NodeTiles
-from helios_desktop.qt.window.quality_dialog import QualityDialog
 from helios_desktop.qt.window.side_panel import SidePanel
 from helios_desktop.qt.window.wall import WallDisplay
 from helios_desktop.qt.window.welcome import Welcome
@@ -268,7 +267,6 @@ SHOWN: Final = (
     Panel(DIALOGS, "Saved clusters", ProfilesDialog, _opened("clusters.manage", ProfilesDialog), frozenset({"live"})),
     Panel(DIALOGS, "Settings", SettingsDialog, _opened("settings.show", SettingsDialog), frozenset({"live"})),
     Panel(DIALOGS, "Shortcuts", ShortcutsDialog, _opened("shortcuts.show", ShortcutsDialog), frozenset({"live"})),
-    Panel(DIALOGS, "Data quality", QualityDialog, _opened("quality.show", QualityDialog), SOME | {"loading"}),
     Panel(DIALOGS, "What changed?", ChangesDialog, _opened("changes.show", ChangesDialog), SOME | {"loading"}),
     Panel(DIALOGS, "Bookmarks", NotesDialog, _opened("notes.list", NotesDialog), SOME | {"loading"}),
     Panel(DIALOGS, "Bookmark", NoteDialog, _opened("notes.bookmark", NoteDialog), SOME),
