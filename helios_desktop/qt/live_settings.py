@@ -8,8 +8,9 @@ from typing import Final
 
 from PySide6.QtCore import QFileSystemWatcher, QObject, QSettings, QTimer, Signal
 
+from helios_desktop.core.config.setting_reader import Mistake, is_valid
 from helios_desktop.core.config.settings import Settings
-from helios_desktop.core.config.settings_file import Mistake, SettingsError, SettingsFile, is_valid
+from helios_desktop.core.config.settings_file import SettingsError, SettingsFile
 
 SETTLE_MS: Final = 100
 """Many editors delete the file for a moment before they write the new one."""

@@ -1,145 +1,148 @@
-"""The configuration and its defaults. `config_reading` reads it from a file, the environment and the command line."""
+"""The keys of the configuration, and their defaults. Those of [limits] and [tokens] are declared where they apply."""
 
-from typing import Annotated, Final, Literal
+from typing import Annotated, Literal
 
-import msgspec
-from msgspec import Meta, Struct
+from msgspec import Meta, Struct, field
 
+from helios_desktop.core.config.setting_schema import setting_info
 from helios_gateway.accounts.auth import TokenLifetimes
 from helios_gateway.admission.limits import Limits
+from helios_gateway.admission.rates import MAX_PORT
 from helios_gateway.demo.simulation.simulation import MAX_NODES
 
 LogLevel = Literal["debug", "info", "warning", "error"]
 LogFormat = Literal["text", "json"]
-KeyPath = tuple[str, str]
+KeyPath = tuple[str, ...]
 """Section and key."""
 
 
 class ServerSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """Address, port, and who can connect."""
+    """The section [server]."""
 
     host: Annotated[
-        str, Meta(description="address to listen on; any address other than loopback requires accounts and TLS")
+        str, setting_info("Address to listen on", "Any address other than loopback requires accounts and TLS.")
     ] = "127.0.0.1"
-    port: Annotated[int, Meta(description="first port, 0 to 65535; 0 selects a free one")] = 8080
+    port: Annotated[int, Meta(ge=0, le=MAX_PORT), setting_info("First port", "0 selects a free one.")] = 8080
     node: Annotated[
         str,
-        Meta(
-            description="node whose data clients get that ask for none; by default node1, or the leader of a real "
-            "cluster. all: one port per node of the simulated cluster, with consecutive numbers"
+        setting_info(
+            "Node whose data clients get that ask for none",
+            "By default node1, or the leader of a real cluster. With “all”, each simulated node has its own port.",
         ),
     ] = ""
     behind_proxy: Annotated[
         bool,
-        Meta(
-            description="a reverse proxy terminates TLS and sets X-Forwarded-For; requires accounts. "
-            "If false, requests that came through a proxy are rejected"
+        setting_info(
+            "A reverse proxy terminates TLS and sets X-Forwarded-For",
+            "Requires accounts. If false, requests that came through a proxy are rejected.",
         ),
     ] = False
     allowed_origins: Annotated[
-        tuple[str, ...], Meta(description="origins whose pages can send requests, in addition to loopback")
+        tuple[str, ...], setting_info("Origins whose pages can send requests, besides loopback", is_reloadable=True)
     ] = ()
     allowed_hosts: Annotated[
-        tuple[str, ...], Meta(description="host names of the gateway, in addition to localhost")
+        tuple[str, ...], setting_info("Host names of the gateway, besides localhost", is_reloadable=True)
     ] = ()
     drain_s: Annotated[
-        float, Meta(description="how long clients can take to disconnect when the gateway stops, in seconds")
+        float,
+        Meta(gt=0, le=3600),
+        setting_info(
+            "How long clients can take to disconnect when the gateway stops", unit="seconds", is_reloadable=True
+        ),
     ] = 5.0
 
 
 class ClusterSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """What is served: real clusters, or a simulated one."""
+    """The section [cluster]."""
 
     sources: Annotated[
         tuple[str, ...],
-        Meta(description="real clusters: addresses such as etcd://10.0.0.1:2379, or names of saved clusters"),
+        setting_info("Real clusters", "Addresses such as etcd://10.0.0.1:2379, or names of saved clusters."),
     ] = ()
     nats: Annotated[
         str,
-        Meta(
-            description="address of NATS JetStream, such as nats://10.0.0.1:4222, to share what is observed of real "
-            "clusters with other gateways"
+        setting_info(
+            "Address of NATS JetStream",
+            "Such as nats://10.0.0.1:4222. Gateways share there what they observe of real clusters.",
         ),
     ] = ""
-    nodes: Annotated[int, Meta(description=f"number of nodes of the simulated cluster, 1 to {MAX_NODES}")] = 3
+    nodes: Annotated[int, Meta(ge=1, le=MAX_NODES), setting_info("Number of nodes of the simulated cluster")] = 3
     seed: Annotated[
         int | None,
-        Meta(description="random seed, for a reproducible cluster; by default a different one at each start"),
+        setting_info("Random seed, for a reproducible cluster", "By default another one at each start.", example="1"),
     ] = None
-    speed: Annotated[float, Meta(description="simulated seconds per second, 1 to 50")] = 1.0
-    no_faults: Annotated[bool, Meta(description="do not inject random faults")] = False
+    speed: Annotated[float, Meta(ge=1, le=50), setting_info("Simulated seconds per second")] = 1.0
+    no_faults: Annotated[bool, setting_info("Do not inject random faults")] = False
 
 
 class AccountSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """Accounts that can log in."""
+    """The section [accounts]."""
 
     file: Annotated[
-        str, Meta(description="account file of `helios-gateway user`; if empty, the one in the user's data directory")
+        str,
+        setting_info(
+            "Account file of `helios-gateway user`", "If empty, the one in the user's data directory.", is_path=True
+        ),
     ] = ""
 
 
 class AccessSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """Permissions of the roles."""
+    """The section [access]."""
 
     readonly_may_watch: Annotated[
-        bool, Meta(description="also allow the roles user and readonly to open the WebSocket and read /admin")
+        bool, setting_info("The roles user and readonly can open the WebSocket and read /admin", is_reloadable=True)
     ] = False
 
 
 class TlsSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """The certificate.
-
-    Changed files are loaded automatically. If both keys are empty, the gateway serves unencrypted HTTP.
-    """
+    """The section [tls]."""
 
     certificate: Annotated[
-        str, Meta(description="PEM file with the certificate, followed by its intermediate certificates")
+        str, setting_info("PEM file with the certificate and its intermediates", is_path=True, is_reloadable=True)
     ] = ""
-    key: Annotated[str, Meta(description="PEM file with the unencrypted private key, readable only by its owner")] = ""
+    key: Annotated[
+        str,
+        setting_info(
+            "PEM file with the unencrypted private key, readable only by its owner", is_path=True, is_reloadable=True
+        ),
+    ] = ""
 
 
 class LogSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """The log on standard error."""
+    """The section [log]."""
 
-    level: Annotated[LogLevel, Meta(description="debug, info (one line per request), warning or error")] = "warning"
-    format: Annotated[LogFormat, Meta(description="text, or json for one object per line")] = "text"
+    level: Annotated[LogLevel, setting_info("Level", "“info” has one line per request.", is_reloadable=True)] = (
+        "warning"
+    )
+    format: Annotated[LogFormat, setting_info("Format", "“json” has one object per line.", is_reloadable=True)] = "text"
 
 
 class WebSocketSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """Options of the WebSocket."""
+    """The section [websocket]."""
 
-    deflate: Annotated[
-        bool, Meta(description="compress messages (permessage-deflate, RFC 7692) for clients that support it")
-    ] = False
+    deflate: Annotated[bool, setting_info("Compress messages for clients that support it (RFC 7692)")] = False
 
 
 class Config(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """The whole configuration. By default, it serves the demo on loopback."""
 
-    server: ServerSettings = ServerSettings()
-    cluster: ClusterSettings = ClusterSettings()
+    server: Annotated[ServerSettings, setting_info("Server", "Address, port, and who can connect.")] = ServerSettings()
+    cluster: Annotated[ClusterSettings, setting_info("Cluster", "Real clusters, or a simulated one.")] = (
+        ClusterSettings()
+    )
     accounts: AccountSettings = AccountSettings()
     access: AccessSettings = AccessSettings()
-    tokens: TokenLifetimes = msgspec.field(default_factory=TokenLifetimes)
-    limits: Limits = msgspec.field(default_factory=Limits)
-    tls: TlsSettings = TlsSettings()
-    log: LogSettings = LogSettings()
+    tokens: Annotated[TokenLifetimes, setting_info("Tokens", "Lifetimes in seconds.")] = TokenLifetimes()
+    limits: Annotated[
+        Limits,
+        setting_info(
+            "Limits",
+            "Periods and limits. Keys that end in _s are in seconds, and those that end in _per_s per second. "
+            "The defaults for connections and sockets follow from the limit of open files.",
+        ),
+    ] = field(default_factory=Limits)
+    tls: Annotated[
+        TlsSettings, setting_info("TLS", "Changed files are loaded automatically. Without them, HTTP is unencrypted.")
+    ] = TlsSettings()
+    log: Annotated[LogSettings, setting_info("Log", "The log on standard error.")] = LogSettings()
     websocket: WebSocketSettings = WebSocketSettings()
-
-
-PATH_KEYS: Final[frozenset[KeyPath]] = frozenset({("accounts", "file"), ("tls", "certificate"), ("tls", "key")})
-"""Keys that contain a path. In a configuration file, relative paths start at its directory."""
-
-RELOADABLE_KEYS: Final[frozenset[KeyPath]] = frozenset(
-    {
-        ("server", "allowed_origins"),
-        ("server", "allowed_hosts"),
-        ("server", "drain_s"),
-        ("access", "readonly_may_watch"),
-        ("tls", "certificate"),
-        ("tls", "key"),
-        ("log", "level"),
-        ("log", "format"),
-    }
-)
-"""Keys that take effect on SIGHUP. All others need a restart."""

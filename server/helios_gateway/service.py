@@ -12,8 +12,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Final
 
-import msgspec
-
+from helios_desktop.core.config.setting_schema import settings_of
 from helios_desktop.core.system.process import tune
 from helios_desktop.core.system.tasks import run_until_first_end
 from helios_gateway import logs
@@ -22,16 +21,9 @@ from helios_gateway.admission.access import AccessRules
 from helios_gateway.admission.certificates import CertificateError, Certificates
 from helios_gateway.admission.connections import Port, PortError
 from helios_gateway.admission.rates import is_loopback
-from helios_gateway.config import RELOADABLE_KEYS, Config, KeyPath, ServerSettings
-from helios_gateway.config_reading import (
-    ANY_ADDRESS,
-    ConfigError,
-    LoadedConfig,
-    changed_keys,
-    check_config,
-    check_exposure,
-    value_of,
-)
+from helios_gateway.config import Config, ServerSettings
+from helios_gateway.config_checks import ANY_ADDRESS, check_config, check_exposure
+from helios_gateway.config_reading import ConfigError, LoadedConfig, changed_keys, with_value
 from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.recorder.observed_cluster import SourceError, open_clusters
 
@@ -149,8 +141,8 @@ class GatewayService:
         self._notifier.send(READY=1)
 
     def _apply_config(self, config: Config) -> None:
-        changed = changed_keys(self._config, config)
-        not_reloaded = [path for path in changed if path not in RELOADABLE_KEYS]
+        settings, changed = settings_of(Config), changed_keys(self._config, config)
+        not_reloaded = [path for path in changed if not settings[path].is_reloadable]
         if self._certificates is None or not config.tls.certificate:
             not_reloaded += [path for path in changed if path[0] == "tls"]
         else:
@@ -159,7 +151,7 @@ class GatewayService:
         had_readonly_watchers = self._config.access.readonly_may_watch
         for path in changed:
             if path not in not_reloaded:
-                self._config = _replace_value(self._config, path, value_of(config, path))
+                self._config = with_value(self._config, path, settings[path].of(config))
         self._gateway.access.rules = access_rules(self._config)
         if had_readonly_watchers and not self._config.access.readonly_may_watch:
             # The permission is checked only when a socket is opened, so open sockets must be closed.
@@ -167,7 +159,7 @@ class GatewayService:
         logs.configure(self._config.log.level, self._config.log.format)
         _log.info("configuration reloaded")
         if not_reloaded:
-            names = ", ".join(f"{section}.{name}" for section, name in not_reloaded)
+            names = ", ".join(map(".".join, not_reloaded))
             _log.warning("restart the gateway to apply changes to %s", names)
 
     def _background(self) -> Iterator[Coroutine[Any, Any, Any]]:
@@ -209,13 +201,6 @@ class GatewayService:
         finally:
             for number in handlers:
                 loop.remove_signal_handler(number)
-
-
-def _replace_value(config: Config, path: KeyPath, value: Any) -> Config:
-    section, name = path
-    return msgspec.structs.replace(
-        config, **{section: msgspec.structs.replace(getattr(config, section), **{name: value})}
-    )
 
 
 def check_files(loaded: LoadedConfig) -> Config:

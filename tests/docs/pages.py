@@ -5,15 +5,17 @@ from pathlib import Path
 from typing import Final
 
 from helios_desktop.core.config.settings import Settings
+from helios_gateway.config import Config
 from tests.docs import performance
 from tests.docs.commands import commands_page
-from tests.docs.settings import settings_page
+from tests.docs.settings import DESKTOP_HEAD, GATEWAY_HEAD, settings_page
 from tests.docs.troubleshooting import troubleshooting_page
 
 DOCS: Final = Path(__file__).parents[2] / "docs"
 PAGES: Final[dict[str, Callable[[], str]]] = {
     "commands.md": commands_page,
-    "settings.md": lambda: settings_page(Settings),
+    "settings.md": lambda: settings_page(Settings, DESKTOP_HEAD),
+    "gateway-configuration.md": lambda: settings_page(Config, GATEWAY_HEAD),
     "troubleshooting.md": troubleshooting_page,
     **performance.PAGES,
 }

@@ -1,10 +1,10 @@
-"""Generates docs/settings.md from the declarations of the settings."""
+"""Generates docs/settings.md and docs/gateway-configuration.md from the declarations of the settings."""
 
 from msgspec import Struct
 
 from helios_desktop.core.config.setting_schema import Setting, declared
 
-_HEAD = """\
+DESKTOP_HEAD = """\
 # Settings
 
 The default values suit most users. To change them, choose *Settings…* (Ctrl+,) in the desktop app, or edit
@@ -13,11 +13,20 @@ immediately. The app keeps your comments, and reports a mistake with its line; t
 
 This page is generated from the program.
 """
+GATEWAY_HEAD = """\
+# Configuration of the gateway
+
+These are the keys of the file that `helios-gateway --config FILE` reads. Each can also be set by an environment
+variable, such as `HELIOS_GATEWAY_SERVER_PORT`; separate the items of a list by commas there. See
+[the gateway](gateway.md) for how to run it.
+
+This page is generated from the program.
+"""
 
 
-def settings_page(root: type[Struct]) -> str:
+def settings_page(root: type[Struct], head: str) -> str:
     """Return the page."""
-    parts = [_HEAD]
+    parts = [head]
     for section in declared(root):
         parts.append(f"## [{section.name}]\n")
         if section.about:
@@ -29,8 +38,10 @@ def settings_page(root: type[Struct]) -> str:
 
 def _row(setting: Setting) -> str:
     name = ".".join(setting.path[1:])
-    default = "" if setting.default == {} else f"`{setting.as_lines()[-1].partition(' = ')[2]}`"
+    default = "" if setting.default in ({}, None) else f"`{setting.as_lines()[-1].partition(' = ')[2]}`"
+    if setting.is_computed:
+        default = "depends on the system"
     unit = f", in {setting.unit}" if setting.unit else ""
     example = f", like `{setting.example}`" if setting.default == {} else ""
-    about = f"{setting.title}. {setting.about}".strip()
+    about = f"{setting.title}. {setting.about}".strip() + (" Reloaded on SIGHUP." if setting.is_reloadable else "")
     return f"| `{name}` | {default} | {setting.wanted}{unit}{example} | {about} |".replace("`` |", "any name |")

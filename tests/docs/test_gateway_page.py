@@ -1,7 +1,6 @@
 """docs/gateway.md: each test that it names exists, and each limit, close code and metric stands there as it is."""
 
 import ast
-import dataclasses
 import re
 import textwrap
 import tomllib
@@ -77,8 +76,8 @@ def test_all_limits_are_documented_with_their_defaults() -> None:
         values = defaults.split(", ") if defaults[0].isdigit() else [defaults] * len(names)
         result |= dict(zip(names, values, strict=True))
     assert result == {
-        field.name: "depends on the limit of open files" if field.default is dataclasses.MISSING else str(field.default)
-        for field in dataclasses.fields(Limits)
+        field.name: "depends on the limit of open files" if field.default is msgspec.NODEFAULT else str(field.default)
+        for field in msgspec.structs.fields(Limits)
     }
 
 
@@ -125,7 +124,7 @@ def test_all_reasons_are_documented(metric: str, reasons: set[str]) -> None:
 def test_documented_token_lifetimes_are_the_defaults() -> None:
     tokens = Config().tokens
     result = re.findall(r"`(\w+_s)`, ([\d ]+) s", section("Tokens"))
-    assert {key: int(seconds.replace(" ", "")) for key, seconds in result} == dataclasses.asdict(tokens)
+    assert {key: int(seconds.replace(" ", "")) for key, seconds in result} == msgspec.structs.asdict(tokens)
 
 
 def test_documented_configuration_has_only_valid_keys() -> None:

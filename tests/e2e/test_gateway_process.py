@@ -177,7 +177,7 @@ def test_invalid_configuration_prints_one_line_and_exits_with_2(machine: Machine
     for arguments in (("--config", file, "--check-config"), ("--config", file)):
         done = machine.run(*arguments)
         assert (done.returncode, done.stdout) == (2, "")
-        assert done.stderr == f"helios-gateway: {file}, line 2: server.prot is unknown; did you mean server.port?\n"
+        assert done.stderr == f"helios-gateway: {file}, line 2: Unknown key “prot”; did you mean “port”?\n"
 
 
 def test_printed_configuration_is_valid(machine: Machine) -> None:

@@ -1,31 +1,31 @@
 """The gateway's configuration: what is read, what overrides what, and the sentence for all that is wrong."""
 
-import inspect
-import tomllib
+import re
+import subprocess
+import sys
 from pathlib import Path
 from typing import Any
 
 import msgspec
 import pytest
 
+from helios_desktop.core.config.setting_schema import settings_of
 from helios_gateway.accounts.account_database import AccountFileError
 from helios_gateway.admission.certificates import CertificateError
-from helios_gateway.config import PATH_KEYS, RELOADABLE_KEYS, Config
+from helios_gateway.config import Config
+from helios_gateway.config_checks import check_config, check_exposure
 from helios_gateway.config_reading import (
     ConfigArgument,
     ConfigError,
     LoadedConfig,
     changed_keys,
-    check_config,
-    check_exposure,
     example_config,
     read_config,
-    sections,
     variable_name,
 )
 from helios_gateway.service import check_files
 
-KEYS = {key.path: key for keys in sections().values() for key in keys.values()}
+KEYS = settings_of(Config)
 
 
 @pytest.fixture
@@ -56,23 +56,15 @@ def test_example_configuration_has_the_defaults_and_is_valid(file: Path) -> None
     assert result.config == Config()
 
 
-def test_example_configuration_describes_each_key() -> None:
-    lines = example_config().splitlines()
-    assert list(tomllib.loads(example_config())) == list(sections())
-    for key in KEYS.values():
-        assert key.description, key.path
-        head = lines.index(f"[{key.section}]")
-        at = next(
-            number for number in range(head, len(lines)) if lines[number].lstrip("# ").startswith(f"{key.name} =")
-        )
-        assert "" not in lines[head + 1 : at] or any(line.startswith("# ") for line in lines[head:at]), key.path
-        block = lines[: at + 1]
-        assert any(line.startswith("# ") for line in block[-(block[::-1].index("") or len(block)) :]), key.path
+def test_each_line_of_the_example_configuration_can_be_uncommented(file: Path) -> None:
+    file.write_text(re.sub(r"^# (\w+ = )", r"\1", example_config(), flags=re.MULTILINE))
+    assert all(key.title and f"\n{path[1]} = " in file.read_text() for path, key in KEYS.items())
+    assert changed_keys(Config(), read_config(file, {}, {}).config) == [("cluster", "seed")]
 
 
-def test_example_configuration_comments_out_computed_defaults() -> None:
-    assert "\n# connections = " in example_config()
-    assert "connections" not in tomllib.loads(example_config())["limits"]
+def test_example_configuration_needs_no_docstrings() -> None:
+    program = "from helios_gateway.config_reading import example_config; print(example_config(), end='')"
+    assert subprocess.check_output([sys.executable, "-OO", "-c", program], text=True) == example_config()
 
 
 def test_each_key_can_be_set_in_the_file_and_by_a_variable(file: Path) -> None:
@@ -94,7 +86,7 @@ def test_each_key_can_be_set_in_the_file_and_by_a_variable(file: Path) -> None:
         other = others.get(path, not key.default if isinstance(key.default, bool) else None)
         other = key.default + 1 if other is None else other
         written = msgspec.json.encode(other).decode()
-        file.write_text(f"[{key.section}]\n{key.name} = {written}\n")
+        file.write_text(f"[{path[0]}]\n{path[1]} = {written}\n")
         assert changed_keys(Config(), read_config(file, {}, {}).config) == [path]
         result = ",".join(other) if isinstance(other, tuple) else str(other)
         by_variable = read_config(None, {variable_name(key.path): result}, {}).config
@@ -122,43 +114,44 @@ def test_relative_paths_start_at_the_configuration_file(file: Path) -> None:
 @pytest.mark.parametrize(
     ("text", "says"),
     [
-        ("[server]\nhots = 1\n", "FILE, line 2: server.hots is unknown; did you mean server.host?"),
-        ("\n[sever]\nport = 1\n", "FILE, line 2: [sever] is unknown; did you mean [server]?"),
-        ("[limits]\n\nstatus = 1\n", "FILE, line 3: limits.status is unknown; did you mean limits.status_s?"),
-        ("[server]\nseed = 1\n", "FILE, line 2: server.seed is unknown; did you mean cluster.seed?"),
-        ("server.prot = 1\n", "FILE, line 1: server.prot is unknown; did you mean server.port?"),
-        ("[server]\nxyzzy = 1\n", "FILE, line 2: server.xyzzy is unknown; `helios-gateway --print-config` lists all"),
-        ("port = 8080\n", "FILE, line 1: port is unknown; did you mean server.port?"),
-        ("server = 1\n", "FILE, line 1: “server” must be a table: write [server] on its own line"),
-        ('[server]\nport = "http"\n', "FILE, line 2: server.port: expected `int`, got `str`"),
-        ("[server]\nport = true\n", "FILE, line 2: server.port: expected `int`, got `bool`"),
-        ("[cluster]\nseed = 1.5\n", "FILE, line 2: cluster.seed: expected `int | null`, got `float`"),
+        ("[server]\nhots = 1\n", "FILE, line 2: Unknown key “hots”; did you mean “host”?"),
+        ("\n[sever]\nport = 1\n", "FILE, line 2: Unknown key “sever”; did you mean “server”?"),
+        ("[limits]\n\nstatus = 1\n", "FILE, line 3: Unknown key “status”; did you mean “status_s”?"),
+        ("[server]\nseed = 1\n", "FILE, line 2: Unknown key “seed”; it belongs in the section [cluster]."),
+        ("server.prot = 1\n", "FILE, line 1: Unknown key “prot”; did you mean “port”?"),
+        ("[server]\nxyzzy = 1\n", "FILE, line 2: Unknown key “xyzzy”; known keys: host, port, node"),
+        ("port = 8080\n", "FILE, line 1: Unknown key “port”; it belongs in the section [server]."),
+        ("server = 1\n", "FILE, line 1: “server” must be a table, like [server]."),
+        ('[server]\nport = "http"\n', "FILE, line 2: “port” must be a whole number"),
+        ("[server]\nport = true\n", "FILE, line 2: “port” must be a whole number"),
+        ("[cluster]\nseed = 1.5\n", "FILE, line 2: “seed” must be a whole number."),
         (
             '[server]\nallowed_origins = "https://a"\n',
-            "FILE, line 2: server.allowed_origins: expected `array`, got `str`",
+            "FILE, line 2: “allowed_origins” must be a list of texts in quotes.",
         ),
         (
             '[log]\nlevel = "loud"\n',
-            "FILE, line 2: log.level: invalid enum value 'loud': choose debug, info, warning or error",
+            'FILE, line 2: “level” must be one of "debug", "error", "info", "warning".',
         ),
-        ("[server]\nport = 70000\n", "FILE, line 2: invalid port number 70000: choose 0 to 65535"),
+        ("[server]\nport = 70000\n", "FILE, line 2: “port” must be a whole number from 0 to 65535."),
         ('[server]\nnode = "all"\nport = 65534\n', "FILE, line 3: 3 nodes need ports above 65535"),
-        ("[cluster]\nnodes = 10\n", "FILE, line 2: invalid number of nodes 10: choose 1 to 9"),
+        ("[cluster]\nnodes = 10\n", "FILE, line 2: “nodes” must be a whole number from 1 to 9."),
         ('[server]\nnode = "node4"\n', "FILE, line 2: no node 'node4': [server] node must be one of node1, node2"),
-        ("[cluster]\nspeed = nan\n", "FILE, line 2: invalid speed nan: choose 1 to 50"),
-        ("[limits]\ngrace_s = 0\n", "FILE, line 2: limits.grace_s is 0: it must be above 0"),
-        ("[limits]\ngrace_s = inf\n", "FILE, line 2: limits.grace_s is inf: it must be above 0 and finite"),
-        ("[limits]\nmessage_bytes = -1\n", "FILE, line 2: limits.message_bytes is -1: it must be above 0"),
-        ("[tokens]\nlife_s = 0\n", "FILE, line 2: tokens.life_s is 0: it must be above 0"),
+        ("[cluster]\nspeed = nan\n", "FILE, line 2: “speed” must be a number from 1 to 50."),
+        ("[limits]\ngrace_s = 0\n", "FILE, line 2: “grace_s” must be a number above 0."),
+        ("[limits]\ngrace_s = inf\n", "FILE, line 2: “grace_s” must be a number above 0."),
+        ("[limits]\ngrace_s = nan\n", "FILE, line 2: “grace_s” must be a number above 0."),
+        ("[limits]\nmessage_bytes = -1\n", "FILE, line 2: “message_bytes” must be a whole number above 0."),
+        ("[tokens]\nlife_s = 0\n", "FILE, line 2: “life_s” must be a whole number above 0."),
         ("[tokens]\nrefresh_life_s = 60\n", "FILE, line 2: tokens.refresh_life_s is 60: it must be longer than"),
         ("[limits]\nring_bytes = 2097152\n", "FILE, line 2: limits.ring_bytes is 2097152: it must be at most"),
-        ("[server]\ndrain_s = -1\n", "FILE, line 2: server.drain_s is -1: it must be above 0"),
+        ("[server]\ndrain_s = -1\n", "FILE, line 2: “drain_s” must be a number above 0 and at most 3600."),
         ('[server]\nallowed_hosts = ["*"]\n', "FILE, line 2: [server] allowed_hosts does not support “*”: list each"),
         ('[tls]\nkey = "k.pem"\n', "FILE, line 2: tls.key requires tls.certificate"),
         ("[server\n", "FILE, line 1: Expected ']'"),
         ("[server]\nport = \n", "FILE, line 2: Invalid value"),
         ("[server]\nport = 1\nport = 2\n", "FILE, line 3: Cannot overwrite a value"),
-        ('[server]\nhost = """', "FILE, at its end: "),
+        ('[server]\nhost = """', "FILE, line 2: Unterminated string"),
     ],
 )
 def test_configuration_errors_name_the_line(file: Path, text: str, says: str) -> None:
@@ -203,12 +196,12 @@ def test_invalid_host_or_origin_is_rejected_with_a_suggestion(file: Path, key: s
     [
         (
             {"HELIOS_GATEWAY_SERVER_HOTS": "x"},
-            "the variable HELIOS_GATEWAY_SERVER_HOTS is unknown; did you mean HELIOS_GATEWAY_SERVER_HOST?",
+            "in the environment: Unknown key “HELIOS_GATEWAY_SERVER_HOTS”; did you mean “HELIOS_GATEWAY_SERVER_HOST”?",
         ),
-        ({"HELIOS_GATEWAY_SERVER_PORT": "http"}, "HELIOS_GATEWAY_SERVER_PORT: expected `int`, got `str`"),
-        ({"HELIOS_GATEWAY_SERVER_PORT": "70000"}, "invalid port number 70000"),
+        ({"HELIOS_GATEWAY_SERVER_PORT": "http"}, "HELIOS_GATEWAY_SERVER_PORT must be a whole number"),
+        ({"HELIOS_GATEWAY_SERVER_PORT": "70000"}, "HELIOS_GATEWAY_SERVER_PORT must be a whole number from 0 to 65535"),
         ({"HELIOS_GATEWAY_SERVER_NODE": "x"}, "no node 'x': HELIOS_GATEWAY_SERVER_NODE must be one of"),
-        ({"HELIOS_GATEWAY_CLUSTER_CALM": "perhaps"}, "HELIOS_GATEWAY_CLUSTER_CALM: expected `bool`, got `str`"),
+        ({"HELIOS_GATEWAY_CLUSTER_NO_FAULTS": "perhaps"}, "HELIOS_GATEWAY_CLUSTER_NO_FAULTS must be true or false"),
     ],
 )
 def test_invalid_environment_variable_is_named(file: Path, environment: dict[str, str], says: str) -> None:
@@ -225,10 +218,10 @@ def test_kubernetes_service_variables_are_ignored() -> None:
 
 
 def test_missing_or_binary_configuration_file_is_an_error(file: Path) -> None:
-    with pytest.raises(ConfigError, match=r"cannot read .*gateway\.toml: No such file"):
+    with pytest.raises(ConfigError, match=r"gateway\.toml: no such file"):
         read_config(file, {}, {})
     file.write_bytes(b"\xff\xfe")
-    with pytest.raises(ConfigError, match="is not valid UTF-8"):
+    with pytest.raises(ConfigError, match="line 1: this is not UTF-8"):
         read_config(file, {}, {})
 
 
@@ -297,16 +290,5 @@ def test_other_machines_need_accounts_and_tls(read_: LoadedConfig, says: str, *,
         check_exposure(read_, Path("/var/accounts"), has_accounts=has_accounts)
 
 
-def test_path_keys_and_reloadable_keys_exist() -> None:
-    assert set(KEYS) >= PATH_KEYS | RELOADABLE_KEYS
-
-
 def test_variable_names_are_unique() -> None:
     assert len({variable_name(key.path) for key in KEYS.values()}) == len(KEYS)
-
-
-def test_config_descriptions_are_read_from_docstrings_without_indentation(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Python 3.13 and later remove the indentation when they compile a docstring."""
-    section_type = type(Config().tokens)
-    monkeypatch.setattr(section_type, "__doc__", inspect.cleandoc(section_type.__doc__ or ""))
-    assert sections.__wrapped__() == sections()

@@ -15,8 +15,9 @@ import aiohttp
 import msgspec
 import pytest
 
+from helios_desktop.core.config.setting_schema import settings_of
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
-from helios_gateway.config import RELOADABLE_KEYS, Config, LogSettings, ServerSettings
+from helios_gateway.config import Config, LogSettings, ServerSettings
 from helios_gateway.config_reading import ConfigError, changed_keys
 from helios_gateway.demo.simulated import SimulatedCluster
 from helios_gateway.demo.simulation.simulation import Simulation
@@ -245,7 +246,7 @@ async def test_invalid_configuration_is_logged_and_changes_nothing(
 
 
 def test_reload_applies_all_reloadable_keys() -> None:
-    """What `RELOADABLE_KEYS` promises must be read somewhere after a reload: a new promise has to be added here."""
+    """What `is_reloadable` promises must be read somewhere after a reload: a new promise has to be added here."""
     promised = {
         ("server", "allowed_origins"),
         ("server", "allowed_hosts"),
@@ -256,7 +257,7 @@ def test_reload_applies_all_reloadable_keys() -> None:
         ("log", "level"),
         ("log", "format"),
     }
-    assert promised == RELOADABLE_KEYS
+    assert promised == {path for path, setting in settings_of(Config).items() if setting.is_reloadable}
     assert changed_keys(Config(), Config()) == []
 
 

@@ -1,4 +1,4 @@
-"""The declaration of a setting at its field. The file, the settings dialog, search and docs/settings.md all use it.
+"""The declaration of a setting at its field, for both programs. Files, examples, docs and the dialog all use it.
 
     class Window(Struct, frozen=True, forbid_unknown_fields=True):
         theme: Annotated[Theme, setting_info("Theme", "Help text.", choices={...})] = "system"
@@ -7,11 +7,16 @@ These types have a control in the dialog: bool, int and float (with limits), str
 frozenset of a Literal, and a mapping from names to any of them.
 """
 
+import sys
 from collections.abc import Mapping, Sequence
-from typing import Any
+from typing import Annotated, Any
 
 import msgspec
 from msgspec import NODEFAULT, Meta, Struct, inspect
+
+PositiveInt = Annotated[int, Meta(gt=0)]
+PositiveFloat = Annotated[float, Meta(gt=0, le=sys.float_info.max)]
+"""The upper bound excludes infinity."""
 
 
 def setting_info(
@@ -23,15 +28,21 @@ def setting_info(
     example: str = "",
     choices: Mapping[str, str] | None = None,
     is_secret: bool = False,
+    is_path: bool = False,
+    is_reloadable: bool = False,
+    is_computed: bool = False,
 ) -> Meta:
     """Describe a setting, or a section of settings.
 
     about:     one or two sentences of help
     unit:      shown after a number
     synonyms:  for the search
-    example:   a value as it is written in the file, for a text with a pattern; a line, for a table
+    example:   a value as it is written in the file, for a text with a pattern or the default None; a line, for a table
     choices:   the names of the values of a Literal in the dialog
     is_secret: the dialog hides the text
+    is_path:   in the gateway's file, a relative path starts at the folder of that file
+    is_reloadable: the gateway applies a change on SIGHUP; all others need a restart
+    is_computed: the default depends on the system, so the docs leave it out
     """
     extra = {
         "unit": unit,
@@ -39,6 +50,9 @@ def setting_info(
         "example": example,
         "choices": choices or {},
         "is_secret": is_secret,
+        "is_path": is_path,
+        "is_reloadable": is_reloadable,
+        "is_computed": is_computed,
     }
     return Meta(title=title, description=about, extra=extra)
 
@@ -56,6 +70,9 @@ class Setting(Struct, frozen=True):
     example: str = ""
     choices: Mapping[str, str] = {}
     is_secret: bool = False
+    is_path: bool = False
+    is_reloadable: bool = False
+    is_computed: bool = False
 
     def of(self, settings: object) -> Any:
         """Return the value of this setting."""
@@ -71,6 +88,8 @@ class Setting(Struct, frozen=True):
         """Return the lines of the file that set the default value, or the example if the setting is a table."""
         if isinstance(self.type, inspect.DictType):
             return [*([f"[{'.'.join(self.path)}]"] if len(self.path) > 1 else []), self.example]
+        if self.default is None:  # TOML has no null
+            return [f"{self.path[-1]} = {self.example}"]
         return [f"{self.path[-1]} = {msgspec.json.encode(self.as_toml(self.default)).decode()}"]
 
     def is_found(self, typed: str) -> bool:
@@ -101,9 +120,9 @@ def declared(root: type[Struct]) -> tuple[Section, ...]:
     return tuple(_section(field) for field in _fields(inspect.type_info(root)))
 
 
-def find(root: type[Struct], path: tuple[str, ...]) -> Setting:
-    """Return the setting at this path. Raises `KeyError`."""
-    return {setting.path: setting for section in declared(root) for setting in section.settings}[path]
+def settings_of(root: type[Struct]) -> dict[tuple[str, ...], Setting]:
+    """Return the settings of all sections by their paths."""
+    return {setting.path: setting for section in declared(root) for setting in section.settings}
 
 
 def wanted(of: inspect.Type) -> str:
@@ -113,10 +132,14 @@ def wanted(of: inspect.Type) -> str:
             return f"one of {_quoted(values)}"
         case inspect.BoolType():
             return "true or false"
-        case inspect.IntType(ge=least, le=most):
-            return _range("a whole number", least, most)
-        case inspect.FloatType(ge=least, le=most):
-            return _range("a number", least, most)
+        case inspect.IntType():
+            return f"a whole number{_range(of)}"
+        case inspect.FloatType():
+            return f"a number{_range(of)}"
+        case inspect.UnionType(types=(first, inspect.NoneType())):
+            return wanted(first)
+        case inspect.VarTupleType():
+            return "a list of texts in quotes"
         case inspect.FrozenSetType(item_type=inspect.LiteralType(values=values)):
             return f"a list of any of {_quoted(values)}"
         case inspect.DictType(value_type=value):
@@ -129,10 +152,12 @@ def _quoted(values: Sequence[object]) -> str:
     return ", ".join(f'"{value}"' for value in values)
 
 
-def _range(kind: str, least: float | None, most: float | None) -> str:
-    if least is None or most is None:
-        return kind
-    return f"{kind} from {least:g} to {most:g}"
+def _range(of: inspect.IntType | inspect.FloatType) -> str:
+    if of.ge is not None and of.le is not None:
+        return f" from {of.ge:g} to {of.le:g}"
+    if of.gt is not None:
+        return f" above {of.gt:g}" + ("" if of.le in {None, sys.float_info.max} else f" and at most {of.le:g}")
+    return ""
 
 
 def _section(field: inspect.Field) -> Section:

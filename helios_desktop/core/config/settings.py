@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 from datetime import datetime, timedelta
-from typing import Annotated, Any, Final, Literal, get_args
+from typing import Annotated, Final, Literal, get_args
 
 from msgspec import Meta, Struct
 
@@ -22,8 +22,6 @@ _KIND_NAMES: Final = {
     "observer_lost": "Gateway unreachable",
     "not_recording": "Recording failed",
 }
-_INCIDENTS_IN_0_1: Final = frozenset({"leader_lost", "no_quorum", "disagreement"})
-"""What version 0.1 called them."""
 _DAY_NAMES: Final = {
     "mon": "Monday",
     "tue": "Tuesday",
@@ -208,29 +206,3 @@ class Settings(Struct, frozen=True, forbid_unknown_fields=True):
         setting_info("Recording", "While settings.toml has a mistake, no recorded data is deleted."),
     ] = RecordingSettings()
     alerts: Annotated[AlertSettings, setting_info("Alerts")] = AlertSettings()
-
-
-def with_present_names(data: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Return the data of the file without removed settings, and with the present names for those of version 0.1."""
-    data = {key: value for key, value in data.items() if key not in {"graphs", "shortcuts"}}
-    window = data.get("window")
-    if isinstance(window, Mapping):
-        data = {**data, "window": {key: value for key, value in window.items() if key != "reduce_motion"}}
-    alerts = data.get("alerts")
-    if not isinstance(alerts, Mapping):
-        return data
-    alerts = {**alerts, "kinds": _present_kinds(alerts["kinds"])} if "kinds" in alerts else alerts
-    clusters = alerts.get("clusters")
-    if isinstance(clusters, Mapping):
-        alerts = {**alerts, "clusters": {name: _present_kinds(kinds) for name, kinds in clusters.items()}}
-    return {**data, "alerts": alerts}
-
-
-def _present_kinds(kinds: object) -> object:
-    if not isinstance(kinds, list):
-        return kinds
-    return [
-        "incident" if isinstance(kind, str) and kind in _INCIDENTS_IN_0_1 else kind
-        for kind in kinds
-        if kind != "threshold"
-    ]

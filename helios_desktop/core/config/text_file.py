@@ -11,10 +11,11 @@ from itertools import takewhile
 from pathlib import Path
 from typing import Any, Final
 
-from helios_desktop.core.system.root import check_trusted, keep_permissions, resolve_output
+from helios_desktop.core.system.root import UntrustedError, check_trusted, keep_permissions, resolve_output
 
 LOCK_TIMEOUT_S: Final = 5.0
 """A change takes some milliseconds."""
+UNTRUSTED_ADVICE: Final = "Run the program as that user, or move the file to a folder that only root can change."
 _MAX_LISTED_KEYS: Final = 20
 _SYNTAX_ERROR: Final = re.compile(r"(?P<reason>.*) \(at (line (?P<line>\d+), column \d+|end of document)\)", re.DOTALL)
 
@@ -23,7 +24,7 @@ class FileError(Exception):
     """The file cannot be read. The message is a sentence with the path and what to do next.
 
     line: the first wrong line, counted from 1; 1 if the whole file cannot be read
-    said: the message without the path and the line
+    reason: the message without the path and the line
     """
 
     def __init__(self, path: Path, reason: str, line: int | None = None) -> None:
@@ -45,20 +46,23 @@ class EditError(ValueError):
     """The text cannot be changed. The message is a clause."""
 
 
-def read_whole(path: Path) -> str:
-    """Return the text with its line ends, or "" if there is no file. Raises `FileError`."""
+def read_whole(path: Path, *, must_exist: bool = False) -> str:
+    """Return the text with its line ends. A missing file is empty, unless it `must_exist`. Raises `FileError`."""
     try:
         path.stat()  # a missing file is no error, wherever it would be
         check_trusted(path)
         return path.read_bytes().decode("utf-8-sig")
     except FileNotFoundError:
+        if must_exist:
+            raise FileError(path, "no such file. Check the path.") from None
         return ""
+    except UntrustedError as error:
+        raise FileError(path, f"cannot use the file: {error}. {UNTRUSTED_ADVICE}") from None
     except UnicodeDecodeError as error:
         line = error.object[: error.start].count(b"\n") + 1
         raise FileError(path, "this is not UTF-8. Save the file as UTF-8.", line) from None
     except OSError as error:
-        said = f"cannot read the file: {error.strerror}. Check its permissions."
-        raise FileError(path, said) from None
+        raise FileError(path, f"cannot read the file: {error.strerror}. Check its permissions.") from None
 
 
 @contextlib.contextmanager

@@ -14,11 +14,13 @@ import secrets
 from collections import Counter
 from collections.abc import Callable, Collection
 from dataclasses import dataclass, field
-from typing import Final
+from typing import Annotated, Final
 
 import jwt
 import msgspec
+from msgspec import Struct
 
+from helios_desktop.core.config.setting_schema import PositiveInt, setting_info
 from helios_desktop.core.sources.helios.rest import LoginAnswer
 from helios_gateway.accounts.accounts import Account, AccountRole, Accounts, LoginFailure
 from helios_gateway.metrics import Metrics
@@ -82,18 +84,12 @@ class SigningKeys:
         return now_s - key.created_at_s >= self._life_s + self._grace_s
 
 
-@dataclass(frozen=True, slots=True)
-class TokenLifetimes:
-    """Lifetimes in seconds.
+class TokenLifetimes(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """The section [tokens]: lifetimes in seconds."""
 
-    life_s:         of an access token
-    refresh_life_s: of a refresh token, which can be used once
-    key_life_s:     of a signing key; afterwards it still verifies its tokens
-    """
-
-    life_s: int = 900
-    refresh_life_s: int = 12 * 3600
-    key_life_s: int = 24 * 3600
+    life_s: Annotated[PositiveInt, setting_info("Of an access token")] = 900
+    refresh_life_s: Annotated[PositiveInt, setting_info("Of a refresh token, which can be used once")] = 12 * 3600
+    key_life_s: Annotated[PositiveInt, setting_info("Of a signing key, which still verifies afterwards")] = 24 * 3600
 
 
 class SessionState(enum.Enum):

@@ -5,11 +5,13 @@ import sys
 from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass, field
-from typing import Final
+from dataclasses import dataclass
+from typing import Annotated, Final
 
 from aiohttp import web
+from msgspec import Struct, field
 
+from helios_desktop.core.config.setting_schema import PositiveFloat, PositiveInt, setting_info
 from helios_gateway.admission import http_protocol
 from helios_gateway.admission.http_protocol import RETRY_WHEN_FULL_S, RejectionLog
 from helios_gateway.admission.rates import LeakyBucket, Rate, RateLimiter
@@ -46,77 +48,71 @@ def _max_sockets() -> int:
     return _max_connections() * 9 // 10
 
 
-@dataclass(frozen=True, slots=True)
-class Limits:
-    """Periods and limits.
+class Limits(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """The section [limits]. With the defaults, a client that does not respond is disconnected within 60 s."""
 
-    status_s, latency_s, uptime_s: period of the messages of this type
-    ping_interval_s, pong_timeout_s: period of native pings, and how long to wait for the pong; with `sweep_s` and
-          `grace_s`, a client that does not respond is disconnected within 60 s
-    sweep_s:      how often sockets are checked for missing pongs and expired tokens
-    grace_s:      how long a client may take to close its socket before it is disconnected
-    unsent_bytes: maximum size of the unsent data of one client; above it, further messages are dropped and counted,
-                  until less than half of it is left
-    lag_s:        how long messages are dropped for a slow client before its socket is closed
-    ring_bytes, ring_messages: size of the replay buffer of each node, for clients that reconnect
-    message_bytes, body_bytes: maximum size of a client's message, and of an HTTP body
-    connections:  maximum number of open connections of any kind; others are rejected
-    connections_per_address: maximum number of connections from one address; others get 429; not applied behind a proxy
-    header_s, body_s: time limits for the header of a request, and for its body; body_s is also the time limit for
-                      reading a response
-    sockets, sockets_per_user: maximum number of open WebSockets; others get 503 and 429
-    connects_per_s, connects_burst: new connections from one address; others get 429; an IPv6 address counts by its
-          first 64 bits; not applied behind a proxy
-    upgrades_per_s, upgrades_burst: new WebSockets per user, and per address; others get 429
-    messages_per_s, messages_burst: messages from one client; others are ignored with an error, and after a second burst
-          the socket is closed with 4429
-    subscribes_per_s, subscribes_burst: the same for subscriptions, which are more expensive than other messages
-    malformed_per_s, malformed_burst: malformed messages, each of which gets an error; after more, the socket is closed
-    logins_per_s, logins_burst: login attempts from one address, successful or not; others get 429
-    login_free:   number of wrong passwords from one address without a wait; for one user, all new addresses together
-                  have 20 times as many
-    login_wait_s, login_longest_wait_s: the wait after the next wrong password, and the maximum up to which it doubles
-    logins_waiting: maximum number of waiting logins, because two passwords are checked at a time; others get 503
-    keys:         maximum number of addresses and users that each limit remembers; the one seen longest ago is
-                  forgotten first
-    """
-
-    status_s: float = 5.0
-    latency_s: float = 1.0
-    uptime_s: float = 10.0
-    ping_interval_s: float = 30.0
-    pong_timeout_s: float = 20.0
-    sweep_s: float = 1.0
-    grace_s: float = 5.0
-    unsent_bytes: int = 1 << 20
-    lag_s: float = 10.0
-    ring_bytes: int = 1 << 20
-    ring_messages: int = 10_000
-    message_bytes: int = 64 << 10
-    body_bytes: int = 64 << 10
-    connections: int = field(default_factory=_max_connections)
-    connections_per_address: int = field(default_factory=_max_connections_per_address)
-    header_s: float = 10.0
-    body_s: float = 10.0
-    sockets: int = field(default_factory=_max_sockets)
-    sockets_per_user: int = 5_000
-    connects_per_s: float = 400.0
-    connects_burst: int = 4_000
-    upgrades_per_s: float = 250.0
-    upgrades_burst: int = 2_500
-    messages_per_s: float = 100.0
-    messages_burst: int = 1_000
-    subscribes_per_s: float = 10.0
-    subscribes_burst: int = 100
-    malformed_per_s: float = 1.0
-    malformed_burst: int = 50
-    logins_per_s: float = 10.0
-    logins_burst: int = 1_000
-    login_free: int = 5
-    login_wait_s: float = 1.0
-    login_longest_wait_s: float = 300.0
-    logins_waiting: int = 1_000
-    keys: int = 10_000
+    status_s: Annotated[PositiveFloat, setting_info("Period of `status` messages")] = 5.0
+    latency_s: Annotated[PositiveFloat, setting_info("Period of `latency` messages")] = 1.0
+    uptime_s: Annotated[PositiveFloat, setting_info("Period of `uptime` messages")] = 10.0
+    ping_interval_s: Annotated[PositiveFloat, setting_info("Period of native pings")] = 30.0
+    pong_timeout_s: Annotated[PositiveFloat, setting_info("How long to wait for the pong")] = 20.0
+    sweep_s: Annotated[PositiveFloat, setting_info("Period of the check for missing pongs and expired tokens")] = 1.0
+    grace_s: Annotated[PositiveFloat, setting_info("Time for a client to close its socket before it is cut off")] = 5.0
+    unsent_bytes: Annotated[
+        PositiveInt,
+        setting_info(
+            "Unsent data of one client", "Above it, messages are dropped and counted, until less than half is left."
+        ),
+    ] = 1 << 20
+    lag_s: Annotated[PositiveFloat, setting_info("How long messages are dropped before a slow client is closed")] = 10.0
+    ring_bytes: Annotated[PositiveInt, setting_info("Size of the replay buffer of each node")] = 1 << 20
+    ring_messages: Annotated[PositiveInt, setting_info("Messages in that buffer, for clients that reconnect")] = 10_000
+    message_bytes: Annotated[PositiveInt, setting_info("Maximum size of a client's message")] = 64 << 10
+    body_bytes: Annotated[PositiveInt, setting_info("Maximum size of an HTTP body")] = 64 << 10
+    connections: Annotated[PositiveInt, setting_info("Open connections of any kind", is_computed=True)] = field(
+        default_factory=_max_connections
+    )
+    connections_per_address: Annotated[
+        PositiveInt,
+        setting_info("Connections from one address", "Others get 429. Not applied behind a proxy.", is_computed=True),
+    ] = field(default_factory=_max_connections_per_address)
+    header_s: Annotated[PositiveFloat, setting_info("Time limit for the header of a request")] = 10.0
+    body_s: Annotated[PositiveFloat, setting_info("Time limit for its body, and for reading the response")] = 10.0
+    sockets: Annotated[PositiveInt, setting_info("Open WebSockets; others get 503", is_computed=True)] = field(
+        default_factory=_max_sockets
+    )
+    sockets_per_user: Annotated[PositiveInt, setting_info("Open WebSockets of one user; others get 429")] = 5_000
+    connects_per_s: Annotated[
+        PositiveFloat,
+        setting_info(
+            "New connections from one address",
+            "Others get 429. An IPv6 address counts by its first 64 bits. Not applied behind a proxy.",
+        ),
+    ] = 400.0
+    connects_burst: Annotated[PositiveInt, setting_info("Burst of new connections")] = 4_000
+    upgrades_per_s: Annotated[PositiveFloat, setting_info("New WebSockets per user and address; others get 429")] = (
+        250.0
+    )
+    upgrades_burst: Annotated[PositiveInt, setting_info("Burst of new WebSockets")] = 2_500
+    messages_per_s: Annotated[PositiveFloat, setting_info("Messages from one client; others get an error")] = 100.0
+    messages_burst: Annotated[PositiveInt, setting_info("Burst of messages; a second one closes with 4429")] = 1_000
+    subscribes_per_s: Annotated[PositiveFloat, setting_info("The same for subscriptions, which cost more")] = 10.0
+    subscribes_burst: Annotated[PositiveInt, setting_info("Burst of subscriptions")] = 100
+    malformed_per_s: Annotated[PositiveFloat, setting_info("Malformed messages, each of which gets an error")] = 1.0
+    malformed_burst: Annotated[PositiveInt, setting_info("Burst of malformed messages; more close the socket")] = 50
+    logins_per_s: Annotated[PositiveFloat, setting_info("Login attempts from one address; others get 429")] = 10.0
+    logins_burst: Annotated[PositiveInt, setting_info("Burst of login attempts")] = 1_000
+    login_free: Annotated[
+        PositiveInt,
+        setting_info(
+            "Wrong passwords from one address without a wait",
+            "For one user, all new addresses together have 20 times as many.",
+        ),
+    ] = 5
+    login_wait_s: Annotated[PositiveFloat, setting_info("The wait after the next wrong password")] = 1.0
+    login_longest_wait_s: Annotated[PositiveFloat, setting_info("The maximum up to which that wait doubles")] = 300.0
+    logins_waiting: Annotated[PositiveInt, setting_info("Logins that wait for their check; others get 503")] = 1_000
+    keys: Annotated[PositiveInt, setting_info("Most recent addresses and users that each limit remembers")] = 10_000
 
 
 def raise_open_files() -> None:

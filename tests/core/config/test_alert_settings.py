@@ -4,8 +4,8 @@ from datetime import datetime
 
 import pytest
 
+from helios_desktop.core.config.setting_reader import read_settings
 from helios_desktop.core.config.settings import ALL_KINDS, AlertSettings, Settings
-from helios_desktop.core.config.settings_file import read_settings
 
 FRIDAY, SATURDAY, SUNDAY = "2026-12-18", "2026-12-19", "2026-12-20"
 
@@ -62,16 +62,3 @@ def test_webhook_must_be_a_web_address(url: str) -> None:
     settings, (mistake,) = read_settings(f'[alerts]\nwebhook = "{url}"', Settings)
     assert settings == Settings()
     assert "https://chat.example.com/hooks/KEY" in mistake.reason
-
-
-def test_kinds_of_version_0_1_mean_incidents() -> None:
-    text = '[alerts]\nkinds = ["no_quorum", "threshold"]\n[alerts.clusters]\nprod = ["disagreement"]\nbad = 3'
-    settings, (mistake,) = read_settings(text, Settings)
-    assert settings.alerts.kinds == {"incident"}
-    assert settings.alerts.clusters == {"prod": {"incident"}}
-    assert mistake.line == 5
-
-
-def test_settings_of_removed_features_are_no_mistake() -> None:
-    text = '[alerts]\nkinds = ["threshold"]\n[graphs.thresholds]\nlatency = 50.0\n[shortcuts]\n"view.hold" = "H"'
-    assert read_settings(text, Settings) == (Settings(alerts=AlertSettings(kinds=frozenset())), ())

@@ -10,15 +10,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec import Meta, Struct, inspect
 
+from helios_desktop.core.config.setting_reader import example_text, read_settings
 from helios_desktop.core.config.setting_schema import Setting, declared, setting_info
 from helios_desktop.core.config.settings import AlertSettings, Settings
-from helios_desktop.core.config.settings_file import (
-    SettingsError,
-    SettingsFile,
-    fresh_text,
-    read_settings,
-    with_setting,
-)
+from helios_desktop.core.config.settings_file import INTRODUCTION, SettingsError, SettingsFile, with_setting
 from helios_desktop.core.config.text_file import EditError
 from tests.examples import examples
 
@@ -104,12 +99,12 @@ def test_the_first_change_writes_a_file_that_explains_all_settings(tmp_path: Pat
     assert '[window]\ntheme = "dark"\n' in text
     assert all(setting.title in text for setting in ALL)
     file.put(("window", "theme"), "system")
-    assert file.path.read_text("utf-8") == fresh_text(Settings)
+    assert file.path.read_text("utf-8") == example_text(Settings, INTRODUCTION)
 
 
 @pytest.mark.parametrize("root", [Settings, _Everything])
 def test_each_setting_of_a_new_file_can_be_uncommented(root: type[Struct]) -> None:
-    text = fresh_text(root)
+    text = example_text(root, INTRODUCTION)
     assert read_settings(text, root) == (root(), ())
     for section in declared(root):
         for setting in section.settings:
@@ -179,7 +174,7 @@ def test_invalid_utf_8_is_reported_with_its_line(tmp_path: Path) -> None:
 def test_any_changes_keep_comments_and_are_read_back(above: list[str], changes: list[tuple[Setting, Any]]) -> None:
     tables = dict.fromkeys(line for line in above if line.startswith("["))
     above = [line for line in above if not line.startswith("[")] + list(tables)
-    for before in ("\n".join([*above, ""]), "\r\n".join(above), fresh_text(Settings)):
+    for before in ("\n".join([*above, ""]), "\r\n".join(above), example_text(Settings, INTRODUCTION)):
         text = before
         wanted: dict[tuple[str, ...], Any] = {}
         for setting, value in changes:
@@ -228,11 +223,11 @@ def test_search_finds_a_setting_by_title_help_key_choice_and_synonym() -> None:
 def test_choices_keep_their_order() -> None:
     class Root(Struct):
         one: Annotated[Literal["b", "a"], setting_info("One", choices={"b": "B", "a": "A"})] = "b"
-        two: Annotated[int, Meta(ge=1), setting_info("Two")] = 1
+        two: Annotated[int, Meta(gt=0), setting_info("Two")] = 1
 
     assert [setting.wanted for section in declared(Root) for setting in section.settings] == [
         'one of "b", "a"',
-        "a whole number",
+        "a whole number above 0",
     ]
 
 
@@ -251,7 +246,6 @@ def test_concurrent_changes_lose_no_setting(tmp_path: Path) -> None:
     assert (settings.window.reopen, settings.recording.keep_days) == (False, 90)
 
 
-def test_removed_setting_of_version_0_1_is_no_mistake(tmp_path: Path) -> None:
-    (tmp_path / "settings.toml").write_text('[window]\nreduce_motion = true\ntheme = "dark"\n', "utf-8")
-    settings, mistakes = SettingsFile(tmp_path).read()
-    assert (settings.window.theme, mistakes) == ("dark", ())
+def test_a_removed_setting_is_reported_and_the_others_apply(tmp_path: Path) -> None:
+    settings, (mistake,) = write(tmp_path, '[window]\nreduce_motion = true\ntheme = "dark"\n').read()
+    assert (settings.window.theme, mistake.line) == ("dark", 2)

@@ -9,7 +9,6 @@ import time
 from collections import Counter
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from dataclasses import replace
 from pathlib import Path
 from typing import Any
 from unittest.mock import Mock
@@ -19,6 +18,7 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import make_mocked_request
 from argon2 import PasswordHasher
+from msgspec.structs import replace
 
 from helios_desktop.core.sources.helios.rest import LoginAnswer
 from helios_gateway.accounts.account_database import AccountDatabase, AccountFile

@@ -3,11 +3,11 @@
 import asyncio
 import itertools
 import ssl
-from dataclasses import replace
 from typing import Any
 
 import pytest
 import trustme
+from msgspec.structs import replace
 
 from helios_desktop.core.model.messages import PeerChange
 from helios_gateway.admission.limits import Limits

@@ -3,12 +3,12 @@
 import asyncio
 import itertools
 import json
-from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import aiohttp
 import pytest
+from msgspec.structs import replace
 
 from helios_desktop.core.model.messages import PeerChange
 from helios_gateway.admission.limits import Limits

@@ -1,0 +1,123 @@
+"""Reads the TOML file of either program by the declarations of `setting_schema`, and writes its example."""
+
+import textwrap
+from collections.abc import Iterator, Mapping
+from typing import Any, Final, TypeVar
+
+import msgspec
+from msgspec import Struct
+
+from helios_desktop.core.config.setting_schema import declared
+from helios_desktop.core.config.text_file import TomlSyntaxError, line_of, parse, unknown_key
+
+S = TypeVar("S", bound=Struct)
+
+_MAX_SYNTAX_ERRORS: Final = 20
+_MAX_DEPTH: Final = 3
+"""A path has a section, a setting, and a name within a setting that is a table."""
+_COMMENT_WIDTH: Final = 110
+
+
+class Mistake(Struct, frozen=True, order=True):
+    """A mistake in the file: its line, counted from 1, and a sentence."""
+
+    line: int
+    reason: str
+
+
+def read_settings(text: str, root: type[S]) -> tuple[S, tuple[Mistake, ...]]:
+    """Return the settings and the mistakes in a text. A wrong value is ignored. Never raises."""
+    data, mistakes = _parse_valid_lines(text)
+    try:
+        return msgspec.convert(data, root), tuple(mistakes)
+    except msgspec.ValidationError:
+        valid: dict[str, Any] = {}
+    for path, value in _values(data):
+        if is_valid(path, value, root):
+            table = valid
+            for name in path[:-1]:
+                table = table.setdefault(name, {})
+            table[path[-1]] = value
+        else:
+            mistakes.append(_mistake(path, text, root))
+    return msgspec.convert(valid, root), tuple(sorted(set(mistakes)))
+
+
+def is_valid(path: tuple[str, ...], value: object, root: type[Struct]) -> bool:
+    """Return whether the file can have this value, as TOML, at this path."""
+    for name in reversed(path):
+        value = {name: value}
+    try:
+        msgspec.convert(value, root)
+    except msgspec.ValidationError:
+        return False
+    return True
+
+
+def example_text(root: type[Struct], introduction: str) -> str:
+    """Return the text of a new file, in which every setting is a comment with its help and its default value."""
+    lines = _comment(f"{introduction} Remove the # before a line to set it. The value behind the # is the default.")
+    for section in declared(root):
+        lines += ["", *_comment(section.about), f"[{section.name}]"]
+        for setting in section.settings:
+            unit = f", {setting.unit}" if setting.unit else ""
+            lines += ["", *_comment(f"{setting.title}{unit}: {setting.wanted}."), *_comment(setting.about)]
+            lines += [f"# {line}" for line in setting.as_lines()]
+    return "\n".join(lines) + "\n"
+
+
+def _comment(text: str) -> list[str]:
+    return [f"# {line}" for line in textwrap.wrap(text, _COMMENT_WIDTH, break_long_words=False, break_on_hyphens=False)]
+
+
+def _parse_valid_lines(text: str) -> tuple[dict[str, Any], list[Mistake]]:
+    """Parse the text without the lines that are not TOML. If there are too many of them, return nothing."""
+    lines = text.split("\n")
+    mistakes: list[Mistake] = []
+    while len(mistakes) < _MAX_SYNTAX_ERRORS:
+        try:
+            return parse("\n".join(lines)), mistakes
+        except TomlSyntaxError as error:
+            first = error.line - 1
+            mistakes.append(Mistake(error.line, str(error)))
+            if not lines[first]:
+                break
+            last = first + 1
+            # Without their header, the keys of a table would belong to the table before.
+            while _is_header(lines[first]) and last < len(lines) and not _is_header(lines[last]):
+                last += 1
+            lines[first:last] = [""] * (last - first)
+    return {}, mistakes
+
+
+def _is_header(line: str) -> bool:
+    return line.lstrip().startswith("[")
+
+
+def _values(data: Mapping[str, Any], parent: tuple[str, ...] = ()) -> Iterator[tuple[tuple[str, ...], Any]]:
+    """Yield the values of nested tables with their paths."""
+    for name, value in data.items():
+        if isinstance(value, Mapping) and value and len(parent) < _MAX_DEPTH - 1:
+            yield from _values(value, (*parent, name))
+        else:
+            yield (*parent, name), value
+
+
+def _mistake(path: tuple[str, ...], text: str, root: type[Struct]) -> Mistake:
+    """Explain why the value at this path is wrong."""
+    sections = {section.name: section for section in declared(root)}
+    section = sections.get(path[0])
+    keys = {name: [setting.path[-1] for setting in other.settings] for name, other in sections.items()}
+    if section is None:
+        unknown, known = path[:1], list(sections)
+    else:
+        for setting in section.settings:
+            if setting.path == path[: len(setting.path)]:
+                return Mistake(line_of(text, path), f"“{'.'.join(path[1:]) or path[0]}” must be {setting.wanted}.")
+        if len(path) == 1:
+            return Mistake(line_of(text, path), f"“{path[0]}” must be a table, like [{path[0]}].")
+        unknown, known = path[:2], keys[section.name]
+    key = unknown[-1]
+    owner = next((name for name in keys if key in keys[name]), "")
+    reason = f"Unknown key “{key}”; it belongs in the section [{owner}]." if owner else unknown_key(key, known)
+    return Mistake(line_of(text, unknown), reason)
