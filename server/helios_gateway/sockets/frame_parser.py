@@ -1,40 +1,35 @@
-"""Parses the WebSocket frames of clients, as strictly as RFC 6455 requires of a server (§5 to §8).
+"""Passes the data of clients to the sans-IO parser of `websockets`, and joins their fragments to messages.
 
-aiohttp's own parser accepts unmasked frames, a new message within a fragmented one, and reserved close codes. This
-parser reports each message in the same iteration of the event loop in which it arrived, unless a client sends so much
-that others would have to wait.
+aiohttp's own parser accepts unmasked frames, a new message within a fragmented one, and reserved close codes. Each
+message is reported in the same iteration of the event loop in which it arrived, unless a client sends so much that
+others would have to wait.
 """
 
 import asyncio
+import logging
 import zlib
 from collections import deque
 from collections.abc import Callable
-from enum import IntEnum
-from typing import Final, NamedTuple
+from typing import Final, cast
 
-from helios_gateway.sockets.frames import FLUSH_MARKER, INVALID_DATA, PROTOCOL_ERROR, TOO_BIG
+from websockets.exceptions import PayloadTooBig
+from websockets.extensions.permessage_deflate import PerMessageDeflate
+from websockets.frames import CloseCode, Frame, Opcode
+from websockets.protocol import Protocol, Side
+
+from helios_gateway.sockets.frames import INVALID_DATA, TOO_BIG
 
 _MAX_SLICE_S: Final = 0.001
 """Time limit for parsing the data of one client before others have their turn. A ping takes about 15 µs."""
+_CHUNK_BYTES: Final = 256
+"""How much is parsed between two checks of that limit: at most 42 frames."""
 _MAX_FRAGMENTS: Final = 1024
 """Per message. The size limit does not stop empty fragments."""
+_CONTROL_OPCODES: Final = frozenset({Opcode.CLOSE, Opcode.PING, Opcode.PONG})
 
-
-class Opcode(IntEnum):
-    """Type of a frame (§5.2)."""
-
-    CONTINUATION = 0
-    TEXT = 1
-    BINARY = 2
-    CLOSE = 8
-    PING = 9
-    PONG = 10
-
-
-class _FrameHeader(NamedTuple):
-    opcode: Opcode
-    is_final: bool
-    is_compressed: bool
+# The parser would log the content of frames, and a traceback for some hostile ones.
+_parser_log = logging.getLogger(f"{__name__}.websockets")
+_parser_log.setLevel(logging.CRITICAL)
 
 
 class ProtocolError(Exception):
@@ -72,7 +67,7 @@ class FrameParser:
     """Parses the frames of one client. Pass it to aiohttp's `set_parser`.
 
     transport:     paused while data waits in `queue`
-    on_frame:      called with each complete message and each control frame; also with CONTINUATION for each fragment
+    on_frame:      called with each complete message and each control frame; also with CONT for each fragment
                    but the last, because every frame takes time; a close frame is validated, and is the last one; if the
                    callback raises `ProtocolError`, parsing stops
     on_error:      called once, with close code and reason, if the client violates the protocol; further data is
@@ -100,10 +95,12 @@ class FrameParser:
         self._on_frame = on_frame
         self._on_error = on_error
         self._on_disconnect = on_disconnect
-        self._is_deflating = is_deflating
+        self._protocol = Protocol(Side.SERVER, max_size=max_bytes, logger=_parser_log)
+        self._protocol.extensions = [_LimitedDeflate(max_bytes)] if is_deflating else []
         self._is_stopped = False
         self._unread = bytearray()
-        self._first: _FrameHeader | None = None
+        self._opcode = Opcode.TEXT
+        """That of the first fragment of the present message."""
         self._message = bytearray()
         self._fragments = 0
         self.ended: asyncio.Future[None] = asyncio.get_running_loop().create_future()
@@ -139,9 +136,10 @@ class FrameParser:
         now_s = asyncio.get_running_loop().time
         end_s = now_s() + _MAX_SLICE_S
         try:
-            while self._parse_frame():
+            while self._unread:
                 if now_s() > end_s:
                     return True
+                self._parse_chunk()
         except ProtocolError as error:
             self._stop()
             self._on_error(error.code, error.reason)
@@ -151,75 +149,63 @@ class FrameParser:
         self._is_stopped = True
         self._unread.clear()
         self._message.clear()
+        self._protocol.fail(CloseCode.ABNORMAL_CLOSURE)  # this frees its buffer
 
-    def _parse_frame(self) -> bool:
-        """Parse one frame. Return False if it is incomplete."""
-        unread = self._unread
-        if len(unread) < 2:
-            return False
-        header = self._parse_header(unread[0], unread[1])
-        start, length = 2, unread[1] & 0x7F
-        if length > 125:
-            size, min_length = (2, 126) if length == 126 else (8, 1 << 16)
-            start += size
-            if len(unread) < start:
-                return False
-            length = int.from_bytes(unread[2:start], "big")
-            if not min_length <= length < 1 << 63:
-                raise ProtocolError(PROTOCOL_ERROR, "bad length")
-        if header.opcode < Opcode.CLOSE and len(self._message) + length > self._max_bytes:
-            raise ProtocolError(TOO_BIG, f"message too large: at most {self._max_bytes} bytes are allowed")
-        end = start + 4 + length
-        if len(unread) < end:
-            return False
-        payload = _unmask(unread[start + 4 : end], bytes(unread[start : start + 4]))
-        del unread[:end]
-        self._handle_frame(header, payload)
-        return True
-
-    def _parse_header(self, first: int, second: int) -> _FrameHeader:
-        """Parse and check the first two bytes (§5.1 to §5.5)."""
-        try:
-            opcode = Opcode(first & 0x0F)
-        except ValueError:
-            raise ProtocolError(PROTOCOL_ERROR, f"bad opcode {first & 0x0F}") from None
-        header = _FrameHeader(opcode, bool(first & 0x80), bool(first & 0x40))
-        can_be_compressed = self._is_deflating and opcode in {Opcode.TEXT, Opcode.BINARY}
-        if first & 0x30 or (header.is_compressed and not can_be_compressed):
-            raise ProtocolError(PROTOCOL_ERROR, "bad reserved bits")
-        if not second & 0x80:
-            raise ProtocolError(PROTOCOL_ERROR, "bad MASK")
-        if opcode >= Opcode.CLOSE:
-            if not header.is_final or second & 0x7F > 125:
-                raise ProtocolError(PROTOCOL_ERROR, "bad control frame: fragmented, or over 125 bytes")
-        elif (opcode is Opcode.CONTINUATION) == (self._first is None):
-            raise ProtocolError(PROTOCOL_ERROR, "bad continuation")
-        return header
-
-    def _handle_frame(self, header: _FrameHeader, payload: bytes) -> None:
-        if header.opcode >= Opcode.CLOSE:
-            if header.opcode is Opcode.CLOSE:
-                _check_close(payload)
-                self._stop()
-            self._on_frame(header.opcode, payload)
+    def _parse_chunk(self) -> None:
+        protocol = self._protocol
+        protocol.receive_data(bytes(self._unread[:_CHUNK_BYTES]))
+        del self._unread[:_CHUNK_BYTES]
+        # Its pongs and close frames are discarded: the gateway sends its own, within its limits.
+        protocol.data_to_send()
+        for frame in cast("list[Frame]", protocol.events_received()):
+            self._handle_frame(frame)
+        if protocol.parser_exc is None or protocol.close_sent is None:
             return
-        if self._first is None:
-            self._first = header
-        self._message += payload
+        if isinstance(protocol.parser_exc.__cause__, zlib.error):
+            raise ProtocolError(INVALID_DATA, "invalid compressed data")
+        if protocol.close_sent.code == TOO_BIG:
+            raise ProtocolError(TOO_BIG, f"message too large: at most {self._max_bytes} bytes are allowed")
+        raise ProtocolError(protocol.close_sent.code, protocol.close_sent.reason)
+
+    def _handle_frame(self, frame: Frame) -> None:
+        if frame.opcode in _CONTROL_OPCODES:
+            if frame.opcode is Opcode.CLOSE:
+                self._stop()
+            self._on_frame(frame.opcode, bytes(frame.data))
+            return
+        if frame.opcode is not Opcode.CONT:
+            self._opcode, self._fragments = frame.opcode, 0
+        self._message += frame.data
         self._fragments += 1
         if self._fragments > _MAX_FRAGMENTS:
             raise ProtocolError(TOO_BIG, f"too many fragments: at most {_MAX_FRAGMENTS} are allowed")
-        if not header.is_final:
-            self._on_frame(Opcode.CONTINUATION, b"")
-        else:
-            first, message = self._first, bytes(self._message)
-            self._first, self._fragments = None, 0
-            self._message.clear()
-            if first.is_compressed:
-                message = _decompress(message, self._max_bytes)
-            if first.opcode is Opcode.TEXT:
-                _check_text(message)
-            self._on_frame(first.opcode, message)
+        if not frame.fin:
+            self._on_frame(Opcode.CONT, b"")
+            return
+        message = bytes(self._message)
+        self._message.clear()
+        if self._opcode is Opcode.TEXT:
+            _check_text(message)
+        self._on_frame(self._opcode, message)
+
+
+class _LimitedDeflate(PerMessageDeflate):
+    """Decompression without context takeover, which also limits the compressed size of a message.
+
+    `websockets` limits only the decompressed size, and zlib keeps everything that follows the end of its data.
+    """
+
+    def __init__(self, max_bytes: int) -> None:
+        super().__init__(True, True, zlib.MAX_WBITS, zlib.MAX_WBITS)
+        self._max_bytes = max_bytes
+        self._size = 0
+
+    def decode(self, frame: Frame, *, max_size: int | None = None) -> Frame:
+        if frame.opcode not in _CONTROL_OPCODES:
+            self._size = len(frame.data) + (self._size if frame.opcode is Opcode.CONT else 0)
+            if self._size > self._max_bytes:
+                raise PayloadTooBig(self._size, self._max_bytes)
+        return super().decode(frame, max_size=max_size)
 
 
 def close_code_of(payload: bytes) -> int:
@@ -227,39 +213,8 @@ def close_code_of(payload: bytes) -> int:
     return int.from_bytes(payload[:2], "big")
 
 
-def _unmask(payload: bytes | bytearray, key: bytes) -> bytes:
-    # XOR of one large number takes a thousandth of the time of a loop over the bytes.
-    size = len(payload)
-    mask = (key * (size // 4 + 1))[:size]
-    return (int.from_bytes(payload, "big") ^ int.from_bytes(mask, "big")).to_bytes(size, "big")
-
-
-def _check_close(payload: bytes) -> None:
-    """Check that the close code is allowed (§7.4) or missing, and that the reason is valid UTF-8."""
-    code = close_code_of(payload)
-    is_allowed = 1000 <= code <= 1003 or 1007 <= code <= 1014 or 3000 <= code <= 4999
-    if len(payload) == 1 or (payload and not is_allowed):
-        raise ProtocolError(PROTOCOL_ERROR, "bad close code")
-    _check_text(payload[2:])
-
-
 def _check_text(message: bytes) -> None:
     try:
         message.decode()
     except UnicodeDecodeError:
-        raise ProtocolError(INVALID_DATA, "bad UTF-8") from None
-
-
-def _decompress(message: bytes, max_bytes: int) -> bytes:
-    """Decompress a message, but no more than `max_bytes`.
-
-    Messages do not depend on each other (no context takeover).
-    """
-    decompressor = zlib.decompressobj(-zlib.MAX_WBITS)
-    try:
-        decompressed = decompressor.decompress(message + FLUSH_MARKER, max_bytes + 1)
-    except zlib.error:
-        raise ProtocolError(INVALID_DATA, "bad compressed data") from None
-    if len(decompressed) > max_bytes:
-        raise ProtocolError(TOO_BIG, f"message too large: at most {max_bytes} bytes are allowed")
-    return decompressed
+        raise ProtocolError(INVALID_DATA, "invalid UTF-8") from None

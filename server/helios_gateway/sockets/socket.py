@@ -6,6 +6,7 @@ import hashlib
 from typing import Final, cast
 
 from aiohttp import HttpVersion11, hdrs, web
+from websockets.frames import Opcode
 
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.helios.rest import SOCKET_PATH
@@ -25,7 +26,7 @@ from helios_gateway.admission.http_protocol import HttpConnection
 from helios_gateway.admission.limits import LimitExceeded, MessageLimits
 from helios_gateway.sockets import frames
 from helios_gateway.sockets.fanout import INVALID_SINCE, Client, ResumePoint, parse_since
-from helios_gateway.sockets.frame_parser import FrameParser, Opcode, ParseQueue, ProtocolError, close_code_of
+from helios_gateway.sockets.frame_parser import FrameParser, ParseQueue, ProtocolError, close_code_of
 from helios_gateway.sockets.frames import TOO_BIG, TOO_MANY, pong_frame
 from helios_gateway.sockets.hub import OVERVIEW, WHOLE_CLUSTER, Hub
 
@@ -165,7 +166,7 @@ class SocketRoute:
                     client.transport.write(pong_frame(payload))
             case Opcode.PONG:
                 client.ponged_at = asyncio.get_running_loop().time()
-            case Opcode.CONTINUATION:
+            case Opcode.CONT:
                 # The message is handled when it is complete.
                 pass
             case Opcode.CLOSE:

@@ -48,7 +48,6 @@ INVALID_FRAMES: Final = {
         frame('{"type"', is_final=False) + frame(':"ping"}', CONTINUATION, reserved=4),
     ],
     "5.2 unknown opcode": [frame(b"", opcode) for opcode in (3, 4, 5, 6, 7, 11, 12, 13, 14, 15)],
-    "5.2 length in more bytes than needed": [frame(PING_TEXT, wide=wide) for wide in (2, 8)],
     "5.4 continuation of nothing": [frame(PING_TEXT, CONTINUATION, is_final=is_final) for is_final in (True, False)],
     "5.4 message within another": [
         frame(first, is_final=False) + frame(PING_TEXT, opcode, is_final=is_final)

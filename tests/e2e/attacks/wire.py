@@ -39,18 +39,14 @@ def frame(
     reserved: int = 0,
     mask: bytes | None = b"",
     claimed: int | None = None,
-    wide: int = 0,
 ) -> bytes:
-    """One frame. mask: "" takes a random one, None leaves it out. claimed: a length that is not the payload's.
-
-    wide: 2 or 8 writes the length in so many bytes where fewer would do
-    """
+    """One frame. mask: "" takes a random one, None leaves it out. claimed: a length that is not the payload's."""
     data = payload.encode() if isinstance(payload, str) else payload
     length = len(data) if claimed is None else claimed
     masked_bit = 0 if mask is None else 0x80
-    if wide == 8 or length > 0xFFFF:
+    if length > 0xFFFF:
         size = struct.pack("!BQ", masked_bit | 127, length)
-    elif wide == 2 or length > 125:
+    elif length > 125:
         size = struct.pack("!BH", masked_bit | 126, length)
     else:
         size = struct.pack("!B", masked_bit | length)

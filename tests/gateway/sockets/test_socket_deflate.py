@@ -121,6 +121,25 @@ async def test_8_decompression_bomb_is_rejected(serve: Serve) -> None:
             assert int.from_bytes(frames[-1][1][:2], "big") == 1009
 
 
+@pytest.mark.parametrize(
+    "fragments",
+    [
+        pytest.param([b"\x03\x00", b"x" * 40_000, b"x" * 40_000], id="data behind the last block"),
+        pytest.param([compressed(b"x" * 40_000) + b"\0\0\xff\xff"] * 2, id="bomb in fragments"),
+    ],
+)
+async def test_8_size_limit_applies_to_all_compressed_fragments_together(serve: Serve, fragments: list[bytes]) -> None:
+    async with serve(is_deflating=True) as served:
+        with await RawSocket.open(served, extensions=OFFER) as raw:
+            for number, fragment in enumerate(fragments):
+                await raw.send(0x00 if number else 0x41, fragment)
+            await raw.send(0x80, b"")
+            await raw.send(0x88, b"")
+            while (frame := await raw.frame())[0] != 0x88:
+                pass
+            assert int.from_bytes(frame[1][:2], "big") == 1009
+
+
 async def test_8_invalid_compressed_data_closes_only_that_socket(
     serve: Serve, caplog: pytest.LogCaptureFixture
 ) -> None:
