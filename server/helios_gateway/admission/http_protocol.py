@@ -111,6 +111,8 @@ class ByteReader(Protocol):
 class HttpConnection(web.RequestHandler):
     """An HTTP connection, until it becomes a WebSocket. It has stricter timeouts than aiohttp's.
 
+    Only private attributes of aiohttp show when a header is complete, so its version has an upper bound.
+
     header_s:          time limit for each request header; for the first one from the connection, for others from the
         first byte
     response_s:        a client that does not read a response for this long is disconnected

@@ -8,6 +8,7 @@ import random
 import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
+from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
@@ -57,10 +58,11 @@ from helios_gateway.backend import (
 )
 from helios_gateway.config import ClusterSettings
 from helios_gateway.demo.simulation.simulation import Simulation
+from helios_gateway.recorder.nats.access import NatsAccess, find_access
 from helios_gateway.recorder.overview import Overview, WatchedSimulation
 
 if TYPE_CHECKING:
-    from helios_gateway.recorder.nats.stream import NatsAccess, SharedStream
+    from helios_gateway.recorder.nats.stream import SharedStream
 
 SAMPLES_NS: Final = 900 * NS
 """How far the graphs of a new client go back; older values are in the history."""
@@ -107,13 +109,9 @@ def _simulated(settings: ClusterSettings) -> WatchedSimulation:
     return WatchedSimulation(simulation, now_ns=time.time_ns, speed=settings.speed, description=description)
 
 
-async def _find_nats(servers: str, secrets: Secrets) -> "NatsAccess":
-    try:
-        from helios_gateway.recorder.nats.stream import find_access  # noqa: PLC0415 - needs an extra
-    except ModuleNotFoundError:
-        raise SourceError(
-            "nats-py is missing: run pip install '.[nats]' in the project's folder, or leave out --nats"
-        ) from None
+async def _find_nats(servers: str, secrets: Secrets) -> NatsAccess:
+    if find_spec("nats") is None:
+        raise SourceError("nats-py is missing: run pip install '.[nats]' in the project's folder, or leave out --nats")
     try:
         return await find_access(servers, secrets)
     except ValueError as error:
@@ -135,7 +133,7 @@ class ObservedCluster:
     observations_protocol = PROTOCOL
     admin = None
 
-    def __init__(self, target: ClusterConfig, settings: SettingsFile, nats: "NatsAccess | None" = None) -> None:
+    def __init__(self, target: ClusterConfig, settings: SettingsFile, nats: NatsAccess | None = None) -> None:
         """With `nats`, all gateways of the cluster share what one of them observes."""
         self.description = f"{target.name}: {', '.join(map(str, target.addresses))}"
         self._target = target

@@ -28,7 +28,7 @@ from helios_gateway.demo.simulated import SimulatedCluster
 from helios_gateway.demo.simulation.simulation import Simulation
 from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.recorder.nats import stream as shared_stream
-from helios_gateway.recorder.nats.stream import NatsAccess
+from helios_gateway.recorder.nats.access import NatsAccess
 from helios_gateway.recorder.observed_cluster import ObservedCluster
 from tests.e2e.nats.gateways import NatsServer
 from tests.gateway.served import until
@@ -138,7 +138,7 @@ async def test_gateway_begins_again_if_the_stream_has_deleted_what_it_missed(
 async def test_gateway_that_had_to_stop_observing_can_begin_again(
     clusters: list[ObservedCluster], server: NatsServer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(shared_stream, "_MAX_WAITING", 50)
+    monkeypatch.setattr("helios_gateway.recorder.nats.outbox._MAX_WAITING", 50)
     streams = [cluster._stream for cluster in clusters if cluster._stream is not None]
     await until(lambda: any(stream.is_holder for stream in streams))
     (before,) = (stream for stream in streams if stream.is_holder)

@@ -50,7 +50,7 @@ from helios_gateway.demo.simulation.faults import Start, Stop, Transfer
 from helios_gateway.demo.simulation.simulation import Simulation
 from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.recorder import observed_cluster
-from helios_gateway.recorder.nats.stream import NatsAccess
+from helios_gateway.recorder.nats.access import NatsAccess
 from helios_gateway.recorder.observed_cluster import ObservedCluster, SourceError
 from helios_gateway.sockets.hub import WHOLE_CLUSTER
 from tests.core.journal.checks import check_whole

@@ -12,72 +12,60 @@ import asyncio
 import contextlib
 import logging
 import math
-import os
 import random
 import re
-import socket
 import time
 import uuid
 import zlib
-from collections import deque
-from collections.abc import AsyncIterator, Callable, Iterator, Sequence
-from dataclasses import dataclass, field, replace
+from collections.abc import AsyncIterator, Callable, Sequence
+from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, cast
-from urllib.parse import urlsplit
+from typing import Any, Final
 
 import msgspec
 from nats.aio.client import Client
-from nats.aio.msg import Msg
 from nats.errors import Error as NatsError
 from nats.errors import MaxPayloadError
 from nats.js.api import AckPolicy, ConsumerConfig, DeliverPolicy, Header, KeyValueConfig, StreamConfig, StreamInfo
 from nats.js.client import JetStreamContext
 from nats.js.errors import APIError, KeyWrongLastSequenceError, NotFoundError
-from nats.js.kv import KeyValue
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.cluster.series import SeriesBook, new_samples
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.journal.recording import RecordingError
 from helios_desktop.core.journal.writer import Checkpoint
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import Cause, ConnectionChange, Kind, Observation, Phase
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.redaction import Redactor
 from helios_desktop.core.system.tasks import run_until_first_end
+from helios_gateway.recorder.nats.access import NatsAccess
+from helios_gateway.recorder.nats.client import (
+    FAILURES,
+    REQUEST_S,
+    NatsClient,
+    PlainTextError,
+    cancellable,
+    open_bucket,
+)
+from helios_gateway.recorder.nats.lease import LEASE_S, RENEWAL_S, Lease, LeaseLostError, lease_bucket
+from helios_gateway.recorder.nats.outbox import Outbox
 from helios_gateway.recorder.nats.recordings import SharedRecordings
 
-if TYPE_CHECKING:
-    from nats.aio.transport import TcpTransport
-
-LEASE_S: Final = 2.0
-RENEWAL_S: Final = 0.4
 CHECKPOINT_S: Final = 30.0
 STREAM_S: Final = 86_400.0
 """How long the stream keeps its messages. A gateway that was away for longer begins with the latest checkpoint."""
 SILENCE_S: Final = 5.0
 """The gateway with the lease writes at least once per second, and another one takes over within this time."""
-_REQUEST_S: Final = 2.0
 _BEGIN_S: Final = 10.0
-_RENEWAL_TIMEOUT_S: Final = 0.8
-"""Short, because requests that were sent while the connection broke get no response."""
 _RETRY_S: Final = 0.2
-_MAX_BATCH_CHARACTERS: Final = 500_000
-"""NATS accepts messages of 1 MB, and not every text can be compressed."""
-_MAX_WAITING: Final = 100_000
-"""Observations that wait while NATS cannot be reached: those of hours."""
 _NO_SAMPLES: Final = new_samples(SeriesBook(), {})
 """For checkpoints in NATS, because the samples of hours would be too large. A restarted gateway has none either."""
 _WRONG_LAST_SEQUENCE: Final = frozenset({10070, 10071, 10164})
 _STORE_PERIOD_S: Final = 300.0
-_LEASE: Final = "-lease"
-_HOLDER: Final = "holder"
 _NO_NAME: Final = re.compile(r"[^A-Za-z0-9_-]+", re.ASCII)
-_FAILURES: Final = (NatsError, OSError)  # a timeout is an OSError, too
 
 _log = logging.getLogger(__name__)
 
@@ -92,49 +80,6 @@ class _SharedCheckpoint(msgspec.Struct, frozen=True):
 _encode: Final = msgspec.json.Encoder().encode
 _decode_checkpoint: Final = msgspec.json.Decoder(_SharedCheckpoint).decode
 _decode_message: Final = msgspec.json.Decoder(Checkpoint | tuple[Observation, ...]).decode
-
-
-class LeaseLostError(Exception):
-    """This gateway can no longer share what it observes: another one does, or too much waits."""
-
-
-@dataclass(frozen=True)
-class NatsAccess:
-    """How to connect to NATS. `servers` are URLs without a user."""
-
-    servers: tuple[str, ...]
-    user: str = ""
-    password: str = field(repr=False, default="")
-    token: str = field(repr=False, default="")
-
-    @property
-    def copies(self) -> int:
-        """On how many servers everything is stored. Two copies would not survive a failure either."""
-        return 3 if len(self.servers) >= 3 else 1
-
-
-async def find_access(servers: str, secrets: Secrets) -> NatsAccess:
-    """Return how to connect to these servers. Raises `ValueError` with a sentence.
-
-    The password or the token is that of `nats` in the keyring, or in the credentials of the service.
-    """
-    urls, user = [], ""
-    for text in servers.split(","):
-        # Not by `urlsplit`, which takes a password with a slash for a port and a path.
-        if ":" in text.split("://", 1)[-1].rpartition("@")[0]:
-            raise ValueError("the address of NATS contains a password: store it as the credential nats.password")
-        try:
-            url = urlsplit(text if "://" in text else f"nats://{text}")
-            is_valid = url.scheme in {"nats", "tls"} and bool(url.hostname) and url.port != 0
-        except ValueError:
-            is_valid = False
-        if not is_valid:
-            raise ValueError(f"{text} is not an address of NATS, such as nats://10.0.0.1:4222")
-        user = user or url.username or ""
-        urls.append(f"{url.scheme}://{url.netloc.rpartition('@')[2]}")
-    password = await secrets.get("nats", "password") if user else None
-    token = None if user else await secrets.get("nats", "token")
-    return NatsAccess(tuple(urls), user, password or "", token or "")
 
 
 ApplyShared = Callable[[str, int, Checkpoint | Sequence[Observation]], None]
@@ -163,8 +108,8 @@ class SharedStream:
         # Gateways with another fold would draw other conclusions from the same observations.
         self._cluster = shared_name(target.name)
         self._name = f"{self._cluster}-{FOLD_VERSION}"
-        # Administrators can read it in the lease.
-        self._id = f"{socket.gethostname()} {os.getpid()} {uuid.uuid4().hex}".encode()
+        self._lease_bucket = lease_bucket(self._name, access.copies)
+        self._checkpoint_bucket = KeyValueConfig(self._name, history=2, replicas=access.copies)
         self._stream = ""
         self._number = -1
         """The last message that was applied; -1 before the first checkpoint."""
@@ -187,7 +132,7 @@ class SharedStream:
         async with asyncio.TaskGroup() as group:
             group.create_task(self._watch_silence(monitor))
             async with self._connected() as client:
-                stream = client.jetstream(timeout=_REQUEST_S)
+                stream = client.jetstream(timeout=REQUEST_S)
                 async with asyncio.TaskGroup() as tasks:
                     tasks.create_task(self._follow(monitor, stream))
                     tasks.create_task(self._take_turns(monitor, stream, client))
@@ -195,9 +140,9 @@ class SharedStream:
 
     @contextlib.asynccontextmanager
     async def _connected(self) -> AsyncIterator[Client]:
-        access, client = self._access, _Client(allows_plain_text=self._target.allows_plain_text)
+        access, client = self._access, NatsClient(allows_plain_text=self._target.allows_plain_text)
         try:
-            with _cancellable():
+            with cancellable():
                 await client.connect(
                     list(access.servers),
                     name="helios-gateway",
@@ -218,7 +163,7 @@ class SharedStream:
     async def _on_error(self, error: Exception) -> None:
         task = asyncio.current_task()
         if task is not None and task.cancelling():
-            raise asyncio.CancelledError  # `connect` can forget that (see `_cancellable`), and would try again forever
+            raise asyncio.CancelledError  # `connect` can forget that (see `cancellable`), and would try again forever
         if isinstance(error, ConnectionResetError) and self._error is not None:
             return  # the server explained why before it closed the connection
         if type(error) is not type(self._error):
@@ -244,7 +189,7 @@ class SharedStream:
 
     def _explain(self) -> str:
         reason = "" if self._error is None else f" ({self._redactor.detail(_text(self._error))})"
-        if isinstance(self._error, _PlainTextError):
+        if isinstance(self._error, PlainTextError):
             advice = "Use tls://, or set allows_plain_text = true for the cluster in profiles.toml."
         elif "authorization" in reason.lower():
             advice = "Check the user in the address, and the credential nats.password or nats.token."
@@ -260,10 +205,10 @@ class SharedStream:
                 if self._number < 0:
                     # The client of NATS waits forever for the history of a bucket that is deleted meanwhile.
                     async with asyncio.timeout(_BEGIN_S):
-                        with _cancellable():
+                        with cancellable():
                             await self._begin(monitor, stream)
                 await self._read(monitor, stream)
-            except _FAILURES as error:
+            except FAILURES as error:
                 if isinstance(error, NotFoundError):
                     self._number = -1  # an administrator deleted the stream
                 elif not isinstance(error, TimeoutError):
@@ -281,8 +226,8 @@ class SharedStream:
             config = StreamConfig(self._name, subjects=[self._name], max_age=STREAM_S, num_replicas=self._access.copies)
             info = await stream.add_stream(config)
         self._stream = _identity(info)
-        await self._bucket(stream, self._name + _LEASE, ttl=LEASE_S)
-        checkpoints = await self._bucket(stream, self._name, history=2)
+        await open_bucket(stream, self._lease_bucket)
+        checkpoints = await open_bucket(stream, self._checkpoint_bucket)
         with contextlib.suppress(KeyWrongLastSequenceError):
             await checkpoints.create(self._stream, _packed(_SharedCheckpoint(0, self._checkpoint(monitor))))
         known = (await checkpoints.history(self._stream))[0]
@@ -292,12 +237,6 @@ class SharedStream:
         self._paused = None
         self._number = max(shared.number, info.state.first_seq - 1)
         self._catches_up_with = info.state.last_seq
-
-    async def _bucket(self, stream: JetStreamContext, name: str, **options: Any) -> KeyValue:
-        try:
-            return await stream.key_value(name)
-        except NotFoundError:
-            return await stream.create_key_value(KeyValueConfig(name, replicas=self._access.copies, **options))
 
     async def _read(self, monitor: Monitor, stream: JetStreamContext) -> None:
         """Apply all messages after the last one, until something fails. A timeout is a failure, too."""
@@ -316,8 +255,8 @@ class SharedStream:
         try:
             while True:
                 self._end_catching_up(monitor)
-                with _cancellable():
-                    message = await subscription.next_msg(timeout=_REQUEST_S)
+                with cancellable():
+                    message = await subscription.next_msg(timeout=REQUEST_S)
                 number = message.metadata.sequence.stream
                 if number != self._number + 1:
                     if not is_first:
@@ -326,7 +265,7 @@ class SharedStream:
                 is_first = False
                 self._on_message(monitor, number, message.data)
         finally:
-            with contextlib.suppress(*_FAILURES):
+            with contextlib.suppress(*FAILURES):
                 await subscription.unsubscribe()
 
     def _on_message(self, monitor: Monitor, number: int, data: bytes) -> None:
@@ -360,7 +299,7 @@ class SharedStream:
                 try:
                     # An hour is complete when later data is recorded: it can arrive late after an outage of NATS.
                     await self._recordings.store(monitor.history, monitor.recording.until_ns)
-                except (*_FAILURES, RecordingError) as error:
+                except (*FAILURES, RecordingError) as error:
                     _log.warning("%s: recordings were not stored in NATS: %s", self._target.name, _text(error))
 
     async def find_recording(self, since_ns: int, until_ns: int, target: Path) -> bool:
@@ -379,7 +318,7 @@ class SharedStream:
 
     async def _take_turns(self, monitor: Monitor, stream: JetStreamContext, client: Client) -> None:
         """Observe the cluster whenever this gateway gets the lease."""
-        lease: KeyValue | None = None
+        lease = Lease(client, self._lease_bucket)
         while True:
             await asyncio.sleep(RENEWAL_S)
             # After an outage, the gateway that had the lease comes first, because it has observations to write. What is
@@ -387,32 +326,16 @@ class SharedStream:
             connected_s = asyncio.get_running_loop().time() - self._reconnected_s
             if self._number < 0 or not client.is_connected or connected_s < 2 * LEASE_S:
                 continue
-            try:
-                if lease is None:
-                    quick = client.jetstream(timeout=_RENEWAL_TIMEOUT_S)
-                    lease = await self._bucket(quick, self._name + _LEASE, ttl=LEASE_S)
-                revision = await self._take_lease(lease)
-            except _FAILURES:
-                lease = None  # an administrator may have deleted it
-                continue
-            if revision:
-                await self._hold(monitor, stream, lease, revision)
+            if await lease.acquire():
+                await self._hold(monitor, stream, lease)
 
-    async def _take_lease(self, lease: KeyValue) -> int:
-        """Return the revision of the lease if this gateway has it, otherwise 0."""
-        try:
-            return await lease.create(_HOLDER, self._id)
-        except KeyWrongLastSequenceError:
-            entry = await lease.get(_HOLDER)
-            return entry.revision or 0 if entry.value == self._id else 0
-
-    async def _hold(self, monitor: Monitor, stream: JetStreamContext, lease: KeyValue, revision: int) -> None:
-        outbox = _Outbox()
+    async def _hold(self, monitor: Monitor, stream: JetStreamContext, lease: Lease) -> None:
+        outbox = Outbox()
         _log.warning("this gateway observes %s now", self._target.name)
         self.is_holder = True
         try:
             await run_until_first_end(
-                self._renew(lease, revision),
+                lease.keep(),
                 self._observe(monitor, stream, outbox),
                 self._keep_checkpoints(monitor, stream),
             )
@@ -422,27 +345,9 @@ class SharedStream:
             self.is_holder = False
             if outbox:
                 _log.warning("%d observations of %s were not shared", len(outbox), self._target.name)
-            # Otherwise the others wait until it expires.
-            with contextlib.suppress(*_FAILURES):
-                async with asyncio.timeout(_REQUEST_S):
-                    if await self._take_lease(lease):
-                        await lease.delete(_HOLDER)
+            await lease.release()
 
-    async def _renew(self, lease: KeyValue, revision: int) -> None:
-        while True:
-            await asyncio.sleep(RENEWAL_S)
-            try:
-                revision = await lease.update(_HOLDER, self._id, last=revision)
-            except KeyWrongLastSequenceError:
-                # It expired while NATS was unreachable, or the response to the last renewal was lost.
-                with contextlib.suppress(*_FAILURES):
-                    revision = await self._take_lease(lease)
-                    if not revision:
-                        raise LeaseLostError from None
-            except _FAILURES:
-                continue
-
-    async def _observe(self, monitor: Monitor, stream: JetStreamContext, outbox: "_Outbox") -> None:
+    async def _observe(self, monitor: Monitor, stream: JetStreamContext, outbox: Outbox) -> None:
         """Connect to the cluster, and write what happens, from the state after the last message of the stream."""
         last = await self._find_last(stream)
         upstream = Monitor(self._target, now_ns=make_clock(), wall_ns=time.time_ns, rng=random.SystemRandom())
@@ -464,7 +369,7 @@ class SharedStream:
     async def _find_last(self, stream: JetStreamContext) -> int:
         """Return the number of the last message, once it was applied."""
         while True:
-            with contextlib.suppress(*_FAILURES):
+            with contextlib.suppress(*FAILURES):
                 last = (await stream.stream_info(self._name)).state.last_seq
                 while self._number < last:
                     self._applied.clear()
@@ -472,7 +377,7 @@ class SharedStream:
                 return self._number
             await asyncio.sleep(_RETRY_S)
 
-    async def _write(self, stream: JetStreamContext, outbox: "_Outbox", last: int) -> None:
+    async def _write(self, stream: JetStreamContext, outbox: Outbox, last: int) -> None:
         """Append what was observed to the stream, in order, and each message once."""
         run, count = uuid.uuid4().hex, 0
         while True:
@@ -490,7 +395,7 @@ class SharedStream:
             except MaxPayloadError:
                 _log.error("%s: an observation was not shared: %d bytes are too many", self._target.name, len(data))
                 return last
-            except _FAILURES as error:
+            except FAILURES as error:
                 if isinstance(error, APIError) and error.err_code in _WRONG_LAST_SEQUENCE:
                     raise LeaseLostError from None
             # If the message arrived and only the response was lost, the server recognises its id.
@@ -502,115 +407,13 @@ class SharedStream:
             shared = _SharedCheckpoint(self._number, self._checkpoint(monitor))
             data = await asyncio.to_thread(_packed, shared)
             try:
-                await (await self._bucket(stream, self._name, history=2)).put(self._stream, data)
-            except _FAILURES as error:
+                await (await open_bucket(stream, self._checkpoint_bucket)).put(self._stream, data)
+            except FAILURES as error:
                 _log.warning("%s: no checkpoint in NATS: %s", self._target.name, error)
 
     def _checkpoint(self, monitor: Monitor) -> Checkpoint:
         """Return the state after the last message."""
         return _without_samples(self._paused or monitor.checkpoint())
-
-
-class _PlainTextError(NatsError):
-    """The login was not sent, because others could read it."""
-
-
-class _Client(Client):
-    """Its requests end when their task is cancelled, and it reconnects after any error.
-
-    It sends a password or token only over TLS or to this machine, unless `allows_plain_text`.
-    """
-
-    def __init__(self, *, allows_plain_text: bool) -> None:
-        super().__init__()
-        self._allows_plain_text = allows_plain_text
-
-    def _connect_command(self) -> bytes:
-        """Return the login for the present connection, which can be to a server that another one has announced."""
-        has_secret = self.options["password"] or self.options["token"]
-        if has_secret and not (self._transport_encrypted or self._allows_plain_text):
-            writer = cast("TcpTransport", self._transport)._io_writer
-            host, port, *_rest = (writer and writer.get_extra_info("peername")) or ("", 0)
-            if not Address("http", host, port).is_loopback:
-                raise _PlainTextError(f"the password or token is not sent to {host} unencrypted")
-        return super()._connect_command()
-
-    async def _process_err(self, err_msg: str) -> None:
-        """Handle an error that the server reported. After most of them, nats-py would stay disconnected for good."""
-        if "permissions violation" in err_msg:  # the connection stays open
-            await super()._process_err(err_msg)
-        else:
-            error = NatsError(f"nats: {err_msg}")
-            await self._error_cb(error)
-            await self._process_op_err(error)
-
-    async def request(
-        self,
-        subject: str,
-        payload: bytes = b"",
-        timeout: float = 0.5,  # noqa: ASYNC109 - as in the base class
-        old_style: bool = False,
-        headers: dict[str, Any] | None = None,
-    ) -> Msg:
-        with _cancellable():
-            return await super().request(subject, payload, timeout, old_style, headers)
-
-
-@contextlib.contextmanager
-def _cancellable() -> Iterator[None]:
-    """Raise `CancelledError` at the end of the block if this task was cancelled within it.
-
-    Before Python 3.12, `asyncio.wait_for` forgets that if the result arrives at the same time, and nats-py uses it.
-    """
-    task = asyncio.current_task()
-    before = 0 if task is None else task.cancelling()
-    try:
-        yield
-    finally:
-        if task is not None and task.cancelling() > before:
-            raise asyncio.CancelledError
-
-
-class _Outbox:
-    """What was observed and is not in the stream yet, oldest first."""
-
-    def __init__(self) -> None:
-        self._items: deque[Observation | Checkpoint] = deque()
-        self._has_begun = False
-        self._changed = asyncio.Event()
-
-    def __len__(self) -> int:
-        return len(self._items)
-
-    def put(self, item: Observation | Checkpoint, *, is_ready: bool) -> None:
-        """Add an item. All wait until the first one that `is_ready`. Raises `LeaseLostError` if too many wait."""
-        if len(self._items) >= _MAX_WAITING:
-            raise LeaseLostError
-        self._items.append(item)
-        self._has_begun |= is_ready
-        if self._has_begun:
-            self._changed.set()
-
-    async def next(self) -> tuple[Checkpoint | Sequence[Observation], int]:
-        """Wait, and return the content of the next message, and how many items it consists of."""
-        while not (self._has_begun and self._items):
-            self._changed.clear()
-            await self._changed.wait()
-        observations: list[Observation] = []
-        characters = 0
-        for item in self._items:
-            if isinstance(item, Checkpoint):
-                return (observations, len(observations)) if observations else (item, 1)
-            characters += len(item.text)
-            if observations and characters > _MAX_BATCH_CHARACTERS:
-                break
-            observations.append(item)
-        return observations, len(observations)
-
-    def remove(self, size: int) -> None:
-        """Remove the items of a message that was written."""
-        for _item in range(size):
-            self._items.popleft()
 
 
 def _text(error: Exception) -> str:

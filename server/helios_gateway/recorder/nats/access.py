@@ -1,0 +1,45 @@
+"""The addresses of NATS, and the login there."""
+
+from dataclasses import dataclass, field
+from urllib.parse import urlsplit
+
+from helios_desktop.core.config.secrets import Secrets
+
+
+@dataclass(frozen=True)
+class NatsAccess:
+    """How to connect to NATS. `servers` are URLs without a user."""
+
+    servers: tuple[str, ...]
+    user: str = ""
+    password: str = field(repr=False, default="")
+    token: str = field(repr=False, default="")
+
+    @property
+    def copies(self) -> int:
+        """On how many servers everything is stored. Two copies would not survive a failure either."""
+        return 3 if len(self.servers) >= 3 else 1
+
+
+async def find_access(servers: str, secrets: Secrets) -> NatsAccess:
+    """Return how to connect to these servers. Raises `ValueError` with a sentence.
+
+    The password or the token is that of `nats` in the keyring, or in the credentials of the service.
+    """
+    urls, user = [], ""
+    for text in servers.split(","):
+        # Not by `urlsplit`, which takes a password with a slash for a port and a path.
+        if ":" in text.split("://", 1)[-1].rpartition("@")[0]:
+            raise ValueError("the address of NATS contains a password: store it as the credential nats.password")
+        try:
+            url = urlsplit(text if "://" in text else f"nats://{text}")
+            is_valid = url.scheme in {"nats", "tls"} and bool(url.hostname) and url.port != 0
+        except ValueError:
+            is_valid = False
+        if not is_valid:
+            raise ValueError(f"{text} is not an address of NATS, such as nats://10.0.0.1:4222")
+        user = user or url.username or ""
+        urls.append(f"{url.scheme}://{url.netloc.rpartition('@')[2]}")
+    password = await secrets.get("nats", "password") if user else None
+    token = None if user else await secrets.get("nats", "token")
+    return NatsAccess(tuple(urls), user, password or "", token or "")

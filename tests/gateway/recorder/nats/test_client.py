@@ -1,0 +1,56 @@
+"""What our client adds to that of nats-py. It uses private names, so these tests must pass with each version."""
+
+import asyncio
+from contextlib import closing
+
+import pytest
+
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.sources.address import Address
+from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.system.tasks import in_background
+from helios_gateway.recorder.nats.access import NatsAccess
+from helios_gateway.recorder.nats.stream import SharedStream
+
+
+@pytest.mark.parametrize("login", [{"user": "gateway", "password": "s3cret"}, {"token": "s3cret"}])
+@pytest.mark.parametrize(("is_local", "is_allowed"), [(True, False), (False, True), (False, False)])
+async def test_secret_goes_unencrypted_to_another_machine_only_if_allowed(
+    login: dict[str, str], is_local: bool, is_allowed: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    received = asyncio.Queue[bytes]()
+
+    async def greet(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        with closing(writer):
+            writer.write(b'INFO {"auth_required":true}\r\n')
+            received.put_nowait(await reader.readline())
+
+    # The name says that it is this machine. What counts is where the connection leads.
+    monkeypatch.setattr(Address, "is_loopback", property(lambda address: is_local or address.host == "localhost"))
+    async with await asyncio.start_server(greet, "127.0.0.1") as server:
+        access = NatsAccess((f"nats://localhost:{server.sockets[0].getsockname()[1]}",), **login)
+        target = ClusterConfig("orders", (), Credentials(), allows_plain_text=is_allowed)
+        stream = SharedStream(access, target, lambda *_message: None)
+        async with in_background(stream._connected().__aenter__(), "connecting"):
+            assert (b"s3cret" in await received.get()) is (is_local or is_allowed)
+    assert ("Use tls://" in stream._explain()) is not (is_local or is_allowed)
+
+
+async def test_client_reconnects_after_an_error_of_the_server() -> None:
+    connections = asyncio.Queue[asyncio.StreamWriter]()
+
+    async def greet(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        with closing(writer):
+            writer.write(b"INFO {}\r\n")
+            await reader.readuntil(b"PING\r\n")
+            writer.write(b"PONG\r\n")
+            connections.put_nowait(writer)
+            await reader.read()
+
+    async with await asyncio.start_server(greet, "127.0.0.1") as server:
+        access = NatsAccess((f"nats://127.0.0.1:{server.sockets[0].getsockname()[1]}",))
+        stream = SharedStream(access, ClusterConfig("orders", (), Credentials()), lambda *_message: None)
+        async with stream._connected(), asyncio.timeout(60):
+            (await connections.get()).write(b"-ERR 'Slow Consumer'\r\n")
+            await connections.get()
+    assert "slow consumer" in stream._explain()
