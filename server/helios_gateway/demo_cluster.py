@@ -10,7 +10,7 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 
 if TYPE_CHECKING:
-    from helios_gateway.gateway import Embedded
+    from helios_gateway.embedded import Embedded
 
 
 @dataclass(frozen=True)
@@ -51,7 +51,7 @@ async def demo_cluster(options: DemoOptions) -> AsyncIterator[DemoCluster]:
     """Serve a simulated cluster on a free loopback port, in this event loop. Raises OSError if that is impossible."""
     # The gateway takes a quarter of a second to load, so the window is painted first.
     from helios_gateway.demo.client import DemoClient  # noqa: PLC0415 - see above
-    from helios_gateway.gateway import embedded_gateway  # noqa: PLC0415 - see above
+    from helios_gateway.embedded import embedded_gateway  # noqa: PLC0415 - see above
 
     async with embedded_gateway(
         nodes=options.nodes, seed=options.seed, is_calm=options.is_calm, speed=options.speed

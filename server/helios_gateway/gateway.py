@@ -18,7 +18,7 @@ from aiohttp.typedefs import Handler, Middleware
 
 from helios_desktop.core.sources.helios.rest import LOGIN_PATHS
 from helios_desktop.core.system.tasks import Tasks
-from helios_gateway.accounts.accounts import Account, AccountRole, Accounts, FixedAccounts
+from helios_gateway.accounts.accounts import Accounts
 from helios_gateway.accounts.auth import AuthService, TokenLifetimes
 from helios_gateway.admission import http_protocol
 from helios_gateway.admission.access import AccessPolicy, AccessRules
@@ -27,7 +27,6 @@ from helios_gateway.admission.http_protocol import HttpConnection
 from helios_gateway.admission.limits import Limits
 from helios_gateway.backend import ClusterBackend, NodeRemoved, NodeStarted, NodeStopped, Notice
 from helios_gateway.demo.simulated import SimulatedCluster
-from helios_gateway.demo.simulation.simulation import Simulation
 from helios_gateway.http.api_documents import ApiDocuments
 from helios_gateway.http.health import PROBE_PATHS, GatewayHealth, HealthRoutes
 from helios_gateway.http.page import PageRoutes
@@ -380,34 +379,3 @@ class Gateway:
     def _close_sockets(self) -> None:
         for hub in self._hubs.values():
             hub.close()
-
-
-@dataclass(frozen=True, slots=True)
-class Embedded:
-    """The address and login of a demo gateway. `members` returns the names of the current nodes."""
-
-    url: str
-    username: str
-    password: str = field(repr=False)
-    members: Callable[[], tuple[str, ...]] = field(repr=False)
-
-
-@asynccontextmanager
-async def embedded_gateway(
-    *, nodes: int = 3, seed: int | None = None, is_calm: bool = False, speed: float = 1.0
-) -> AsyncIterator[Embedded]:
-    """Serve a simulated cluster on a free loopback port, with a new password each time.
-
-    nodes:   number of nodes
-    seed:    random seed; None for a random one
-    is_calm: do not inject random faults
-    speed:   simulated seconds per second, 1 to 50
-    """
-    simulation = Simulation(seed=secrets.randbits(32) if seed is None else seed, nodes=nodes, is_calm=is_calm)
-    cluster = SimulatedCluster(simulation, now_ns=time.time_ns, speed=speed)
-    admin, password = Account("admin", AccountRole.ADMIN), secrets.token_urlsafe(18)
-    # The only client is in the same process and hardly ever reconnects, so a small replay buffer is enough.
-    limits = Limits(ring_bytes=64 << 10)
-    gateway = Gateway({"": cluster}, GatewayOptions(FixedAccounts({admin: password}), port=0, limits=limits))
-    async with gateway.serving():
-        yield Embedded(gateway.ports["node1"].url, admin.username, password, cluster.members)

@@ -23,7 +23,7 @@ from helios_desktop.core.config.saved_clusters import Profile, Profiles
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.system.crash_log import CrashLog
 from helios_gateway import cli
-from helios_gateway.gateway import embedded_gateway
+from helios_gateway.embedded import embedded_gateway
 from tests.e2e.conftest import own_gateway
 
 __all__ = ["own_gateway"]  # a fixture

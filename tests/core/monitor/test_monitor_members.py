@@ -10,7 +10,7 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_gateway.demo.client import DemoClient
-from helios_gateway.gateway import embedded_gateway
+from helios_gateway.embedded import embedded_gateway
 
 
 async def _until(condition: Callable[[], bool]) -> None:

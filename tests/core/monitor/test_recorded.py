@@ -20,7 +20,7 @@ from helios_desktop.core.monitor.recorded import KEPT_DEMOS, journal_of, remove_
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.system.files import WriterLock
-from helios_gateway.gateway import Embedded, embedded_gateway
+from helios_gateway.embedded import Embedded, embedded_gateway
 
 
 def target_of(gateway: Embedded) -> ClusterConfig:

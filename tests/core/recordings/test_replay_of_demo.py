@@ -31,7 +31,7 @@ from helios_desktop.core.recordings.state_at import place_at
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_gateway.demo.client import DemoClient
-from helios_gateway.gateway import embedded_gateway
+from helios_gateway.embedded import embedded_gateway
 from tests.core.cluster.scene import keep
 
 FAULTS = 8

@@ -16,7 +16,7 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.qt.app.program import Program
 from helios_gateway.demo_cluster import DemoOptions
-from helios_gateway.gateway import Embedded, embedded_gateway
+from helios_gateway.embedded import Embedded, embedded_gateway
 
 
 def target_of(gateway: Embedded) -> ClusterConfig:
