@@ -164,7 +164,8 @@ class ObservedCluster:
             return self._stream is None or self._stream.is_holder or self._has_failed
 
         async with notifying(settings.alerts, is_sending) as alerting:
-            waiting, idle_task = Tasks(), None
+            waiting = Tasks()
+            idle_task: asyncio.Task[None] | None = None
 
             def follow(monitor: Monitor) -> None:
                 if idle_task is not None:
