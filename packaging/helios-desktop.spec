@@ -10,7 +10,7 @@ from pathlib import Path
 from PyInstaller.building.api import COLLECT, EXE, PYZ
 from PyInstaller.building.build_main import Analysis
 from PyInstaller.building.osx import BUNDLE
-from PyInstaller.utils.hooks import collect_data_files, copy_metadata
+from PyInstaller.utils.hooks import collect_data_files, collect_submodules, copy_metadata
 
 sys.path.insert(0, SPECPATH)  # noqa: F821 - given by PyInstaller
 from helios_packaging.documents import bundled_distributions  # noqa: E402 - found through the line above
@@ -32,6 +32,8 @@ analysis = Analysis(
     [str(ROOT / script) for script in PROGRAMS.values()],
     # With their metadata, the versions of all distributions can be read.
     datas=[*collect_data_files("helios_resources"), *chain(*map(copy_metadata, DISTRIBUTIONS))],
+    # The commands are imported by their names.
+    hiddenimports=collect_submodules("helios_desktop.cli"),
     excludes=EXCLUDED,
     noarchive=False,
 )

@@ -1,6 +1,6 @@
 """Checks that this machine has everything the program needs, and says what to do if not.
 
-The results go into bug reports that others read. So they quote nothing that the user wrote, and paths begin with `~`.
+Users paste the results into bug reports. So they quote nothing that the user wrote, and paths begin with `~`.
 """
 
 import asyncio
@@ -29,13 +29,12 @@ from helios_desktop.core.journal.paths import SUFFIX
 from helios_desktop.core.journal.retention import GIB, free_bytes
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.sources.check import Finding, Outcome, note, ok, skipped
-from helios_desktop.core.system.crash_log import CrashLog, files_in
 from helios_desktop.core.system.files import size_of
 from helios_desktop.core.system.system_libraries import install_command, missing_libraries
 from helios_desktop.core.system.version import DISTRIBUTION, program_version
 
-LOOK: Final = "--probe-display"
-"""The hidden option of `doctor` that makes a process write its `WindowFacts` as JSON (`cli/run_command.py`)."""
+PROBE_OPTION: Final = "--probe-display"
+"""The hidden option of `doctor` that makes a process write its `QtFacts` as JSON."""
 PROBE_TIMEOUT_S: Final = 20.0
 KEYRING_TIMEOUT_S: Final = 10.0
 _OPTIONAL: Final = frozenset({"gui", "uvloop"})
@@ -61,7 +60,6 @@ class DiagnosticStep(StrEnum):
     FOLDERS = "folders"
     DISK = "disk"
     CLOCK = "clock"
-    CRASHES = "crashes"
 
 
 _STEP_NAMES: Final = {
@@ -75,7 +73,6 @@ _STEP_NAMES: Final = {
     DiagnosticStep.FOLDERS: "Folders",
     DiagnosticStep.DISK: "Disk",
     DiagnosticStep.CLOCK: "Clock",
-    DiagnosticStep.CRASHES: "Crash reports",
 }
 
 
@@ -116,7 +113,7 @@ class Screen(Struct, frozen=True):
     scale: float
 
 
-class WindowFacts(Struct, frozen=True, kw_only=True):
+class QtFacts(Struct, frozen=True, kw_only=True):
     """What Qt can do on this machine. Everything is empty if Qt cannot be loaded.
 
     missing:      the Python package that is not installed; "" if Qt is
@@ -143,16 +140,16 @@ class WindowFacts(Struct, frozen=True, kw_only=True):
 class Machine(Struct, frozen=True):
     """What the checks examine.
 
-    look_at_windows: can take seconds, so it is called in a thread
+    probe_qt: can take seconds, so it is called in a thread
     """
 
     versions: Callable[[], Versions]
-    look_at_windows: Callable[[], WindowFacts]
+    probe_qt: Callable[[], QtFacts]
     secrets: Secrets
     settings: SettingsFile
     profiles: Profiles
     journals: Path
-    faults: CrashLog
+    log: Path
 
 
 def step_name(step: DiagnosticStep) -> str:
@@ -162,10 +159,10 @@ def step_name(step: DiagnosticStep) -> str:
 
 async def examine(machine: Machine) -> AsyncIterator[DiagnosticResult]:
     """Run all checks, and yield each result as soon as it is known. Changes nothing, and does not use the network."""
-    windows: list[WindowFacts] = []
+    windows: list[QtFacts] = []
 
     async def check_qt() -> Finding:
-        windows.append(await asyncio.to_thread(machine.look_at_windows))
+        windows.append(await asyncio.to_thread(machine.probe_qt))
         return _check_qt(windows[0])
 
     checks: dict[DiagnosticStep, Callable[[], Finding | Awaitable[Finding]]] = {
@@ -179,7 +176,6 @@ async def examine(machine: Machine) -> AsyncIterator[DiagnosticResult]:
         DiagnosticStep.FOLDERS: lambda: _check_folders(machine),
         DiagnosticStep.DISK: lambda: _check_disk(machine),
         DiagnosticStep.CLOCK: _check_clock,
-        DiagnosticStep.CRASHES: lambda: _check_crashes(machine.faults),
     }
     for step, run_check in checks.items():
         started = time.monotonic()
@@ -228,32 +224,32 @@ def _check_versions(found: Versions) -> Finding:
     return ok(text)
 
 
-def look_at_windows() -> WindowFacts:
+def probe_qt() -> QtFacts:
     """Find out in another process what Qt can do, because Qt ends the process if it finds no display.
 
     Takes about a second, so call it in a thread.
     """
-    facts = _facts_of_process()
+    facts = _run_probe()
     return facts if facts.qt else replace(facts, libraries=missing_libraries())
 
 
-def _facts_of_process() -> WindowFacts:
+def _run_probe() -> QtFacts:
     program = [sys.executable] if getattr(sys, "frozen", False) else [sys.executable, "-m", "helios_desktop"]
-    command = [*program, "doctor", LOOK]
+    command = [*program, "doctor", PROBE_OPTION]
     try:
         done = subprocess.run(command, capture_output=True, timeout=PROBE_TIMEOUT_S, check=False)  # noqa: S603 - fixed
     except subprocess.TimeoutExpired:
-        return WindowFacts(failure=f"no response within {PROBE_TIMEOUT_S:.0f} s")
+        return QtFacts(failure=f"no response within {PROBE_TIMEOUT_S:.0f} s")
     except OSError as error:
-        return WindowFacts(failure=error.strerror or str(error))
+        return QtFacts(failure=error.strerror or str(error))
     try:
-        return msgspec.json.decode(done.stdout, type=WindowFacts)
+        return msgspec.json.decode(done.stdout, type=QtFacts)
     except msgspec.DecodeError:
         messages = done.stderr.decode(errors="replace").strip().splitlines()
-        return WindowFacts(failure=messages[0] if messages else f"exit code {done.returncode}")
+        return QtFacts(failure=messages[0] if messages else f"exit code {done.returncode}")
 
 
-def _check_qt(windows: WindowFacts) -> Finding:
+def _check_qt(windows: QtFacts) -> Finding:
     missing, advice = [*windows.libraries], list[str]()
     if windows.missing:
         missing.insert(0, windows.missing)
@@ -279,7 +275,7 @@ def _skipped_without_qt() -> Finding:
     return skipped("Skipped: Qt is not available.")
 
 
-def _check_display(windows: WindowFacts) -> Finding:
+def _check_display(windows: QtFacts) -> Finding:
     if not windows.qt:
         return _skipped_without_qt()
     if not windows.has_display:
@@ -291,7 +287,7 @@ def _check_display(windows: WindowFacts) -> Finding:
     return ok(f"One screen: {screens}." if len(windows.screens) == 1 else f"{len(windows.screens)} screens: {screens}.")
 
 
-def _check_fonts(windows: WindowFacts) -> Finding:
+def _check_fonts(windows: QtFacts) -> Finding:
     if not windows.qt:
         return _skipped_without_qt()
     if windows.font_problem:
@@ -302,7 +298,7 @@ def _check_fonts(windows: WindowFacts) -> Finding:
     return ok("Fonts OK.")
 
 
-def _check_drawing(windows: WindowFacts) -> Finding:
+def _check_drawing(windows: QtFacts) -> Finding:
     if not windows.qt:
         return _skipped_without_qt()
     if not windows.draws:
@@ -343,7 +339,7 @@ def _check_settings(file: SettingsFile, profiles: Profiles) -> Finding:
 
 
 def _check_folders(machine: Machine) -> Finding:
-    folders = (machine.settings.path.parent, machine.journals, machine.faults.folder)
+    folders = (machine.settings.path.parent, machine.journals, machine.log.parent)
     for folder in folders:
         if not os.access(_existing(folder), os.W_OK | os.X_OK):
             return _failed(
@@ -351,7 +347,7 @@ def _check_folders(machine: Machine) -> Finding:
                 "Check its permissions and its owner.",
             )
     return ok(
-        f"Settings in {short_path(folders[0])}, recordings in {short_path(folders[1])}, crash reports in "
+        f"Settings in {short_path(folders[0])}, recordings in {short_path(folders[1])}, the log in "
         f"{short_path(folders[2])}."
     )
 
@@ -371,7 +367,7 @@ def _existing(folder: Path) -> Path:
 def _check_disk(machine: Machine) -> Finding:
     min_free_gb = machine.settings.read()[0].recording.free_gb
     free_gb = free_bytes(_existing(machine.journals)) / GIB
-    used_gb = sum(size_of(path) for path in files_in(machine.journals, f"*{SUFFIX}")) / GIB
+    used_gb = sum(size_of(path) for path in _files_in(machine.journals, f"*{SUFFIX}")) / GIB
     text = f"{free_gb:.1f} GB free; recordings use {used_gb:.1f} GB."
     if free_gb < min_free_gb:
         return _failed(
@@ -406,11 +402,9 @@ def is_clock_synchronised() -> bool | None:
     return None if state < 0 else state != _TIME_ERROR
 
 
-def _check_crashes(faults: CrashLog) -> Finding:
-    reports = faults.reports()
-    if not reports:
-        return ok("No crash reports.")
-    return note(
-        f"{plural(len(reports), 'crash report')} in {short_path(faults.folder)}.",
-        "Create a bug report: helios-desktop doctor --bundle report.zip",
-    )
+def _files_in(folder: Path, pattern: str) -> list[Path]:
+    """Return the matching files in order, none if the folder cannot be read."""
+    try:
+        return sorted(folder.glob(pattern))
+    except OSError:  # only before Python 3.13
+        return []

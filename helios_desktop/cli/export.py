@@ -1,20 +1,33 @@
-"""`helios-desktop export` and `report`: save the events of a recording or a live cluster, or an incident report."""
+"""`helios-desktop export`: saves the events of a recording or a live cluster in a file."""
 
+import sys
 import tempfile
 from collections.abc import Callable
+from contextlib import AbstractAsyncContextManager, nullcontext
+from dataclasses import dataclass
+from datetime import tzinfo
 from functools import partial
 from pathlib import Path
-from typing import Final, Protocol, TextIO
+from typing import Any, Final, Protocol, TextIO
 
-from helios_desktop.cli.options import ExportOptions
-from helios_desktop.cli.output import CommandError, ExitCode, StopReason, print_message, run_job
-from helios_desktop.cli.record import RecordedCluster, record_live
+import click
+
+from helios_desktop.cli import options as shared
+from helios_desktop.cli.event_lines import unknown_types_warning
+from helios_desktop.cli.exit_codes import CommandError, ExitCode, StopReason
+from helios_desktop.cli.options import WHOLE_RECORDING, TimeRange
+from helios_desktop.cli.output import print_message, run_job
+from helios_desktop.cli.record import record_live
 from helios_desktop.cli.recordings import resolve_range
-from helios_desktop.cli.tail import unknown_types_warning
+from helios_desktop.cli.source import Source, source_argument
+from helios_desktop.cli.watch import LiveCluster, open_cluster
 from helios_desktop.core.export.events_file import Format, Wanted, write_export
 from helios_desktop.core.export.source import EventSource
 from helios_desktop.core.journal.recording import RecordingError
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
+from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.core.recordings.time_arguments import Instant
 from helios_desktop.core.system.atomic_file import ExportError, IsCancelled, Progress, check_writable
 
 _WRITE_ERRORS: Final = (ExportError, RecordingError, PatternError)
@@ -31,35 +44,90 @@ class WriteFile(Protocol):
     ) -> int: ...
 
 
-async def export(
-    source: Path | RecordedCluster, options: ExportOptions, *, now_ns: Callable[[], int], err: TextIO
+@dataclass(frozen=True)
+class ExportOptions:
+    """Options of `export` and `report`.
+
+    for_s: how long to record a live cluster
+    types: which types of events to write; None means all
+    zone:  the time zone; None means local time
+    """
+
+    path: Path
+    for_s: float | None = None
+    types: frozenset[str] | None = None
+    zone: tzinfo | None = None
+    bounds: TimeRange = WHOLE_RECORDING
+
+
+export_options: Final = shared.combined(
+    [
+        shared.out("The new file; an existing one is replaced."),
+        shared.for_s("With a live cluster: record for S seconds, or a time like 30m."),
+        shared.utc("Times in UTC instead of local time."),
+        shared.types,
+        shared.since_until,
+    ]
+)
+
+
+@shared.command("export")
+@click.option(
+    "--format",
+    "file_format",
+    type=click.Choice([kind.value for kind in Format]),
+    default=Format.EVENTS.value,
+    help="events (JSON Lines, the default), csv, log (plain lines, as the Go client logs them), or frames (the "
+    "received messages, unchanged).",
+)
+@export_options
+@source_argument
+async def command(
+    *, source: Source, file_format: str, since: Instant | None, until: Instant | None, **values: Any
 ) -> int:
-    """Save the events of `source` in a file, or an incident report. A live cluster is recorded first.
+    """Save the events of a recording or a cluster in a file."""
+    options = ExportOptions(bounds=TimeRange(since, until), **values)
+    async with open_source(source, options) as opened:
+        return await export(opened, options, Format(file_format), now_ns=make_clock(), err=sys.stderr)
+
+
+def open_source(source: Source, options: ExportOptions) -> AbstractAsyncContextManager[Path | LiveCluster]:
+    """Give the recording or the live cluster. Raises `click.UsageError` if the times do not fit it."""
+    source.check_times(options.bounds, options.for_s)
+    if source.recording is not None:
+        return nullcontext(source.recording)
+    if options.for_s is None:
+        raise click.UsageError("--for is required with a live cluster, for example --for 60.")
+    return open_cluster(source)
+
+
+async def export(
+    source: Path | LiveCluster, options: ExportOptions, file_format: Format, *, now_ns: Callable[[], int], err: TextIO
+) -> int:
+    """Save the events of `source` in a file, as `write_file` does. Returns the exit code."""
+    count, code = await write_file(source, options, _events_writer(options, file_format, now_ns), err)
+    print_message(err, f"{plural(count, 'record' if file_format is Format.FRAMES else 'event')} in {options.path}")
+    return code
+
+
+async def write_file(
+    source: Path | LiveCluster, options: ExportOptions, write: WriteFile, err: TextIO
+) -> tuple[int, ExitCode]:
+    """Call `write` with a recording, and return its result and the exit code. A live cluster is recorded first.
 
     While it records, Ctrl-C stops that early, and what was recorded is saved; a second Ctrl-C cancels the command.
-    Returns the exit code. Raises `CommandError`, before anything is recorded if the file cannot be written.
+    Raises `CommandError`, before anything is recorded if the file cannot be written.
     """
-    path, file_format = options.path, options.format
-    warning = unknown_types_warning(options.types, is_live=isinstance(source, RecordedCluster))
+    warning = unknown_types_warning(options.types, is_live=isinstance(source, LiveCluster))
     if warning:
         err.write(warning + "\n")
     try:
-        check_writable(path)
+        check_writable(options.path)
     except ExportError as error:
         raise CommandError(ExitCode.FAILURE, str(error)) from None
-    write = _report_writer(options) if file_format is None else _events_writer(options, file_format, now_ns)
     if isinstance(source, Path):
-        count, code = await _export_recording(source, options, write, err), ExitCode.SUCCESS
-    else:
-        count, code = await _export_live(source, options, write, err)
-    if file_format is None:
-        sentence = "saved the report in {path}"
-    elif file_format.is_of_events:
-        sentence = ("{n} event in {path}") if count == 1 else ("{n} events in {path}")
-    else:
-        sentence = ("{n} record in {path}") if count == 1 else ("{n} records in {path}")
-    print_message(err, sentence.format(n=count, path=path))
-    return code
+        return await _export_recording(source, options, write, err), ExitCode.SUCCESS
+    return await _export_live(source, options, write, err)
 
 
 def _events_writer(options: ExportOptions, file_format: Format, now_ns: Callable[[], int]) -> WriteFile:
@@ -77,29 +145,6 @@ def _events_writer(options: ExportOptions, file_format: Format, now_ns: Callable
     return write
 
 
-def _report_writer(options: ExportOptions) -> WriteFile:
-    def write(
-        recording: Path, events: EventFilter, progress: Progress, is_cancelled: IsCancelled, *, is_complete: bool
-    ) -> int:
-        # It loads Jinja, which all other commands can do without.
-        from helios_desktop.core.export.report import write_report  # noqa: PLC0415 - see above
-
-        del is_complete  # the report shows its time range
-        write_report(
-            options.path,
-            recording,
-            zone=options.zone,
-            progress=progress,
-            is_cancelled=is_cancelled,
-            since_ns=events.since_ns,
-            until_ns=events.until_ns,
-            chosen=EventFilter(types=events.types),
-        )
-        return 0
-
-    return write
-
-
 async def _export_recording(source: Path, options: ExportOptions, write: WriteFile, err: TextIO) -> int:
     def work(progress: Progress, is_cancelled: IsCancelled) -> int:
         times = resolve_range(source, options.bounds, options.zone)
@@ -110,7 +155,7 @@ async def _export_recording(source: Path, options: ExportOptions, write: WriteFi
 
 
 async def _export_live(
-    source: RecordedCluster, options: ExportOptions, write: WriteFile, err: TextIO
+    source: LiveCluster, options: ExportOptions, write: WriteFile, err: TextIO
 ) -> tuple[int, ExitCode]:
     with tempfile.TemporaryDirectory(prefix="helios-") as folder:
         journal = Path(folder) / "recorded.journal"

@@ -2,27 +2,31 @@
 
 import asyncio
 import shutil
+import sys
 from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import dataclass
+from datetime import tzinfo
 from pathlib import Path
 from typing import Final, TextIO
 
-from helios_desktop.cli.options import FetchOptions
-from helios_desktop.cli.output import (
-    CommandError,
-    CommandResult,
-    ExitCode,
-    ProgressLine,
-    caught_signals,
-    run_job,
-)
-from helios_desktop.cli.record import SAVE_ERRORS, check_new_recording, print_saved
+import click
+
+from helios_desktop.cli import options as shared
+from helios_desktop.cli.exit_codes import CommandError, CommandResult, ExitCode
+from helios_desktop.cli.options import WHOLE_RECORDING, TimeRange
+from helios_desktop.cli.output import ProgressLine, run_job
+from helios_desktop.cli.recordings import SAVE_ERRORS, check_new_recording, print_saved
+from helios_desktop.cli.signals import caught_signals
+from helios_desktop.cli.source import Source, cluster_argument, open_cluster_config
 from helios_desktop.cli.watch import exit_code_for
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.model.timestamps import NS, format_timestamp
+from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.recordings.fetching import fetch_parts
 from helios_desktop.core.recordings.saving import Maker, merge
-from helios_desktop.core.recordings.time_arguments import BeforeEnd, Instant, InstantError, resolve
+from helios_desktop.core.recordings.time_arguments import BeforeEnd, Instant, InstantError, parse_span, resolve
 from helios_desktop.core.sources.failures import CallError, Failure, explain
 from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.system.atomic_file import write_error
@@ -30,6 +34,45 @@ from helios_desktop.core.system.root import check_owner
 from helios_desktop.core.system.version import program_version
 
 _DAY_NS: Final = 86_400 * NS
+
+
+@dataclass(frozen=True)
+class FetchOptions:
+    """Options of `fetch`. Times are those of the gateway's recording."""
+
+    path: Path
+    bounds: TimeRange = WHOLE_RECORDING
+    zone: tzinfo | None = None
+    overwrites: bool = False
+
+
+def _time_ago(text: str) -> Instant:
+    with suppress(InstantError):
+        return BeforeEnd(parse_span(text))
+    return shared.instant(text)
+
+
+@shared.command("fetch")
+@shared.new_recording
+@click.option(
+    "--since",
+    metavar="T",
+    type=_time_ago,
+    help="Start: a time like 2024-01-15T10:30:00+01:00, a time of day like 10:30, or a time ago like 6h (default: one "
+    "day before the end).",
+)
+@click.option("--until", metavar="T", type=_time_ago, help="End, written like --since (default: now).")
+@shared.utc("Times of day are in UTC instead of local time.")
+@cluster_argument
+async def command(
+    *, source: Source, path: Path, overwrites: bool, since: Instant | None, until: Instant | None, zone: tzinfo | None
+) -> int:
+    """Save what a gateway has recorded of a cluster."""
+    if source.cluster.is_demo:
+        raise click.UsageError("the demo cluster has no past: give the address of a gateway.")
+    options = FetchOptions(path, TimeRange(since, until), zone, overwrites)
+    async with open_cluster_config(source) as target:
+        return await fetch(target, options, now_ns=make_clock(), err=sys.stderr)
 
 
 async def fetch(target: ClusterConfig, options: FetchOptions, *, now_ns: Callable[[], int], err: TextIO) -> int:

@@ -1,16 +1,21 @@
 """`helios-desktop incidents`: what went wrong in a cluster, one line per incident."""
 
+import sys
 import tempfile
 from collections.abc import Callable
+from dataclasses import dataclass
 from itertools import chain
 from pathlib import Path
 from typing import TextIO
 
-from helios_desktop.cli.options import TailOptions
-from helios_desktop.cli.output import ExitCode, Output, is_utf_8, print_message, run_job, write_all
-from helios_desktop.cli.record import SAVE_ERRORS
-from helios_desktop.cli.recordings import resolve_range
-from helios_desktop.cli.tail import Listener, line_start, line_stream, print_live
+from helios_desktop.cli import options as shared
+from helios_desktop.cli.event_lines import line_start, line_stream
+from helios_desktop.cli.exit_codes import ExitCode
+from helios_desktop.cli.options import WHOLE_RECORDING, TimeRange
+from helios_desktop.cli.output import Output, has_colours, is_utf_8, print_message, run_job, write_all
+from helios_desktop.cli.recordings import SAVE_ERRORS, resolve_range
+from helios_desktop.cli.source import Source, source_argument
+from helios_desktop.cli.watch import Listener, open_cluster, print_live
 from helios_desktop.core.cluster.incidents import open_incident_events
 from helios_desktop.core.export.events_file import json_line
 from helios_desktop.core.export.source import EventSource
@@ -21,15 +26,48 @@ from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.incident_list import INCIDENT_TYPES, IncidentRow, incident_rows
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.saving import Maker, needs_rebuild, rebuild
 from helios_desktop.core.recordings.state_at import state_before
+from helios_desktop.core.recordings.time_arguments import Instant
 from helios_desktop.core.system.atomic_file import IsCancelled, Progress
 from helios_desktop.core.system.terminal import escaped
 from helios_desktop.core.system.version import program_version
 
 
-async def print_incidents(monitor: Monitor, options: TailOptions, *, out: TextIO, err: TextIO, colour: bool) -> int:
+@dataclass(frozen=True)
+class IncidentsOptions:
+    """Options of `incidents`. `for_s` is for a live cluster, where None means no end; `bounds` is for a recording."""
+
+    as_json: bool = False
+    for_s: float | None = None
+    bounds: TimeRange = WHOLE_RECORDING
+
+
+@shared.command("incidents")
+@shared.json_lines
+@shared.for_s("With a live cluster: exit after S seconds, or a time like 30m or 1h30m.")
+@shared.since_until
+@source_argument
+async def command(
+    *, source: Source, as_json: bool, for_s: float | None, since: Instant | None, until: Instant | None
+) -> int:
+    """Print the incidents of a recording or a cluster, one line per incident."""
+    options = IncidentsOptions(as_json, for_s, TimeRange(since, until))
+    source.check_times(options.bounds, for_s)
+    out, err, colour = sys.stdout, sys.stderr, has_colours()
+    if source.recording is not None:
+        return await incidents_of_recording(
+            source.recording, options, now_ns=make_clock()(), out=out, err=err, colour=colour
+        )
+    async with open_cluster(source) as cluster:
+        return await print_incidents(cluster.make_monitor(None), options, out=out, err=err, colour=colour)
+
+
+async def print_incidents(
+    monitor: Monitor, options: IncidentsOptions, *, out: TextIO, err: TextIO, colour: bool
+) -> int:
     """Run `monitor`, and write a line when an incident begins and when it is over. Returns the exit code."""
     format_row = _formatter(out, as_json=options.as_json, colour=colour)
 
@@ -43,12 +81,12 @@ async def print_incidents(monitor: Monitor, options: TailOptions, *, out: TextIO
 
         return listener
 
-    stream = line_stream(out, options, colour=colour)
+    stream = line_stream(out, as_json=options.as_json, colour=colour)
     return await print_live(monitor, make_listener, options.for_s, out=stream, err=err)
 
 
 async def incidents_of_recording(
-    path: Path, options: TailOptions, *, now_ns: int, out: TextIO, err: TextIO, colour: bool
+    path: Path, options: IncidentsOptions, *, now_ns: int, out: TextIO, err: TextIO, colour: bool
 ) -> int:
     """Write the incidents of a recording, oldest first. Returns the exit code. Raises `CommandError`."""
 
@@ -67,7 +105,7 @@ async def incidents_of_recording(
     if not rows:
         print_message(err, "no incidents")
     format_row = _formatter(out, as_json=options.as_json, colour=colour)
-    write_all(line_stream(out, options, colour=colour), map(format_row, rows))
+    write_all(line_stream(out, as_json=options.as_json, colour=colour), map(format_row, rows))
     return ExitCode.SUCCESS
 
 

@@ -1,49 +1,26 @@
-"""The command line as data: what `arguments.parse` returns."""
+"""Options that several commands have, and the types of their values. SOURCE is in `source.py`."""
 
-import difflib
-from collections.abc import Mapping
-from dataclasses import dataclass, field
-from datetime import tzinfo
-from enum import StrEnum
+import math
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from datetime import UTC, tzinfo
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
-from helios_desktop.core.config.resolve import SourceOptions
-from helios_desktop.core.export.events_file import Format
-from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.recordings.time_arguments import Instant
-from helios_desktop.core.sources.check import WATCH_S
-from helios_desktop.core.sources.registry import SOURCES
-from helios_gateway.demo_cluster import DemoOptions
+import click
 
+from helios_desktop.cli.exit_codes import MEANINGS
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.recordings.time_arguments import Instant, InstantError, parse_instant, parse_span
+from helios_desktop.core.system.log_file import LEVELS
 
-class Command(StrEnum):
-    """What to do with the source."""
+Callback = Callable[..., Any]
+Decorator = Callable[[Callback], Callback]
 
-    WINDOW = "window"
-    TAIL = "tail"
-    INCIDENTS = "incidents"
-    EXPORT = "export"
-    CHECK = "check"
-    RECORD = "record"
-    FETCH = "fetch"
-    REPORT = "report"
-    INFO = "info"
-    TRIM = "trim"
-    MERGE = "merge"
-    CHANGES = "changes"
-    DOCTOR = "doctor"
-
-
-COMMANDS: Final = ("replay", *(command.value for command in Command if command is not Command.WINDOW))
-"""The names of all commands."""
-
-
-def command_like(word: str) -> str:
-    """Return the command that is spelled like `word`, or "" if there is none."""
-    if word in SOURCES:
-        return ""  # `etcd` is spelled like `fetch`
-    return next(iter(difflib.get_close_matches(word, COMMANDS, 1)), "")
+FILE: Final = click.Path(readable=False, path_type=Path)
+"""Not checked here: a file error has the exit code 1, and the command knows what to advise."""
+LOG_LEVEL: Final = "helios_desktop.log_level"
+"""The key of `--log-level` in the `meta` of click's context."""
 
 
 @dataclass(frozen=True)
@@ -60,185 +37,148 @@ class TimeRange:
 
 
 WHOLE_RECORDING: Final = TimeRange()
-ALL_EVENTS: Final = EventFilter()
 
 
-@dataclass(frozen=True)
-class TailOptions:
-    """Options of `tail` and `incidents`.
+def command(name: str) -> Callable[[Callback], click.Command]:
+    """Declare a command like `click.command`, and add `--log-level` and the exit codes.
 
-    is_raw: write the received messages unchanged; only for `tail`
-    events: which events to write; it has no time limits. Only for `tail`
-    for_s:  stop after this many seconds; None means never
-    bounds: which part of a recording to write
+    The function can be a coroutine function. It returns the exit code, or raises `CommandError` or `click.UsageError`.
     """
 
-    as_json: bool = False
-    is_raw: bool = False
-    events: EventFilter = ALL_EVENTS
-    for_s: float | None = None
-    bounds: TimeRange = WHOLE_RECORDING
+    def declare(callback: Callback) -> click.Command:
+        codes = "\n".join(f"{code.value:>5}  {meaning}" for code, meaning in MEANINGS.items())
+        declared = click.command(name, epilog=f"\b\nExit codes:\n{codes}")(callback)
+        return click.option(
+            "--log-level",
+            type=click.Choice(LEVELS),
+            default="info",
+            expose_value=False,
+            callback=lambda context, _option, level: context.meta.update({LOG_LEVEL: level}),
+            help="Level of the log file (default: info).",
+        )(declared)
+
+    return declare
 
 
-@dataclass(frozen=True)
-class ExportOptions:
-    """Options of `export` and `report`.
+def combined(decorators: Sequence[Decorator]) -> Decorator:
+    """Return one decorator for these options, which the help lists in this order."""
 
-    format: None for the incident report
-    for_s:  how long to record a live cluster
-    types:  which types of events to write; None means all
-    zone:   the time zone; None means local time
-    """
+    def decorate(callback: Callback) -> Callback:
+        for decorator in reversed(decorators):
+            callback = decorator(callback)
+        return callback
 
-    path: Path
-    format: Format | None
-    for_s: float | None = None
-    types: frozenset[str] | None = None
-    zone: tzinfo | None = None
-    bounds: TimeRange = WHOLE_RECORDING
+    return decorate
 
 
-@dataclass(frozen=True)
-class RecordOptions:
-    """Options of `record`. If `for_s` is None, it records until it is stopped."""
-
-    path: Path
-    for_s: float | None = None
-    overwrites: bool = False
-    is_anonymised: bool = False
+# Types of values. Each raises `click.BadParameter`.
 
 
-@dataclass(frozen=True)
-class FetchOptions:
-    """Options of `fetch`. Times are those of the gateway's recording."""
+def number(kind: Callable[[str], float], lowest: float, highest: float) -> Callable[[str], float]:
+    """Return the type of a number within limits. Unlike `click.FloatRange`, it refuses "nan"."""
 
-    path: Path
-    bounds: TimeRange = WHOLE_RECORDING
-    zone: tzinfo | None = None
-    overwrites: bool = False
+    def parse(text: str) -> float:
+        try:
+            value = kind(text)
+        except ValueError:
+            value = math.nan
+        if not lowest <= value <= highest:
+            raise click.BadParameter(f"“{text}” is not a number from {lowest} to {highest}.")
+        return value
 
-
-@dataclass(frozen=True)
-class InfoOptions:
-    """Options of `info`."""
-
-    as_json: bool = False
-    checks_integrity: bool = False
+    return parse
 
 
-@dataclass(frozen=True)
-class ChangesOptions:
-    """Options of `changes`: compare the beginning and the end of `bounds`."""
+def names(example: str) -> Callable[[str], frozenset[str]]:
+    """Return the type of names that are separated by commas."""
 
-    as_json: bool = False
-    zone: tzinfo | None = None
-    bounds: TimeRange = WHOLE_RECORDING
+    def parse(text: str) -> frozenset[str]:
+        found = frozenset(name.strip() for name in text.split(",")) - {""}
+        if not found:
+            raise click.BadParameter(f"enter at least one name, like {example}.")
+        return found
 
-
-@dataclass(frozen=True)
-class CopyOptions:
-    """Options of `trim` and `merge`, which create a recording from others.
-
-    is_recovery:    copy all that can still be read of a damaged recording
-    is_one_cluster: merge recordings although their clusters have different names
-    """
-
-    sources: tuple[Path, ...]
-    path: Path
-    bounds: TimeRange = WHOLE_RECORDING
-    zone: tzinfo | None = None
-    is_anonymised: bool = False
-    is_recovery: bool = False
-    is_one_cluster: bool = False
-    overwrites: bool = False
+    return parse
 
 
-@dataclass(frozen=True)
-class CheckOptions:
-    """Options of `check`. It counts the received types of messages for `watch_s` seconds.
-
-    compares_data: also compare the data of all members, which reads their whole databases
-    """
-
-    watch_s: float = WATCH_S
-    as_json: bool = False
-    compares_data: bool = False
+def instant(text: str) -> Instant:
+    """Parse a time like `2024-01-15T10:30:00Z`, `10:30` or `-30m`."""
+    try:
+        return parse_instant(text)
+    except InstantError as error:
+        raise click.BadParameter(str(error)) from None
 
 
-@dataclass(frozen=True)
-class BugReportOptions:
-    """Options of `doctor --bundle`.
-
-    shows_content: print the whole content, not only the names of the files
-    is_confirmed:  write the file without asking
-    has_hosts:     include the addresses of the saved clusters
-    recording:     include this recording
-    """
-
-    path: Path
-    shows_content: bool = False
-    is_confirmed: bool = False
-    has_hosts: bool = False
-    recording: Path | None = None
+def span_ns(text: str) -> int:
+    """Return the nanoseconds of a duration like `90` or `1h30m`."""
+    try:
+        return parse_span(text)
+    except InstantError as error:
+        raise click.BadParameter(str(error)) from None
 
 
-@dataclass(frozen=True)
-class DoctorOptions:
-    """Options of `doctor`. `probes_display` is set in the process that tests Qt and writes the result as JSON."""
-
-    as_json: bool = False
-    bug_report: BugReportOptions | None = None
-    probes_display: bool = False
-    sends_test_alert: bool = False
+def seconds(text: str) -> float:
+    """Return the seconds of a duration like `90` or `1h30m`."""
+    return span_ns(text) / NS
 
 
-@dataclass(frozen=True)
-class WindowOptions:
-    """How to open the window.
-
-    screenshot:  save a picture of the window in this file after `after_s` seconds, and exit
-    theme:       "" for the one in the settings
-    link:        a `helios://` link, whose address the Connect dialog shows; "" if there is none
-    """
-
-    screenshot: Path | None = None
-    after_s: float = 5.0
-    width: int = 1280
-    height: int = 800
-    theme: str = ""
-    falls_back_to_terminal: bool = False
-    link: str = ""
+# Options
 
 
-@dataclass(frozen=True)
-class Options:
-    """The whole command line. Of the options of commands, only those of `command` are meaningful.
+def out(meaning: str) -> Decorator:
+    """Return `--out FILE`, which is passed as `path`."""
 
-    recording:   the recording to read; `source` is empty then
-    environment: passwords and tokens from the environment, by the names of their variables
-    notifies:    send alerts to the webhook and the command in the settings; only for `tail` and `record`
-    log_level:   the lowest level that is written to the log file
-    """
+    def refuse_dash(context: click.Context, _option: click.Parameter, path: Path) -> Path:
+        # A file is written under a temporary name first, which is not possible for standard output.
+        if path == Path("-") and not context.resilient_parsing:
+            raise click.BadParameter("“-” is not a file. To write to the terminal or a pipe, use “tail”.")
+        return path
 
-    command: Command
-    source: SourceOptions = field(default_factory=SourceOptions)
-    recording: Path | None = None
-    demo: DemoOptions = field(default_factory=DemoOptions)
-    window: WindowOptions = field(default_factory=WindowOptions)
-    tail: TailOptions = field(default_factory=TailOptions)
-    export: ExportOptions | None = None
-    check: CheckOptions = field(default_factory=CheckOptions)
-    record: RecordOptions | None = None
-    fetch: FetchOptions | None = None
-    info: InfoOptions = field(default_factory=InfoOptions)
-    copy: CopyOptions | None = None
-    changes: ChangesOptions = field(default_factory=ChangesOptions)
-    doctor: DoctorOptions = field(default_factory=DoctorOptions)
-    environment: Mapping[str, str] = field(default_factory=dict, repr=False)
-    notifies: bool = False
-    log_level: str = "info"
+    return click.option("--out", "path", metavar="FILE", type=FILE, required=True, callback=refuse_dash, help=meaning)
 
-    @property
-    def replay(self) -> Path | None:
-        """The recording to show in the window; None for a live cluster."""
-        return self.recording if self.command is Command.WINDOW else None
+
+def for_s(meaning: str) -> Decorator:
+    """Return `--for S`, which is passed as `for_s`; None without it."""
+    return click.option("--for", "for_s", metavar="S", type=seconds, help=meaning)
+
+
+def utc(meaning: str) -> Decorator:
+    """Return `--utc`, which is passed as `zone`; None means local time."""
+
+    def zone(_context: click.Context, _option: click.Parameter, is_utc: bool) -> tzinfo | None:
+        return UTC if is_utc else None
+
+    return click.option("--utc", "zone", is_flag=True, callback=zone, help=meaning)
+
+
+recording: Final = click.argument("recording", type=FILE)
+json_lines: Final = click.option("--json", "as_json", is_flag=True, help="Print one JSON object per line.")
+json_object: Final = click.option("--json", "as_json", is_flag=True, help="Print one JSON object.")
+notify: Final = click.option(
+    "--notify", "notifies", is_flag=True, help="Send alerts to the webhook and the command in the settings."
+)
+types: Final = click.option(
+    "--type",
+    "types",
+    metavar="TYPES",
+    type=names("state_change"),
+    help="Only these types of events, separated by commas, like state_change,leader_change.",
+)
+new_recording: Final = combined(
+    [
+        out("The new recording (.helios)."),
+        click.option("--force", "overwrites", is_flag=True, help="Replace an existing file."),
+    ]
+)
+since_until: Final = combined(
+    [
+        click.option(
+            "--since",
+            metavar="T",
+            type=instant,
+            help="Start in a recording: a time like 2024-01-15T10:30:00+01:00, a time of day like 10:30, or a time "
+            "before the end like -30m.",
+        ),
+        click.option("--until", metavar="T", type=instant, help="End in a recording, written like --since."),
+    ]
+)

@@ -4,8 +4,9 @@ from collections import deque
 from datetime import datetime
 from typing import Final, TextIO
 
+from helios_desktop.cli.event_lines import line_start
 from helios_desktop.cli.output import Output
-from helios_desktop.cli.tail import Listener, line_start, print_live
+from helios_desktop.cli.watch import Listener, print_live
 from helios_desktop.core.cluster.health import LOST, ClusterHealth, Health, MemberHealth, assess
 from helios_desktop.core.cluster.problems import IN_FLIGHT_LAG
 from helios_desktop.core.cluster.state import ClusterState, Role

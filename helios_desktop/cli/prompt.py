@@ -30,14 +30,6 @@ def ask_secret(question: str) -> str:
             raise
 
 
-def confirm(question: str) -> bool:
-    """Ask a yes-or-no question. Anything except "yes" means no, also the end of the input. This blocks the loop."""
-    with _plain_interrupt():
-        sys.stderr.write(question)
-        sys.stderr.flush()
-        return sys.stdin.readline().strip().lower() in {"y", "yes"}
-
-
 @contextlib.contextmanager
 def _plain_interrupt() -> Iterator[None]:
     # With asyncio's own handler, Ctrl-C only cancels the task, and that has no effect before the user answers.

@@ -1,16 +1,19 @@
 """`helios-desktop record`: records a live cluster in a file. `export` and `report` use it to record a cluster first."""
 
 import asyncio
+import sys
 from collections.abc import Callable, Sequence
 from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, TextIO
 
-from helios_desktop.cli.options import RecordOptions
-from helios_desktop.cli.output import CommandError, CommandResult, ExitCode, ProgressLine, print_message, run_job
-from helios_desktop.cli.watch import EventCounters, Watch
-from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.cli import options as shared
+from helios_desktop.cli.exit_codes import CommandError, CommandResult, ExitCode
+from helios_desktop.cli.output import ProgressLine, print_message
+from helios_desktop.cli.recordings import check_new_recording, print_saved
+from helios_desktop.cli.source import Source, cluster_argument
+from helios_desktop.cli.watch import EventCounters, LiveCluster, Watch, open_cluster
 from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.errors import FAILURES, reason_of
 from helios_desktop.core.journal.reader import JournalReader
@@ -19,10 +22,8 @@ from helios_desktop.core.journal.recording import (
     BETWEEN_RUNS,
     LET_GO,
     MANIFEST,
-    CancelledError,
     Manifest,
     MissingSpan,
-    RecordingError,
     encoded,
     find_manifest,
     unreadable,
@@ -34,29 +35,14 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.recorded import run_of
-from helios_desktop.core.recordings.saving import Maker, save
-from helios_desktop.core.system.atomic_file import ExportError, check_writable
-from helios_desktop.core.system.files import beside, has_put_back, move_existing, remove, remove_lock
+from helios_desktop.core.system.files import has_put_back, move_existing, remove, remove_lock
 from helios_desktop.core.system.tasks import Tasks
-from helios_desktop.core.system.version import program_version
 
-SAVE_ERRORS: Final = (RecordingError, CancelledError)
-"""What the functions that save a recording raise."""
 PROGRESS_INTERVAL_S: Final = 1.0
 _NO_LIMITS: Final = RetentionLimits(age_s=float("inf"), size_bytes=2**62, free_bytes=0)
 """Nothing is deleted from a recording that the user has asked for, even if the disk gets full."""
 _MB: Final = 1_000_000
-
-
-@dataclass(frozen=True)
-class RecordedCluster:
-    """A cluster to record, and how to create a monitor that passes all it receives to a recorder."""
-
-    target: ClusterConfig
-    now_ns: Callable[[], int]
-    make_monitor: Callable[[Recorder], Monitor]
 
 
 @dataclass(frozen=True)
@@ -97,13 +83,33 @@ class RecordingResult:
         return " ".join(sentences)
 
 
-async def record(cluster: RecordedCluster, options: RecordOptions, err: TextIO) -> int:
+@dataclass(frozen=True)
+class RecordOptions:
+    """Options of `record`. If `for_s` is None, it records until it is stopped."""
+
+    path: Path
+    for_s: float | None = None
+    overwrites: bool = False
+
+
+@shared.command("record")
+@shared.new_recording
+@shared.for_s("Stop after S seconds, or a time like 30m or 1h30m.")
+@shared.notify
+@cluster_argument
+async def command(*, source: Source, path: Path, overwrites: bool, for_s: float | None, notifies: bool) -> int:
+    """Record a cluster in a file, until Ctrl-C or SIGTERM."""
+    async with open_cluster(source, notifies=notifies) as cluster:
+        return await record(cluster, RecordOptions(path, for_s, overwrites), sys.stderr)
+
+
+async def record(cluster: LiveCluster, options: RecordOptions, err: TextIO) -> int:
     """Record `cluster` in a file until the time is over, Ctrl-C or SIGTERM. All messages go to `err`.
 
     If this process is killed, the file can be read as it is. If no connection can be made, no file is created, and an
     existing one stays. Returns the exit code. Raises `CommandError`.
     """
-    path, for_s, is_anonymised = options.path, options.for_s, options.is_anonymised
+    path, for_s = options.path, options.for_s
     check_new_recording(path, overwrites=options.overwrites)
     connected = (
         "connected; recording until Ctrl-C"
@@ -111,11 +117,10 @@ async def record(cluster: RecordedCluster, options: RecordOptions, err: TextIO) 
         else f"connected; recording for {for_s:g} s, or until Ctrl-C"
     )
     old = move_existing(path)
-    journal = beside(path, ".part") if is_anonymised else path
     try:
         recorded = await record_live(
             cluster,
-            journal,
+            path,
             for_s=for_s,
             activity="recording",
             connected=connected,
@@ -123,10 +128,7 @@ async def record(cluster: RecordedCluster, options: RecordOptions, err: TextIO) 
             err=err,
         )
         err.write(f"{recorded.summary}\n")
-        if is_anonymised:
-            manifest = await _save_anonymised(journal, path, Maker(program_version(), cluster.now_ns()), err)
-        else:
-            manifest = _finish_file(path, recorded, err)
+        manifest = _finish_file(path, recorded, err)
     except CommandError as error:
         if old is None or has_put_back(old, path):
             raise
@@ -142,7 +144,7 @@ async def record(cluster: RecordedCluster, options: RecordOptions, err: TextIO) 
 
 
 async def record_live(
-    cluster: RecordedCluster,
+    cluster: LiveCluster,
     path: Path,
     *,
     for_s: float | None,
@@ -242,39 +244,6 @@ class _RecordingProgress:
             f"{status.size_bytes / _MB:.1f} MB",
         ]
         self.line.show(f"helios-desktop: {self._activity}: {', '.join(parts)}")
-
-
-def check_new_recording(path: Path, *, overwrites: bool) -> None:
-    """Raise `CommandError` if `path` cannot be written, or if it exists and must not be replaced."""
-    try:
-        check_writable(path)
-    except ExportError as error:
-        raise CommandError(ExitCode.FAILURE, str(error)) from None
-    if path.is_file() and not overwrites:
-        raise CommandError(ExitCode.FAILURE, f"{path} already exists. Choose another name, or add --force.")
-
-
-def print_saved(path: Path, manifest: Manifest, err: TextIO) -> None:
-    """Write how many events a new recording has."""
-    count = manifest.events
-    print_message(err, f"{plural(count, 'event')} in {path}")
-
-
-async def _save_anonymised(journal: Path, path: Path, maker: Maker, err: TextIO) -> Manifest:
-    try:
-        manifest = await run_job(
-            lambda progress, is_cancelled: save(
-                journal, path, maker, is_anonymised=True, progress=progress, is_cancelled=is_cancelled
-            ),
-            "anonymising",
-            failures=SAVE_ERRORS,
-            err=err,
-        )
-    except CommandError as error:
-        original = f"The recording is in {journal}, with the real names."
-        raise CommandError(error.code, f"{error} {original}") from None
-    remove(journal)
-    return manifest
 
 
 def _finish_file(path: Path, recorded: RecordingResult, err: TextIO) -> Manifest:

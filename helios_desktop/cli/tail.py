@@ -1,40 +1,113 @@
-"""`helios-desktop tail`: the events of a live cluster, one line per event."""
+"""`helios-desktop tail`: the events of a live cluster or a recording, one line per event."""
 
-import difflib
-from collections.abc import Callable
-from datetime import UTC, datetime, tzinfo
-from functools import partial
+import sys
+from collections.abc import Callable, Generator, Iterator
+from contextlib import closing
+from dataclasses import dataclass
+from pathlib import Path
 from typing import Final, TextIO
 
-from helios_desktop.cli.options import ALL_EVENTS, TailOptions
-from helios_desktop.cli.output import Output, StopReason, is_utf_8, print_message
-from helios_desktop.cli.watch import EventCounters, Watch, is_message
-from helios_desktop.core.export.event_json import event_record
-from helios_desktop.core.export.events_file import json_line
-from helios_desktop.core.model.event import Event, summary
+import click
+from msgspec.structs import replace
+
+from helios_desktop.cli import options as shared
+from helios_desktop.cli.event_lines import (
+    line_formatter,
+    line_stream,
+    raw_line,
+    unknown_types_warning,
+)
+from helios_desktop.cli.exit_codes import CommandError, CommandResult, ExitCode, StopReason
+from helios_desktop.cli.options import WHOLE_RECORDING, TimeRange
+from helios_desktop.cli.output import Output, has_colours
+from helios_desktop.cli.recordings import resolve_range
+from helios_desktop.cli.signals import caught_signals
+from helios_desktop.cli.source import Source, source_argument
+from helios_desktop.cli.watch import Listener, is_message, open_cluster, print_live
+from helios_desktop.core.export.source import EventSource, SourceReader
+from helios_desktop.core.journal.recording import RecordingError
+from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.model.event_types import EVENT_TYPES, Severity
+from helios_desktop.core.model.event_types import PERIODIC_TYPES, Severity
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.system.terminal import escaped, printable, unescaped
+from helios_desktop.core.recordings.time_arguments import Instant
+from helios_desktop.core.system.atomic_file import IsCancelled, in_background
 
-SEVERITY_SIGNS: Final = {Severity.INFO: " ", Severity.NOTICE: "•", Severity.WARNING: "!", Severity.CRITICAL: "✖"}
-_COLOURS: Final = {
-    Severity.INFO: "",
-    Severity.NOTICE: "\x1b[36m",
-    Severity.WARNING: "\x1b[33m",
-    Severity.CRITICAL: "\x1b[1;31m",
-}
-_DIM: Final = "\x1b[2m"
-_RESET: Final = "\x1b[0m"
-_INFERRED_SIGN: Final = "ƒ"
-_TYPE_WIDTH: Final = 18
-_MAX_TYPE_CHARACTERS: Final = 64
-_MAX_NAME_WIDTH: Final = 32
-_NODE_WIDTH: Final = len(" node1")
+ALL_EVENTS: Final = EventFilter()
 
-Listener = Callable[[Observation, tuple[Event, ...]], None]
+
+@dataclass(frozen=True)
+class TailOptions:
+    """Options of `tail`.
+
+    is_raw: write the received messages unchanged
+    events: which events to write; it has no time limits
+    for_s:  stop after this many seconds; None means never
+    bounds: which part of a recording to write
+    """
+
+    as_json: bool = False
+    is_raw: bool = False
+    events: EventFilter = ALL_EVENTS
+    for_s: float | None = None
+    bounds: TimeRange = WHOLE_RECORDING
+
+
+@shared.command("tail")
+@shared.json_lines
+@click.option("--raw", "is_raw", is_flag=True, help="Print only the received messages, unchanged.")
+@shared.types
+@click.option(
+    "--node",
+    "node_names",
+    metavar="NODES",
+    type=shared.names("node1"),
+    help="Only events about these nodes, separated by commas.",
+)
+@click.option(
+    "--severity",
+    type=click.Choice([one.name.lower() for one in Severity]),
+    help="Only events of this severity and above.",
+)
+@click.option("--changes-only", is_flag=True, help="No periodic messages, like status and latency.")
+@shared.for_s("Exit after S seconds, or a time like 30m or 1h30m.")
+@shared.notify
+@shared.since_until
+@source_argument
+async def command(
+    *,
+    source: Source,
+    as_json: bool,
+    is_raw: bool,
+    types: frozenset[str] | None,
+    node_names: frozenset[str] | None,
+    severity: str | None,
+    changes_only: bool,
+    for_s: float | None,
+    notifies: bool,
+    since: Instant | None,
+    until: Instant | None,
+) -> int:
+    """Print the events of a cluster or a recording, one line per event."""
+    if as_json and is_raw:
+        raise click.UsageError("use either --json or --raw, not both.")
+    if notifies and source.recording is not None:
+        raise click.UsageError("--notify works only with a live cluster.")
+    events = EventFilter(
+        types=types,
+        hidden_types=PERIODIC_TYPES if changes_only else frozenset(),
+        severities=None
+        if severity is None
+        else frozenset(one for one in Severity if one >= Severity[severity.upper()]),
+        nodes=node_names,
+    )
+    options = TailOptions(as_json, is_raw, events, for_s, TimeRange(since, until))
+    source.check_times(options.bounds, for_s)
+    if source.recording is not None:
+        return await tail_recording(source.recording, options, out=sys.stdout, err=sys.stderr, colour=has_colours())
+    async with open_cluster(source, notifies=notifies) as cluster:
+        return await tail(cluster.make_monitor(None), options, out=sys.stdout, err=sys.stderr, colour=has_colours())
 
 
 async def tail(monitor: Monitor, options: TailOptions, *, out: TextIO, err: TextIO, colour: bool) -> int:
@@ -49,51 +122,11 @@ async def tail(monitor: Monitor, options: TailOptions, *, out: TextIO, err: Text
         return _event_listener(output, line_formatter(out, as_json=options.as_json, colour=colour), options.events)
 
     return await print_live(
-        monitor, make_listener, options.for_s, out=line_stream(out, options, colour=colour), err=err
-    )
-
-
-async def print_live(
-    monitor: Monitor, make_listener: Callable[[Output], Listener], for_s: float | None, *, out: TextIO, err: TextIO
-) -> int:
-    """Run `monitor` with a listener that writes lines, and write a summary to `err` at the end.
-
-    Returns the exit code. If the first connection fails, the command fails. If a connection is lost later, it is
-    retried.
-    """
-    watch = Watch(monitor, partial(print_message, err))
-    output = Output(out, watch.stop)
-    counters = EventCounters(monitor)
-    remove_listeners = [monitor.listen(make_listener(output)), monitor.listen(counters.count)]
-    try:
-        result = await watch.run(for_s)
-    finally:
-        for remove_listener in remove_listeners:
-            remove_listener()
-    output.flush()
-    if result.reason is StopReason.INTERRUPTED and err.isatty():
-        err.write("\n")  # after the ^C that the terminal shows
-    if result.error is not None:
-        print_message(err, result.error)
-    elif result.reason is not StopReason.OUTPUT_CLOSED:
-        err.write(counters.summary() + "\n")
-    err.flush()
-    return result.code
-
-
-def unknown_types_warning(types: frozenset[str] | None, *, is_live: bool = True) -> str:
-    """Return a warning if some types are unknown, or "". A newer gateway may send them, so this is no error."""
-    unknown = sorted((types or frozenset()) - EVENT_TYPES.keys())
-    if not unknown:
-        return ""
-    hints = []
-    for name in unknown:
-        nearest = difflib.get_close_matches(name, EVENT_TYPES, 1)
-        hints.append(f"“{name}” (did you mean {nearest[0]}?)" if nearest else name)
-    return (
-        f"helios-desktop: unknown event type: {', '.join(hints)}. Waiting for it anyway."
-        if is_live
-        else f"helios-desktop: unknown event type: {', '.join(hints)}. Searching for it anyway."
+        monitor,
+        make_listener,
+        options.for_s,
+        out=line_stream(out, as_json=options.as_json, colour=colour, is_raw=options.is_raw),
+        err=err,
     )
 
 
@@ -122,62 +155,57 @@ def _admits(events: EventFilter, event: Event) -> bool:
     return events.admits_type(event.type) and events.admits_names(event.node, event.observer)
 
 
-def line_stream(out: TextIO, options: TailOptions, *, colour: bool) -> TextIO:
-    """Return the stream for the lines. Coloured lines and raw messages need one that does not escape them again."""
-    return unescaped(out) if options.is_raw or (colour and not options.as_json) else out
+async def tail_recording(path: Path, options: TailOptions, *, out: TextIO, err: TextIO, colour: bool) -> int:
+    """Write the events of a recording to `out`, as `tail` does for a live cluster.
 
-
-def line_formatter(out: TextIO, *, as_json: bool, colour: bool) -> Callable[[Event], str]:
-    """Return a function that formats an event as one line without its line end, as text or as JSON."""
-    if not as_json:
-        return EventFormatter(None, is_coloured=colour).line
-    is_ascii = not is_utf_8(out)
-    return lambda event: json_line(event_record(event), is_ascii=is_ascii).rstrip("\n")
-
-
-def raw_line(frame: Observation, *, is_terminal: bool) -> str:
-    """Return a message as it was received. For a terminal, control characters are escaped."""
-    text = frame.text.rstrip("\r\n")
-    return escaped(text) if is_terminal else text
-
-
-class EventFormatter:
-    """Formats events in aligned columns: time, severity, gateway and node, type, summary.
-
-    zone: the time zone; None means the local one
+    Returns the exit code. Raises `CommandError`.
     """
-
-    def __init__(self, zone: tzinfo | None, *, is_coloured: bool) -> None:
-        self._zone = zone
-        self._is_coloured = is_coloured
-        self._name_width = 0
-
-    def line(self, event: Event) -> str:
-        """Return the line, without characters that could control a terminal."""
-        name = printable(event.observer)
-        if event.node and event.node != event.observer:
-            name = f"{name} {printable(event.node)}".lstrip()
-        if len(name) > _MAX_NAME_WIDTH:
-            name = name[: _MAX_NAME_WIDTH - 1] + "…"
-        # Leave room for the node while it is unknown, so that the columns do not move when it becomes known.
-        self._name_width = max(self._name_width, len(name) + (0 if event.node else _NODE_WIDTH))
-        name = name.ljust(self._name_width)
-        event_type = printable(event.type)[:_MAX_TYPE_CHARACTERS].ljust(_TYPE_WIDTH)
-        text = escaped(f"{_INFERRED_SIGN} {summary(event)}" if event.is_derived else summary(event))
-        if self._is_coloured:
-            event_type = _coloured(event_type, _COLOURS[event.severity])
-        start = line_start(event.at_ns, event.severity, self._zone, is_coloured=self._is_coloured)
-        return f"{start} {name}  {event_type}  {text}".rstrip()
-
-
-def line_start(at_ns: int, severity: Severity, zone: tzinfo | None, *, is_coloured: bool) -> str:
-    """Return the time and the sign of the severity. If `zone` is None, the time is local."""
-    at = datetime.fromtimestamp(at_ns // NS, UTC).astimezone(zone)
-    # With the offset from UTC, because an hour occurs twice when daylight saving time ends.
-    time = f"{at:%Y-%m-%d %H:%M:%S}.{at_ns % NS // 1_000_000:03d}{at:%z}"
-    sign = SEVERITY_SIGNS[severity]
-    return f"{_coloured(time, _DIM)} {_coloured(sign, _COLOURS[severity])}" if is_coloured else f"{time} {sign}"
+    warning = unknown_types_warning(options.events.types, is_live=False)
+    if warning:
+        err.write(warning + "\n")
+    stopped: list[CommandResult] = []
+    output = Output(line_stream(out, as_json=options.as_json, colour=colour, is_raw=options.is_raw), stopped.append)
+    blocks = _line_blocks(path, options, out, colour=colour)
+    with caught_signals(stopped.append), closing(blocks):
+        try:
+            # Each block is read in a thread, so that a signal or a closed pipe stops the command at any time.
+            while not stopped and (block := await _next_block(blocks, lambda: bool(stopped))) is not None:
+                for line in block:
+                    output.write(line)
+                output.flush()
+        except (RecordingError, CommandError) as error:
+            output.flush()
+            if not stopped:  # otherwise the error is only that reading was interrupted
+                raise error if isinstance(error, CommandError) else CommandError(ExitCode.FAILURE, str(error)) from None
+    result = stopped[0] if stopped else CommandResult(StopReason.FINISHED)
+    if result.error is not None:
+        raise result.error
+    if result.reason is StopReason.INTERRUPTED and err.isatty():
+        err.write("\n")  # after the ^C that the terminal shows
+    return result.code
 
 
-def _coloured(text: str, colour: str) -> str:
-    return f"{colour}{text}{_RESET}" if colour else text
+async def _next_block(blocks: Iterator[list[str]], is_cancelled: IsCancelled) -> list[str] | None:
+    return await in_background(
+        lambda _progress, _is_cancelled: next(blocks, None), progress=lambda _done: None, is_cancelled=is_cancelled
+    )
+
+
+def _line_blocks(path: Path, options: TailOptions, out: TextIO, *, colour: bool) -> Generator[list[str]]:
+    """Yield the lines in blocks. Raises `RecordingError` and `CommandError`."""
+    times = resolve_range(path, options.bounds, None)
+    with EventSource(path).open(replace(options.events, since_ns=times.since_ns, until_ns=times.until_ns)) as reader:
+        if options.is_raw:
+            # Without a filter, messages without any event are written as well.
+            blocks = reader.observations() if options.events == ALL_EVENTS else _observations_of_events(reader)
+            for observations in blocks:
+                yield [raw_line(each, is_terminal=out.isatty()) for each in observations if is_message(each)]
+        else:
+            format_line = line_formatter(out, as_json=options.as_json, colour=colour)
+            for events in reader.events():
+                yield [format_line(event) for event in events]
+
+
+def _observations_of_events(reader: SourceReader) -> Iterator[list[Observation]]:
+    for events in reader.events():
+        yield [event.observation for event in events if not event.is_derived]

@@ -1,17 +1,32 @@
 """Runs a monitor for a command: until its time is over, the user stops it, or no connection can be made."""
 
 import asyncio
-from collections.abc import Callable
-from typing import Final
+import random
+import time
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager, nullcontext
+from dataclasses import dataclass
+from functools import partial
+from typing import Final, TextIO
 
-from helios_desktop.cli.output import CommandError, CommandResult, ExitCode, StopReason, caught_signals
+from helios_desktop.cli.exit_codes import CommandError, CommandResult, ExitCode, StopReason
+from helios_desktop.cli.output import Output, print_message
+from helios_desktop.cli.signals import caught_signals
+from helios_desktop.cli.source import Source, open_cluster_config
 from helios_desktop.core.cluster.role_history import leaderless_ns, leads, unknown_ns
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.config.saved_clusters import Profiles
+from helios_desktop.core.config.settings import AlertSettings
+from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.export.meta import quality_lines
+from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import Cause, ClockChange, Kind, Observation, Phase
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
+from helios_desktop.core.monitor.alerting import notifying
+from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.first_connection import (
     ConnectionFailure,
     FailureKind,
@@ -19,6 +34,7 @@ from helios_desktop.core.monitor.first_connection import (
     failure_detail,
     failure_kind,
 )
+from helios_desktop.core.monitor.login_path import remember_login_path
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.failures import explain
 from helios_desktop.core.sources.registry import READERS
@@ -40,6 +56,50 @@ _EXIT_CODES: Final = {
     FailureKind.NO_STATUS: ExitCode.NO_STATUS,
     FailureKind.CANNOT_CONNECT: ExitCode.CANNOT_CONNECT,
 }
+
+
+Listener = Callable[[Observation, tuple[Event, ...]], None]
+
+
+@dataclass(frozen=True)
+class LiveCluster:
+    """A cluster, and how to create its monitor, which passes all it receives to a recorder if there is one."""
+
+    target: ClusterConfig
+    now_ns: Callable[[], int]
+    make_monitor: Callable[[Recorder | None], Monitor]
+
+
+@asynccontextmanager
+async def open_cluster(source: Source, *, notifies: bool = False) -> AsyncIterator[LiveCluster]:
+    """Give the live cluster of the command line. Raises `ResolveError` and `CommandError`.
+
+    notifies: send its alerts to the webhook and the command in the settings
+    """
+    async with (
+        open_cluster_config(source) as target,
+        notifying(alert_settings(SettingsFile())) if notifies else nullcontext() as alerting,
+    ):
+        now_ns = make_clock()
+
+        def make_monitor(recorder: Recorder | None) -> Monitor:
+            monitor = Monitor(target, now_ns=now_ns, rng=random.SystemRandom(), recorder=recorder, wall_ns=time.time_ns)
+            remember_login_path(monitor, Profiles())
+            if alerting is not None:
+                alerting.follow(monitor)
+            return monitor
+
+        yield LiveCluster(target, now_ns, make_monitor)
+
+
+def alert_settings(file: SettingsFile) -> AlertSettings:
+    """Return the settings of alerts. Raises `CommandError` if there is neither a webhook nor a command."""
+    settings, mistakes = file.read()
+    if not settings.alerts.webhook.strip() and not settings.alerts.command.strip():
+        sentence = "No webhook and no command for alerts is set. Set one in the section [alerts] of {path}."
+        lines = [f"Line {one.line}: {one.reason}" for one in mistakes]
+        raise CommandError(ExitCode.FAILURE, " ".join([sentence.format(path=file.path), *lines]))
+    return settings.alerts
 
 
 class Watch:
@@ -69,7 +129,7 @@ class Watch:
     async def run(self, for_s: float | None) -> CommandResult:
         """Run for `for_s` seconds, or until something stops it.
 
-        Ctrl-C is a result, not an exception. Only a second Ctrl-C raises KeyboardInterrupt.
+        Ctrl-C is a result, not an exception. Only a second Ctrl-C raises SystemExit.
         """
         loop = asyncio.get_running_loop()
         remove_listener = self._monitor.listen(self._on_observation)
@@ -207,3 +267,31 @@ def exit_code_for(cause: Cause) -> ExitCode:
 
 def _failed(failure: ConnectionFailure) -> CommandResult:
     return CommandResult(StopReason.FAILED, CommandError(_EXIT_CODES[failure.kind], failure.sentence))
+
+
+async def print_live(
+    monitor: Monitor, make_listener: Callable[[Output], Listener], for_s: float | None, *, out: TextIO, err: TextIO
+) -> int:
+    """Run `monitor` with a listener that writes lines, and write a summary to `err` at the end.
+
+    Returns the exit code. If the first connection fails, the command fails. If a connection is lost later, it is
+    retried.
+    """
+    watch = Watch(monitor, partial(print_message, err))
+    output = Output(out, watch.stop)
+    counters = EventCounters(monitor)
+    remove_listeners = [monitor.listen(make_listener(output)), monitor.listen(counters.count)]
+    try:
+        result = await watch.run(for_s)
+    finally:
+        for remove_listener in remove_listeners:
+            remove_listener()
+    output.flush()
+    if result.reason is StopReason.INTERRUPTED and err.isatty():
+        err.write("\n")  # after the ^C that the terminal shows
+    if result.error is not None:
+        print_message(err, result.error)
+    elif result.reason is not StopReason.OUTPUT_CLOSED:
+        err.write(counters.summary() + "\n")
+    err.flush()
+    return result.code

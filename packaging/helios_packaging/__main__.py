@@ -7,7 +7,7 @@ from importlib.resources import as_file, files
 from pathlib import Path
 
 from helios_packaging import documents
-from helios_packaging.documents import DESKTOP, GATEWAY, commands
+from helios_packaging.documents import DESKTOP
 from helios_packaging.images import write_icons
 
 LINUX = Path(__file__).parents[1] / "linux"
@@ -15,20 +15,13 @@ LINUX = Path(__file__).parents[1] / "linux"
 
 def main(folder: Path, version: str, date: str) -> None:
     """Write the files into `folder`, which must not exist yet."""
-    all_commands = commands()
     (folder / "man").mkdir(parents=True)
-    for name, page in documents.man_pages(all_commands, version, date).items():
+    for name, page in documents.man_pages(version, date).items():
         # No timestamp, so that builds are reproducible.
         (folder / "man" / f"{name}.gz").write_bytes(gzip.compress(page.encode(), mtime=0))
     (folder / "completion").mkdir()
-    for program in (DESKTOP, GATEWAY):
-        own = [command for command in all_commands if command.program == program]
-        for name, script in (
-            (program, documents.bash_completion(program, own)),
-            (f"_{program}", documents.zsh_completion(program, own)),
-            (f"{program}.fish", documents.fish_completion(program, own)),
-        ):
-            (folder / "completion" / name).write_text(script, encoding="utf-8")
+    for name, script in documents.completions().items():
+        (folder / "completion" / name).write_text(script, encoding="utf-8")
     (folder / "helios-desktop.metainfo.xml").write_text(metainfo(version, date), encoding="utf-8")
     (folder / "LICENCES.txt").write_text(documents.licences(), encoding="utf-8")
     config = subprocess.run([sys.executable, "-m", "helios_gateway", "--print-config"], stdout=-1, check=True)

@@ -6,14 +6,13 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from helios_desktop.cli.diagnostics import Machine, Screen, Versions, WindowFacts
+from helios_desktop.cli.diagnostics import Machine, QtFacts, Screen, Versions
 from helios_desktop.core.config.saved_clusters import Profiles
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
-from helios_desktop.core.system.crash_log import CrashLog
 from tests.cli.scripted import OutputStream
 
-WINDOWS = WindowFacts(
+WINDOWS = QtFacts(
     qt="6.10.2", platform="xcb", has_display=True, screens=(Screen(1920, 1080, 2.0), Screen(1280, 800, 1.0)), draws=True
 )
 VERSIONS = Versions("0.1.0", "CPython 3.12.1", "Linux", {"aiohttp": "3.13", "uvloop": ""}, frozenset({"aiohttp"}))
@@ -29,14 +28,14 @@ def machine(tmp_path: Path) -> Machine:
         SettingsFile(tmp_path / "config"),
         Profiles(tmp_path / "config"),
         tmp_path / "journals",
-        CrashLog(tmp_path / "faults"),
+        tmp_path / "state" / "helios-desktop.log",
     )
 
 
 @pytest.fixture
-def with_windows(machine: Machine) -> Callable[[WindowFacts], Machine]:
+def with_windows(machine: Machine) -> Callable[[QtFacts], Machine]:
     """Return a function that changes what Qt can do on the machine."""
-    return lambda facts: replace(machine, look_at_windows=lambda: facts)
+    return lambda facts: replace(machine, probe_qt=lambda: facts)
 
 
 @pytest.fixture

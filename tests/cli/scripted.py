@@ -6,7 +6,7 @@ import os
 import random
 from collections.abc import Container, Sequence
 
-from helios_desktop.cli.record import RecordedCluster
+from helios_desktop.cli.watch import LiveCluster
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.model.observation import (
@@ -98,7 +98,7 @@ def monitor_of(
     return ScriptedMonitor(observations, topics, gateways)
 
 
-class ScriptedCluster(RecordedCluster):
+class ScriptedCluster(LiveCluster):
     """A cluster whose monitor is scripted. `monitor` is the one that was created last."""
 
     monitor: ScriptedMonitor

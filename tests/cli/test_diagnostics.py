@@ -12,13 +12,12 @@ from helios_desktop.cli.diagnostics import (
     DiagnosticResult,
     DiagnosticStep,
     Machine,
-    WindowFacts,
+    QtFacts,
     examine,
     step_name,
     versions,
 )
 from helios_desktop.core.sources.check import Outcome
-from helios_desktop.core.system.crash_log import CrashLog
 from tests.cli.conftest import VERSIONS, WINDOWS
 
 
@@ -38,18 +37,18 @@ async def test_all_checks_run_in_order_and_have_names(machine: Machine, monkeypa
 @pytest.mark.parametrize(
     ("facts", "step", "outcome", "word"),
     [
-        (WindowFacts(missing="PySide6"), DiagnosticStep.WINDOWS, Outcome.NOTE, "pip install '.[gui]'"),
-        (WindowFacts(libraries={"libdbus-1.so.3": "libdbus-1-3"}), DiagnosticStep.WINDOWS, Outcome.NOTE, "libdbus-1-3"),
-        (WindowFacts(failure="no plugin"), DiagnosticStep.WINDOWS, Outcome.FAILED, "QT_QPA_PLATFORM"),
-        (WindowFacts(missing="PySide6"), DiagnosticStep.DRAWING, Outcome.SKIPPED, ""),
+        (QtFacts(missing="PySide6"), DiagnosticStep.WINDOWS, Outcome.NOTE, "pip install '.[gui]'"),
+        (QtFacts(libraries={"libdbus-1.so.3": "libdbus-1-3"}), DiagnosticStep.WINDOWS, Outcome.NOTE, "libdbus-1-3"),
+        (QtFacts(failure="no plugin"), DiagnosticStep.WINDOWS, Outcome.FAILED, "QT_QPA_PLATFORM"),
+        (QtFacts(missing="PySide6"), DiagnosticStep.DRAWING, Outcome.SKIPPED, ""),
         (replace(WINDOWS, has_display=False), DiagnosticStep.DISPLAY, Outcome.NOTE, "helios-desktop tail"),
         (replace(WINDOWS, font_problem="gone"), DiagnosticStep.FONTS, Outcome.FAILED, "Reinstall"),
         (replace(WINDOWS, draws=False), DiagnosticStep.DRAWING, Outcome.FAILED, "Qt"),
     ],
 )
 async def test_qt_problem_has_a_next_step(
-    with_windows: Callable[[WindowFacts], Machine],
-    facts: WindowFacts,
+    with_windows: Callable[[QtFacts], Machine],
+    facts: QtFacts,
     step: DiagnosticStep,
     outcome: Outcome,
     word: str,
@@ -108,7 +107,7 @@ async def test_folder_without_write_permission_is_named(machine: Machine, monkey
 async def test_inaccessible_folders_do_not_stop_doctor(machine: Machine, tmp_path: Path) -> None:
     """A name that is too long fails as a denied permission does, even for root."""
     inaccessible = tmp_path / ("a" * 300)
-    results = await results_by_step(replace(machine, journals=inaccessible, faults=CrashLog(inaccessible)))
+    results = await results_by_step(replace(machine, journals=inaccessible, log=inaccessible / "log"))
     assert list(results) == list(DiagnosticStep)
 
 
@@ -120,13 +119,6 @@ async def test_clock_synchronisation(
 ) -> None:
     monkeypatch.setattr(diagnostics, "is_clock_synchronised", lambda: is_synchronised)
     assert (await results_by_step(machine))[DiagnosticStep.CLOCK].outcome is outcome
-
-
-async def test_crash_reports_suggest_a_bug_report(machine: Machine) -> None:
-    machine.faults.save(ValueError())
-    result = (await results_by_step(machine))[DiagnosticStep.CRASHES]
-    assert result.outcome is Outcome.NOTE
-    assert "--bundle" in result.advice
 
 
 def test_paths_do_not_contain_the_user_name(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -7,7 +7,7 @@ from zoneinfo import ZoneInfo
 import pytest
 from msgspec.structs import replace
 
-from helios_desktop.cli.tail import EventFormatter
+from helios_desktop.cli.event_lines import EventFormatter
 from helios_desktop.core.model.event import Event, Fact, LeaderChange
 from helios_desktop.core.model.messages import Pong, ServerError
 from helios_desktop.core.model.observation import Kind, Observation

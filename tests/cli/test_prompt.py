@@ -4,12 +4,11 @@ import asyncio
 import getpass
 import io
 import signal
-import sys
 from typing import TextIO
 
 import pytest
 
-from helios_desktop.cli.prompt import ask_secret, confirm, prompt_at
+from helios_desktop.cli.prompt import ask_secret, prompt_at
 
 
 class Terminal(io.StringIO):
@@ -51,11 +50,3 @@ def test_ctrl_c_at_the_prompt_exits_immediately(
         asyncio.run(main())
     assert signal.getsignal(signal.SIGINT) is before
     assert capsys.readouterr().err == "\n"
-
-
-@pytest.mark.parametrize(
-    ("typed", "answer"), [("y\n", True), ("Yes\n", True), ("\n", False), ("n\n", False), ("", False)]
-)
-def test_confirmation_needs_yes(typed: str, answer: bool, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(sys, "stdin", Terminal(typed))
-    assert confirm("Write it? ") is answer

@@ -1,4 +1,4 @@
-"""`tail`, `info`, `trim` and `merge` of recordings, and of files that are not recordings."""
+"""`tail`, `info` and `trim` of recordings, and of files that are not recordings."""
 
 import errno
 import json
@@ -12,21 +12,17 @@ from typing import Any
 
 import pytest
 
-from helios_desktop.cli.export import export
-from helios_desktop.cli.options import ChangesOptions, CopyOptions, ExportOptions, InfoOptions, TailOptions, TimeRange
-from helios_desktop.cli.output import CommandError, ExitCode, run_job
-from helios_desktop.cli.record import SAVE_ERRORS
-from helios_desktop.cli.recordings import (
-    changes,
-    extent_of,
-    info,
-    merge_recordings,
-    recover,
-    resolve_range,
-    tail_recording,
-    trim,
-)
-from helios_desktop.cli.tail import line_formatter
+from helios_desktop.cli.changes import ChangesOptions, changes
+from helios_desktop.cli.event_lines import line_formatter
+from helios_desktop.cli.exit_codes import CommandError, ExitCode
+from helios_desktop.cli.export import ExportOptions, export
+from helios_desktop.cli.info import InfoOptions, info
+from helios_desktop.cli.options import TimeRange
+from helios_desktop.cli.output import run_job
+from helios_desktop.cli.recordings import SAVE_ERRORS, extent_of, resolve_range
+from helios_desktop.cli.report import report
+from helios_desktop.cli.tail import TailOptions, tail_recording
+from helios_desktop.cli.trim import TrimOptions, recover, trim
 from helios_desktop.core.export.events_file import Format
 from helios_desktop.core.journal import database
 from helios_desktop.core.journal.notes import Note
@@ -107,7 +103,10 @@ async def test_damaged_recording_is_an_error_in_every_command(
         connection.execute(f"UPDATE {change}")
 
     def make(file_format: Format | None) -> Coroutine[Any, Any, int]:
-        return export(path, ExportOptions(tmp_path / "made", file_format), now_ns=lambda: START_NS, err=err)
+        options = ExportOptions(tmp_path / "made")
+        if file_format is None:
+            return report(path, options, err=err)
+        return export(path, options, file_format, now_ns=lambda: START_NS, err=err)
 
     for work in (
         show(path, out, err),
@@ -170,7 +169,7 @@ async def test_info_check_finds_damage_and_recover_saves_the_rest(
         await info(path, InfoOptions(False, True), out=out, err=err)
     assert caught.value.code == ExitCode.FAILURE
     whole = path.with_name("whole.helios")
-    assert await recover(CopyOptions((path,), whole), now_ns=START_NS, err=err) == ExitCode.SUCCESS
+    assert await recover(TrimOptions(path, whole), now_ns=START_NS, err=err) == ExitCode.SUCCESS
     assert extent_of(whole).events == len(events)
 
 
@@ -188,26 +187,13 @@ async def test_trim_creates_a_recording(recorded: tuple[Path, list[Event]], err:
     out = path.with_name("b.helios")
     bounds = TimeRange(TimeOfDay(10, 30, 20), BeforeEnd(20 * NS))
     since = TimeRange(since=BeforeEnd(int(20.5 * NS)))
-    assert await trim(CopyOptions((path,), out, since), now_ns=START_NS, err=err) == ExitCode.SUCCESS
+    assert await trim(TrimOptions(path, out, since), now_ns=START_NS, err=err) == ExitCode.SUCCESS
     extent = extent_of(out)
     assert extent.first_ns is not None
     assert extent.first_ns >= START_NS + 40 * NS
     assert f"events in {out}" in err.getvalue()
     with pytest.raises(CommandError, match="--force"):
-        await trim(CopyOptions((path,), out, bounds), now_ns=START_NS, err=err)
-
-
-async def test_merged_parts_equal_the_original(recorded: tuple[Path, list[Event]], err: OutputStream) -> None:
-    path, events = recorded
-    early, late, whole = (path.with_name(name) for name in ("early.helios", "late.helios", "whole.helios"))
-    middle_ns = START_NS + 20 * NS
-    await trim(CopyOptions((path,), early, TimeRange(until=middle_ns)), now_ns=START_NS, err=err)
-    await trim(CopyOptions((path,), late, TimeRange(since=middle_ns)), now_ns=START_NS, err=err)
-    assert await merge_recordings(CopyOptions((late, early), whole), now_ns=START_NS, err=err) == ExitCode.SUCCESS
-    assert extent_of(whole).events == len(events)
-    assert "left out" not in err.getvalue()
-    await merge_recordings(CopyOptions((whole, early), path.with_name("again.helios")), now_ns=START_NS, err=err)
-    assert f"{extent_of(early).events} events were left out" in err.getvalue()
+        await trim(TrimOptions(path, out, bounds), now_ns=START_NS, err=err)
 
 
 @pytest.mark.parametrize(
@@ -226,9 +212,7 @@ async def test_file_that_is_not_a_recording_is_an_error(
     path = tmp_path / "x.helios"
     make(path)
     with pytest.raises(CommandError, match=words) as caught:
-        await trim(
-            CopyOptions((path,), tmp_path / "y.helios", TimeRange(since=BeforeEnd(NS))), now_ns=START_NS, err=err
-        )
+        await trim(TrimOptions(path, tmp_path / "y.helios", TimeRange(since=BeforeEnd(NS))), now_ns=START_NS, err=err)
     assert caught.value.code == ExitCode.FAILURE
     assert str(path) in str(caught.value)
     with pytest.raises(CommandError, match=words):
@@ -259,7 +243,7 @@ async def test_signal_cancels_a_job(err: OutputStream) -> None:
     assert err.getvalue() == ""
 
 
-@pytest.mark.parametrize("command", ["info", "tail", "export", "report", "changes", "trim", "merge"])
+@pytest.mark.parametrize("command", ["info", "tail", "export", "report", "changes", "trim"])
 async def test_ctrl_c_interrupts_a_long_query(
     recorded: tuple[Path, list[Event]],
     tmp_path: Path,
@@ -282,11 +266,10 @@ async def test_ctrl_c_interrupts_a_long_query(
     commands: dict[str, Callable[[], Coroutine[Any, Any, int]]] = {
         "info": lambda: info(path, InfoOptions(), out=out, err=err),
         "tail": lambda: show(path, out, err),
-        "export": lambda: export(path, ExportOptions(made, Format.EVENTS), now_ns=lambda: 0, err=err),
-        "report": lambda: export(path, ExportOptions(made, None), now_ns=lambda: 0, err=err),
+        "export": lambda: export(path, ExportOptions(made), Format.EVENTS, now_ns=lambda: 0, err=err),
+        "report": lambda: report(path, ExportOptions(made), err=err),
         "changes": lambda: changes(path, ChangesOptions(), out=out, err=err),
-        "trim": lambda: trim(CopyOptions((path,), made), now_ns=0, err=err),
-        "merge": lambda: merge_recordings(CopyOptions((path, path), made), now_ns=0, err=err),
+        "trim": lambda: trim(TrimOptions(path, made), now_ns=0, err=err),
     }
     try:
         code = await commands[command]()
@@ -312,8 +295,8 @@ async def test_job_shows_progress_on_a_terminal() -> None:
 async def test_missing_folder_is_found_before_reading(recorded: tuple[Path, list[Event]], err: OutputStream) -> None:
     path, _events = recorded
     out = path.parent / "absent" / "z.helios"
-    wanted = CopyOptions((path,), out, TimeRange(since=BeforeEnd(30 * NS)))
-    for work in (trim, recover, merge_recordings):
+    wanted = TrimOptions(path, out, TimeRange(since=BeforeEnd(30 * NS)))
+    for work in (trim, recover):
         with pytest.raises(CommandError, match="absent") as caught:
             await work(wanted, now_ns=START_NS, err=err)
         assert caught.value.code == ExitCode.FAILURE

@@ -11,9 +11,8 @@ import pytest
 from msgspec.structs import replace
 
 from helios_desktop.cli import watch
-from helios_desktop.cli.options import TailOptions
-from helios_desktop.cli.output import ExitCode
-from helios_desktop.cli.tail import tail
+from helios_desktop.cli.exit_codes import ExitCode
+from helios_desktop.cli.tail import TailOptions, tail
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import PERIODIC_TYPES, Severity
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase, tick

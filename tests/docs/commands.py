@@ -1,64 +1,57 @@
-"""Generates docs/commands.md from the argument parsers."""
+"""Generates docs/commands.md from the click commands."""
 
-import argparse
+from collections.abc import Sequence
+from inspect import cleandoc
 from typing import Final
 
-from helios_desktop.cli.arguments import add_source
-from helios_desktop.cli.output import ExitCode
-from helios_desktop.core.system.version import PROGRAM
-from helios_packaging.documents import CommandHelp, Option, commands, describe_option, visible_actions
+import click
 
-HEAD: Final = """\
+from helios_desktop.cli.exit_codes import MEANINGS
+from helios_desktop.cli.source import RECORDING_HELP, SOURCE_HELP, source_argument
+from helios_packaging.documents import DESKTOP, commands
+
+HEAD: Final = f"""\
 # Commands
 
-Each command has `--help`, from which this page is generated, and `--log-level`, the level of the log file: `debug`,
-`info` (the default), `warning` or `error`.
+Each command has `--help`, from which this page is generated. Those of `{DESKTOP}` also have `--log-level`, the
+level of the log file: `debug`, `info` (the default), `warning` or `error`.
 
 ## SOURCE
 
-A live cluster or a recording. Each command with SOURCE in its heading also has these options.
+{SOURCE_HELP}
+
+{RECORDING_HELP} That does not apply to `check`, `fetch` and `record`.
+
+Each command with SOURCE in its heading also has these options.
 """
-CODES: Final = {
-    ExitCode.SUCCESS: "success",
-    ExitCode.FAILURE: "file error or other failure",
-    ExitCode.USAGE: "usage error",
-    ExitCode.CANNOT_CONNECT: "cannot connect",
-    ExitCode.CREDENTIALS_REFUSED: "login failed: wrong username, password or token",
-    ExitCode.NOT_ADMIN: "admin role required",
-    ExitCode.NO_STATUS: "connected, but no valid status received",
-    ExitCode.INTERRUPTED: "Ctrl-C",
-    ExitCode.TERMINATED: "SIGTERM or SIGHUP",
-}
-_COMMON_OPTIONS: Final = {("-h", "--help"), ("--log-level",)}
 
 
 def commands_page() -> str:
     """Return the page."""
-    source = argparse.ArgumentParser(PROGRAM, add_help=False)
-    add_source(source)
-    source_options = tuple(describe_option(action) for action in visible_actions(source))
-    parts = [HEAD, _table(source_options), *(_section(command, source_options) for command in commands())]
-    codes = "\n".join(f"| {code.value} | {meaning} |" for code, meaning in CODES.items())
+    source = click.Context(click.command("source")(source_argument(lambda: None)))
+    parts = [HEAD, _table(_rows(source)), *(_section(command, _rows(source)) for command in commands())]
+    codes = "\n".join(f"| {code.value} | {meaning} |" for code, meaning in MEANINGS.items())
     parts.append(
-        f"## Exit codes\n\nAll commands of `{PROGRAM}` have these:\n\n| code | meaning |\n|---|---|\n{codes}\n"
+        f"## Exit codes\n\nAll commands of `{DESKTOP}` have these:\n\n| code | meaning |\n|---|---|\n{codes}\n"
     )
     return "\n".join(parts)
 
 
-def _section(command: CommandHelp, source_options: tuple[Option, ...]) -> str:
-    operands = [operand.value for operand in command.operands]
-    left_out = {option.names for option in source_options if option.names} if "SOURCE" in operands else set()
-    options = [option for option in command.options if option.names not in left_out | _COMMON_OPTIONS]
-    described = [operand for operand in command.operands if operand.help and operand.value != "SOURCE"]
-    head = f"## {' '.join((command.name, *operands))}\n\n{command.description}\n"
-    return f"{head}\n{_table((*described, *options))}" if described or options else head
+def _section(context: click.Context, source_rows: Sequence[str]) -> str:
+    operands = [one.make_metavar(context) for one in context.command.params if isinstance(one, click.Argument)]
+    operands = ["SOURCE" if operand == "[SOURCE]" else operand for operand in operands]
+    rows = [row for row in _rows(context) if "SOURCE" not in operands or row not in source_rows]
+    description = cleandoc(context.command.help or "").partition(SOURCE_HELP)[0].strip()
+    head = f"## {' '.join((context.command_path, *operands))}\n\n{description}\n"
+    return f"{head}\n{_table(rows)}" if rows else head
 
 
-def _table(options: tuple[Option, ...]) -> str:
-    return "| argument | meaning |\n|---|---|\n" + "".join(map(_row, options))
+def _rows(context: click.Context) -> list[str]:
+    options = (one for one in context.command.params if isinstance(one, click.Option) and one.name != "log_level")
+    records = filter(None, (option.get_help_record(context) for option in options))
+    cells = ((names.replace("|", "\\|"), meaning.replace("  [", " [")) for names, meaning in records)  # "|" ends a cell
+    return [f"| `{names}` | {meaning} |\n" for names, meaning in cells]
 
 
-def _row(option: Option) -> str:
-    value = ("|".join(option.choices) or option.value).replace("|", "\\|")  # "|" would end the cell
-    names = ", ".join(f"`{name} {value}`" if value else f"`{name}`" for name in option.names) or f"`{value}`"
-    return f"| {names} | {option.help} |\n"
+def _table(rows: Sequence[str]) -> str:
+    return "| option | meaning |\n|---|---|\n" + "".join(rows)

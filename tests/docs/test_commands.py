@@ -8,22 +8,18 @@ import shlex
 import shutil
 import subprocess
 from collections.abc import Iterator
-from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
 import pytest
 
-from helios_desktop.cli import main
-from helios_desktop.cli import targets as commands
-from helios_desktop.cli.arguments import parse
-from helios_desktop.cli.diagnostics import WindowFacts
-from helios_desktop.cli.options import Command
+from helios_desktop.cli import doctor
+from helios_desktop.cli.diagnostics import QtFacts
 from helios_desktop.core.config.saved_clusters import Profile, Profiles
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.system.crash_log import CrashLog
 from helios_gateway import cli
 from helios_gateway.embedded import embedded_gateway
+from tests.cli.command_line import parse, run
 from tests.e2e.conftest import own_gateway
 
 __all__ = ["own_gateway"]  # a fixture
@@ -64,24 +60,23 @@ async def test_helios_desktop_commands_in_the_docs_work(
     monkeypatch.chdir(tmp_path)
     for name in ("CONFIG", "DATA", "STATE"):
         monkeypatch.setenv(f"XDG_{name}_HOME", str(tmp_path))
-    monkeypatch.setattr(commands, "look_at_windows", lambda: WindowFacts(missing="PySide6"))
+    monkeypatch.setattr(doctor, "probe_qt", lambda: QtFacts(missing="PySide6"))
     ran = set()
     async with embedded_gateway(seed=11) as gateway:
         profile = Profile(id="prod-eu", name="prod-eu", addresses=(gateway.url,), username=gateway.username)
         Profiles().save(profile)
         for arguments in shown("helios-desktop"):
-            command = parse(arguments).command
-            if command is Command.WINDOW:
+            command = parse(arguments).command.name
+            if command in {"helios-desktop", "replay"}:
                 continue
             for seconds in ("1", "8", "64"):  # a busy machine needs longer to connect
-                options = replace(parse(quick(arguments, seconds)), environment={"HELIOS_PASSWORD": gateway.password})
-                code = await main._run_command(options, CrashLog(tmp_path))
+                code = await run(quick(arguments, seconds), {"HELIOS_PASSWORD": gateway.password})
                 if code == 0:
                     break
             assert code == 0, f"{arguments}: {capsys.readouterr().err}"
             ran.add(command)
-    assert {"events.csv", "night.helios", "night.html", "report.zip"} <= names(tmp_path)
-    assert ran >= {Command.TAIL, Command.EXPORT, Command.CHECK, Command.RECORD, Command.REPORT, Command.DOCTOR}
+    assert {"events.csv", "night.helios", "night.html"} <= names(tmp_path)
+    assert ran >= {"tail", "export", "check", "record", "report", "doctor"}
 
 
 def names(folder: Path) -> set[str]:

@@ -94,16 +94,11 @@ Every command has the option `--log-level`: `debug` adds REST responses, `warnin
 ## A bug report
 
 ```sh
-helios-desktop doctor --bundle report.zip --yes
+helios-desktop doctor
 ```
 
-The report contains the result of `doctor`, versions, the settings that you have changed, crash reports, and the log, in
-which a number replaces each name, host, path and message. It contains no passwords, tokens or names, no hosts (unless
-you add `--with-hosts`), and no data of your clusters (unless you add `--with-recording FILE`). Without `--yes`, you see
-the list of files and are asked before it is written; `--show` prints the whole content.
-
-After a crash, the program keeps the type of the error and the lines of code that led to it, but no data. On Linux, the
-last five crash reports are in `~/.local/state/helios-desktop/faults`.
+Attach its output and the log. The log contains no passwords or tokens, but it does contain host names and paths, so
+read it first. After an internal error, it has the type of the error and the lines of code that led to it.
 """
 
 

@@ -19,7 +19,8 @@ DEADLINE_S = 180.0
 LOADED_PROGRAM = """
 import json, os, sys, time
 import helios_desktop.cli.main
-import helios_desktop.cli.run_command
+for name in helios_desktop.cli.main.COMMANDS:
+    helios_desktop.cli.main.load_command(name)
 import helios_desktop.core.monitor.check_steps
 import helios_desktop.core.sources.helios.check_steps
 import helios_desktop.core.sources.helios.session

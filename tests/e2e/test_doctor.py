@@ -1,25 +1,25 @@
-"""`doctor` as a process, and crash reports of processes."""
+"""`doctor` as a process, and unexpected errors of processes."""
 
 import json
 import subprocess
 import sys
 from pathlib import Path
 
-from helios_desktop.core.system.crash_log import CrashLog
 from tests.e2e.test_without_qt_or_display import WITHOUT_QT, run
 
 FAILING = """
 import sys
 from helios_desktop import __main__
-from helios_desktop.cli import run_command
+from helios_desktop.cli import doctor
 
-async def fail(options, faults):
+async def fail(machine, **options):
     raise LookupError("hunter2")
 
-run_command.run_doctor = fail
+doctor.doctor = fail
 sys.argv[1:] = ["doctor"]
 sys.exit(__main__.main())
 """
+LOG = ".local/state/helios-desktop/helios-desktop.log"
 KILLED = FAILING.replace('raise LookupError("hunter2")', "import ctypes; ctypes.string_at(0)")
 
 
@@ -35,20 +35,18 @@ def test_missing_qt_package_is_named(tmp_path: Path) -> None:
     assert (code, json.loads(out)["missing"]) == (0, "pyqtgraph")
 
 
-def test_unhandled_error_is_a_message_and_a_crash_report_without_data(tmp_path: Path) -> None:
+def test_unhandled_error_is_a_message_and_a_traceback_in_the_log_without_data(tmp_path: Path) -> None:
     code, out, err = run(["-c", FAILING], {}, tmp_path)
     assert (code, out) == (1, "")
     assert err.count("\n") == 1
     assert "LookupError" in err
-    assert "doctor --bundle" in err
-    (report,) = (tmp_path / ".local/state/helios-desktop/faults").iterdir()
-    assert "LookupError\n" in report.read_text()
-    assert "hunter2" not in err + report.read_text()
+    log = tmp_path / LOG
+    assert str(log) in err
+    assert "LookupError\n" in log.read_text()
+    assert "hunter2" not in err + log.read_text()
 
 
-def test_crash_of_the_interpreter_is_reported_at_the_next_start(tmp_path: Path) -> None:
+def test_crash_of_the_interpreter_is_in_the_log(tmp_path: Path) -> None:
     killed = subprocess.run([sys.executable, "-c", KILLED], env={"HOME": str(tmp_path)}, capture_output=True)
     assert killed.returncode < 0
-    (report,) = CrashLog(tmp_path / ".local/state/helios-desktop/faults").unseen()
-    assert "Segmentation fault" in report.read_text()
-    assert str(tmp_path) not in report.read_text()
+    assert "Segmentation fault" in (tmp_path / LOG).read_text()

@@ -9,12 +9,24 @@ from helios_desktop.__main__ import main
 
 sys.argv[1:] = ["--version"]
 assert main() == 0
-print(sorted({"argparse", "asyncio", "msgspec", "numpy", "PySide6"} & set(sys.modules)))
+print(sorted({"click", "asyncio", "msgspec", "numpy", "PySide6"} & set(sys.modules)))
+"""
+
+HELP = """
+import sys
+from helios_desktop.cli.main import main
+
+assert main(["--help"]) == 0
+print(sorted({"aiohttp", "numpy", "PySide6", "helios_desktop.cli.tail"} & set(sys.modules)))
 """
 
 MODULES = """
 import sys
-import helios_desktop.qt.app.desktop, helios_desktop.cli.run_command
+import helios_desktop.qt.app.desktop
+from helios_desktop.cli.main import COMMANDS, load_command
+
+for name in COMMANDS:
+    load_command(name)
 
 print(sorted({"aiohttp"} & set(sys.modules)))
 """
@@ -51,3 +63,7 @@ def test_loading_qt_reads_no_source_of_this_program() -> None:
 def test_window_and_commands_load_the_http_client_only_when_they_need_it() -> None:
     loaded, _end = run(MODULES)
     assert loaded == "[]"
+
+
+def test_help_loads_no_command_and_no_large_modules() -> None:
+    assert run(HELP)[-2] == "[]"

@@ -136,7 +136,8 @@ SHORT_DEMO = """
 import sys
 from helios_desktop.qt.app import desktop
 from helios_desktop.cli.main import main
-desktop.WITHOUT_TERMINAL_S, desktop.PICTURE_INTERVAL_S = float(sys.argv[1]), 1.0
+from helios_desktop.cli import window
+window.WITHOUT_TERMINAL_S, desktop.PICTURE_INTERVAL_S = float(sys.argv[1]), 1.0
 sys.exit(main(["--demo", "--or-terminal"]))
 """
 
@@ -165,8 +166,8 @@ PRINT_FONTS = """
 from PySide6.QtCore import QTimer
 from PySide6.QtWidgets import QWidget
 from helios_desktop.qt.app import desktop
-from helios_desktop.core.system.crash_log import CrashLog
-from helios_desktop.cli.arguments import parse
+from functools import partial
+from helios_desktop.cli.main import main
 
 def print_fonts(window):
     print(sorted({widget.font().family() for widget in [window, *window.findChildren(QWidget)]}))
@@ -175,7 +176,8 @@ def print_fonts(window):
 def opened(window):
     QTimer.singleShot(200, lambda: print_fonts(window))
 
-desktop.run(parse([]), CrashLog(), is_offscreen=False, opened=opened)
+desktop.run = partial(desktop.run, opened=opened)
+main([])
 """
 
 

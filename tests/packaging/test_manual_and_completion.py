@@ -1,20 +1,22 @@
 """Man pages and shell completion contain all commands and options, and work in each shell."""
 
+import os
 import shutil
 import subprocess
+import sys
 from pathlib import Path
 
+import click
 import pytest
 
-from helios_desktop.cli import options
 from helios_packaging import documents
 from helios_packaging.documents import DESKTOP, GATEWAY, commands
 
-COMMANDS = commands()
 TYPED = [
     (f"{DESKTOP} ta", "tail"),
     (f"{DESKTOP} tail --fo", "--for"),
     (f"{DESKTOP} export --format c", "csv"),
+    (f"{DESKTOP} nig", "night.helios"),
     (f"{DESKTOP} tail nig", "night.helios"),
     (f"{DESKTOP} tail --ca-file ca", "ca.pem"),
     (f"{GATEWAY} us", "user"),
@@ -23,12 +25,14 @@ TYPED = [
     (f"{GATEWAY} user role ada ad", "admin"),
 ]
 
+
+# Prints the words that are offered, and the matching files if the script leaves the choice to the shell.
 BASH = """
-compopt() { :; }
+compopt() { compgen -f -- "${COMP_WORDS[COMP_CWORD]}"; }
 source "$0"
 COMP_WORDS=("$@") COMP_CWORD=$(($# - 1))
-"_${1//-/_}"
-printf '%s\\n' "${COMPREPLY[@]}"
+"_${1//-/_}_completion" "$1"
+for word in "${COMPREPLY[@]}"; do echo "$word"; done
 """
 
 # Types a line and Tab into an interactive shell, and prints the completed line.
@@ -45,66 +49,57 @@ cat $0.line
 
 @pytest.fixture
 def folder(tmp_path: Path) -> Path:
-    """Return a folder with files to complete."""
+    """Return a folder with the scripts, and with files to complete."""
     for name in ("night.helios", "ca.pem", "other.txt"):
         (tmp_path / name).touch()
+    for name, script in documents.completions().items():
+        (tmp_path / name).write_text(script)
     return tmp_path
 
 
 def shell(name: str, folder: Path, script: str, *arguments: str) -> list[str]:
     """Run a script and return its output lines. Skip the test if the shell is not installed."""
     program = shutil.which(name) or pytest.skip(f"{name} is not installed")
+    environment = os.environ | {"PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"}
     process = subprocess.run(
-        [program, "-c", script, *arguments], cwd=folder, capture_output=True, text=True, timeout=180
+        [program, "-c", script, *arguments], cwd=folder, env=environment, capture_output=True, text=True, timeout=180
     )
     assert process.stderr == ""
     return process.stdout.splitlines()
 
 
 def test_each_command_has_a_man_page_with_all_options() -> None:
-    pages = documents.man_pages(COMMANDS, "1.0", "2026-01-01")
-    named = {command.value for command in options.Command} - {"window"}
-    assert {f"{DESKTOP}-{name}.1" for name in named | {"replay"}} | {f"{DESKTOP}.1"} <= set(pages)
-    for command in COMMANDS:
-        page = pages["-".join((command.program, *command.words[:1])) + ".1"].replace("\\-", "-")
-        assert [name for option in command.options for name in option.names if name not in page and name != "-h"] == []
+    pages = documents.man_pages("1.0", "2026-01-01")
+    assert {f"{DESKTOP}.1", f"{DESKTOP}-tail.1", f"{GATEWAY}.1", f"{GATEWAY}-user-add.1"} <= set(pages)
+    assert "changes-only" in pages[f"{DESKTOP}-tail.1"].replace("\\-", "-")
+    for context in commands():
+        page = pages[f"{context.command_path.replace(' ', '-')}.1"].replace("\\-", "-")
+        for option in context.command.params:
+            if isinstance(option, click.Option) and not option.hidden:
+                assert all(name in page for name in option.opts)
 
 
 def test_man_pages_do_not_contain_the_home_folder_of_the_build() -> None:
-    assert str(Path.home()) not in "".join(documents.man_pages(COMMANDS, "1.0", "2026-01-01").values())
+    assert str(Path.home()) not in "".join(documents.man_pages("1.0", "2026-01-01").values())
 
 
-def test_hidden_options_are_not_completed() -> None:
-    for completion in (documents.bash_completion, documents.zsh_completion, documents.fish_completion):
-        script = completion(DESKTOP, [command for command in COMMANDS if command.program == DESKTOP])
-        assert "or-terminal" not in script
+def test_hidden_options_are_not_completed(folder: Path) -> None:
+    assert shell("bash", folder, BASH, str(folder / DESKTOP), DESKTOP, "--pass") == ["--password-file"]
 
 
 @pytest.mark.parametrize(("line", "word"), TYPED)
 def test_bash_completes(folder: Path, line: str, word: str) -> None:
-    program = line.split(maxsplit=1)[0]
-    script = folder / "completion"
-    script.write_text(
-        documents.bash_completion(program, [command for command in COMMANDS if command.program == program])
-    )
-    assert shell("bash", folder, BASH, str(script), *line.split()) == [word]
+    words = line.split()
+    assert shell("bash", folder, BASH, str(folder / words[0]), *words) == [word]
 
 
 @pytest.mark.parametrize(("line", "word"), TYPED)
 def test_fish_completes(folder: Path, line: str, word: str) -> None:
-    program = line.split(maxsplit=1)[0]
-    script = folder / "completion.fish"
-    script.write_text(
-        documents.fish_completion(program, [command for command in COMMANDS if command.program == program])
-    )
-    completions = shell("fish", folder, f"source {script}; complete -C '{line}'")
+    completions = shell("fish", folder, f"source {line.split(maxsplit=1)[0]}.fish; complete -C '{line}'")
     assert [line.partition("\t")[0] for line in completions] == [word]
 
 
 def test_zsh_completes(folder: Path) -> None:
-    (folder / f"_{GATEWAY}").write_text(
-        documents.zsh_completion(GATEWAY, [command for command in COMMANDS if command.program == GATEWAY])
-    )
     # Only one line, because each needs a shell with its own terminal.
     (completed,) = shell("zsh", folder, ZSH, str(folder / "typing"), f"{GATEWAY} user add --role ad")
     assert completed == f"{GATEWAY} user add --role admin "

@@ -12,10 +12,9 @@ from xml.etree import ElementTree as ET
 
 import pytest
 
-from helios_desktop.cli.arguments import parse
-from helios_desktop.cli.options import Command
 from helios_desktop.core.journal.schema import APPLICATION_ID
 from helios_packaging.__main__ import metainfo
+from tests.cli.command_line import parse
 
 ROOT = Path(__file__).parents[2]
 LINUX = ROOT / "packaging" / "linux"
@@ -77,8 +76,8 @@ def test_desktop_entry_uses_valid_command_lines(desktop: ConfigParser) -> None:
         program, *arguments = shlex.split(desktop[section]["Exec"])
         assert program in project()["scripts"]
         for given in ("helios://gw1.example:8443", "file:///home/ada/night.helios"):
-            options = parse([given if argument == "%u" else argument for argument in arguments])
-            assert options.command is Command.WINDOW
+            context = parse([given if argument == "%u" else argument for argument in arguments])
+            assert context.command_path == "helios-desktop"
 
 
 def test_mime_type_and_link_scheme_are_consistent(desktop: ConfigParser) -> None:

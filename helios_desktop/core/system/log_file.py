@@ -1,7 +1,6 @@
-"""The program's log: one file that all processes of the user share, and that others may read.
+"""The program's log: one file that all processes of the user share, and that users attach to bug reports.
 
-Numbers and enumerated values are written as they are, and all other values in quotation marks. So a bug report can
-remove all private data: hosts, names, paths, and messages from servers or the system.
+Numbers and enumerated values are written as they are, and all other values in quotation marks, without secrets.
 """
 
 import logging
@@ -12,18 +11,19 @@ from contextlib import contextmanager, suppress
 from datetime import UTC, datetime
 from enum import Enum
 from io import TextIOWrapper
-from itertools import count
 from logging.handlers import WatchedFileHandler
 from pathlib import Path
 from typing import Final
 
-from helios_desktop.core.system.crash_log import error_text
+import platformdirs
+
 from helios_desktop.core.system.files import inode_of
+from helios_desktop.core.system.tracebacks import error_text
+from helios_desktop.core.system.version import PROGRAM
 
 LEVELS: Final = ("debug", "info", "warning", "error")
 MAX_BYTES: Final = 1_000_000
 """Of one file; one older file is kept."""
-MAX_REPORTED_LINES: Final = 5_000
 LOCK_TIMEOUT_S: Final = 1.0
 _OURS: Final = {"helios_desktop": logging.DEBUG, "helios_gateway": logging.WARNING}
 """Loggers and their lowest levels. The demo's gateway would log each request."""
@@ -33,7 +33,11 @@ _SECRETS: Final = (
     re.compile(r"(?<=//)[^/@\s]+(?=@)"),
     re.compile(r"\beyJ[\w-]+(?:\.[\w-]*)*|\b[0-9a-fA-F]{32,}\b"),
 )
-_VALUE: Final = re.compile(r'"([^"\n]*)"')
+
+
+def log_path() -> Path:
+    """Return the path of the log file."""
+    return Path(platformdirs.user_state_dir(PROGRAM, appauthor=False)) / f"{PROGRAM}.log"
 
 
 @contextmanager
@@ -57,27 +61,6 @@ def logging_to(path: Path, level: str) -> Iterator[None]:
             logging.getLogger(name).removeHandler(handler)
             logging.getLogger(name).setLevel(old_level)
         handler.close()
-
-
-def anonymous_log(path: Path) -> str:
-    """Return the latest lines of the log, with each private value replaced by a number; "" without a log."""
-    lines: list[str] = []
-    for part in (_older(path), path):
-        with suppress(OSError):
-            lines += part.read_text(encoding="utf-8", errors="replace").splitlines(keepends=True)
-    numbers: dict[str, int] = {}
-    following = count(1)
-
-    def number(found: re.Match[str]) -> str:
-        if found[1] not in numbers:
-            numbers[found[1]] = next(following)
-        return f'"{numbers[found[1]]}"'
-
-    return "".join(_VALUE.sub(number, line) for line in lines[-MAX_REPORTED_LINES:])
-
-
-def _older(path: Path) -> Path:
-    return path.with_name(f"{path.name}.1")
 
 
 class _SharedFile(WatchedFileHandler):
@@ -110,7 +93,7 @@ class _SharedFile(WatchedFileHandler):
                 # Windows renames no file that is open.
                 self.stream.close()
                 self.stream = None
-                path.replace(_older(path))
+                path.replace(path.with_name(f"{path.name}.1"))
 
 
 class _Lines(logging.Formatter):

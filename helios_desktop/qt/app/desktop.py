@@ -7,7 +7,8 @@ import random
 import sys
 import tempfile
 import time
-from collections.abc import Callable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine
+from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from typing import Any, Final, NoReturn
@@ -16,10 +17,7 @@ from PySide6.QtCore import QBuffer, QSettings
 from PySide6.QtGui import QImageWriter
 from PySide6.QtWidgets import QApplication
 
-from helios_desktop.cli.options import Options, TailOptions
-from helios_desktop.cli.output import CommandError, ExitCode
-from helios_desktop.cli.targets import named_target
-from helios_desktop.core.config.cluster_config import limits_of
+from helios_desktop.core.config.cluster_config import ClusterConfig, limits_of
 from helios_desktop.core.config.resolve import ResolveError, resolve_target
 from helios_desktop.core.config.saved_clusters import Profiles
 from helios_desktop.core.config.secrets import Secrets
@@ -31,10 +29,10 @@ from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.system.atomic_file import AtomicFile
-from helios_desktop.core.system.crash_log import CrashLog
 from helios_desktop.core.system.process import exit_signals
 from helios_desktop.core.system.root import resolve_output
 from helios_desktop.core.system.tasks import Tasks, in_background
+from helios_desktop.core.system.unexpected_errors import ErrorReporter
 from helios_desktop.core.system.version import PROGRAM
 from helios_desktop.qt import loop
 from helios_desktop.qt.app.notifications import Notifications
@@ -51,50 +49,76 @@ from helios_gateway.demo_cluster import demo_cluster, why_no_demo
 LAST_OPEN: Final = "last_open.json"
 """The session file, next to the folder of the journals."""
 DEMO_PICTURE: Final = Path("build/demo.png")
-WITHOUT_TERMINAL_S: Final = 30.0
 PICTURE_INTERVAL_S: Final = 10.0
 
 
-def run(
-    options: Options,
-    faults: CrashLog,
-    *,
-    is_offscreen: bool,
-    opened: Callable[[MainWindow], None] = lambda window: None,
-) -> int:
+class StartError(Exception):
+    """What the command line asks for is not possible. The message is a sentence for the user."""
+
+
+@dataclass(frozen=True)
+class Screenshot:
+    """Draw the window offscreen with `size` (width and height), save it in `path` after `after_s` seconds, and exit.
+
+    Without a `path`, run the demo, and keep `DEMO_PICTURE` up to date.
+    """
+
+    path: Path | None
+    after_s: float
+    size: tuple[int, int]
+
+
+@dataclass(frozen=True)
+class Start:
+    """How the app is started.
+
+    resolve:      returns the cluster that `request` names; it can ask for a password, and raises `ResolveError`
+    theme:        "dark" or "light"; None for the one in the settings
+    screenshot:   None for a window on the screen
+    print_events: runs the monitor of the demo if `screenshot` has no path, and returns the exit code
+    """
+
+    request: OpenRequest
+    resolve: Callable[[Profiles, Secrets], Awaitable[ClusterConfig]]
+    theme: str | None
+    screenshot: Screenshot | None
+    print_events: Callable[[Monitor], Awaitable[int]]
+
+
+def run(start: Start, opened: Callable[[MainWindow], None] = lambda window: None) -> int:
     """Open the window, wait until it is closed, and return the exit code.
 
-    If the app is already running, its window opens what `options` name. `opened` is called with the new window.
+    If the app is already running, its window opens what `start` names. `opened` is called with the new window.
+    Raises `StartError` and `ResolveError`.
     """
     app = QApplication([PROGRAM])
     app.setApplicationName(PROGRAM)
     app.setDesktopFileName(PROGRAM)
-    instance = None if is_offscreen else SingleInstance(journal_folder().parent)
-    if instance is not None and instance.pass_on(OpenRequest.of(options)):
+    instance = None if start.screenshot else SingleInstance(journal_folder().parent)
+    if instance is not None and instance.pass_on(start.request):
         print("Helios Desktop is already running, and opens this in its window.", file=sys.stderr)
-        return ExitCode.SUCCESS
+        return 0
     load_fonts()
     gc.freeze()  # the modules stay until the end, so no collection has to look at them
-    return loop.run(lambda: _main(options, app, faults, opened, instance), app, exit_signals())
+    return loop.run(lambda: _main(start, app, opened, instance), app, exit_signals())
 
 
 async def _main(
-    options: Options,
+    start: Start,
     app: QApplication,
-    faults: CrashLog,
     opened: Callable[[MainWindow], None],
     instance: SingleInstance | None,
 ) -> int:
     """Run the app. Without an `instance`, it draws into a picture, and neither reads nor changes the user's files."""
     is_offscreen = instance is None
-    theme = {"dark": DARK, "light": LIGHT}.get(options.window.theme)
+    theme = {"dark": DARK, "light": LIGHT}.get(start.theme or "")
     with tempfile.TemporaryDirectory(prefix="helios-") as folder:
         layout = QSettings(f"{folder}/window.ini", QSettings.Format.IniFormat) if is_offscreen else window_settings()
         settings = LiveSettings(SettingsFile(Path(folder) if is_offscreen else None))
         take_over(layout, settings)
         journals = Path(folder) / "journals" if is_offscreen else journal_folder()
         program = Program(
-            options.demo,
+            start.request.demo,
             time.time_ns,
             Profiles(),
             Secrets(),
@@ -106,10 +130,10 @@ async def _main(
         host = WindowHost(app, program, reopening, layout, settings, theme)
         window = host.window
         notifications = Notifications(app, program, window, settings)
-        asyncio.get_running_loop().set_exception_handler(faults.handler(window.say))
+        asyncio.get_running_loop().set_exception_handler(ErrorReporter(window.say).handle_loop_error)
         requests = Tasks(_report)
-        if is_offscreen:
-            window.resize(options.window.width, options.window.height)
+        if start.screenshot is not None:
+            window.resize(*start.screenshot.size)
         opened(window)
         window.show()
         await first_paint(window)
@@ -118,13 +142,10 @@ async def _main(
             notifications.begin()
             instance.serve(lambda request: requests.start(_open_request(request, program, host)))
         try:
-            if is_offscreen and options.window.screenshot is None:
-                return await _in_terminal(options, program, window)
+            if start.screenshot is not None and start.screenshot.path is None:
+                return await _in_terminal(start, program, window)
             restore = partial(reopening.run, window.say, reopens=settings.now.window.reopen)
-            await _show(options, host, restore)
-        except CommandError as error:
-            print(f"helios-desktop: {error}", file=sys.stderr)
-            return error.code
+            await _show(start, host, restore)
         finally:
             if instance is not None:
                 instance.close()
@@ -132,22 +153,23 @@ async def _main(
             await notifications.close()
             await host.shut_down()
             await program.fleet.end()
-    return ExitCode.SUCCESS
+    return 0
 
 
-async def _show(options: Options, host: WindowHost, restore: Callable[[], Coroutine[Any, Any, None]]) -> None:
+async def _show(start: Start, host: WindowHost, restore: Callable[[], Coroutine[Any, Any, None]]) -> None:
     """Open what the command line specifies, or restore the last session. Return when the window is closed."""
     window = host.window
-    if options.replay is not None:
-        await _replay(options.replay, host)
-    elif options.source.is_given:
-        await _open(options, host)
-    elif options.window.link:
-        window.follow_link(options.window.link)
-    if options.window.screenshot is not None:
-        await asyncio.sleep(options.window.after_s)
-        _save_picture(window, options.window.screenshot)
-    elif options.replay is not None or options.source.is_given or options.window.link:
+    request = start.request
+    if request.recording is not None:
+        await _replay(request.recording, host)
+    elif request.source.is_given:
+        await _open(start, host)
+    elif request.link:
+        window.follow_link(request.link)
+    if start.screenshot is not None and start.screenshot.path is not None:
+        await asyncio.sleep(start.screenshot.after_s)
+        _save_picture(window, start.screenshot.path)
+    elif request.recording is not None or request.source.is_given or request.link:
         # This start opens only what the command line specifies. The next plain start restores the last session.
         await window.wait_closed()
     else:
@@ -203,49 +225,39 @@ async def _open_request(request: OpenRequest, program: Program, host: WindowHost
 
 
 async def _replay(path: Path, host: WindowHost) -> None:
-    """Show the recording on the command line. Raises `CommandError` if it cannot be opened."""
+    """Show the recording on the command line. Raises `StartError` if it cannot be opened."""
     try:
         sentence = await host.show_recording(path)
     except RecordingError as error:
-        raise CommandError(ExitCode.FAILURE, str(error)) from None
+        raise StartError(str(error)) from None
     if sentence:
         host.window.say(sentence)
 
 
-async def _open(options: Options, host: WindowHost) -> None:
+async def _open(start: Start, host: WindowHost) -> None:
     """Show the cluster on the command line."""
-    if options.source.is_demo:
+    if start.request.source.is_demo:
         problem = await host.start_demo()
     else:
-        problem = await host.connect(await named_target(options, host.profiles, host.secrets))
+        problem = await host.connect(await start.resolve(host.profiles, host.secrets))
     if problem is not None:
         host.window.say(problem)
 
 
-async def _in_terminal(options: Options, program: Program, window: MainWindow) -> int:
+async def _in_terminal(start: Start, program: Program, window: MainWindow) -> int:
     """Run the demo without a display: print its events, and keep a picture of the window up to date."""
-    from helios_desktop.cli.tail import tail  # noqa: PLC0415 - a window does not need it, and should open soon
-
-    is_terminal = sys.stdout.isatty()
-    for_s = None if is_terminal else WITHOUT_TERMINAL_S
     print(
         f"No display found: printing the events of the demo cluster. {DEMO_PICTURE} is a picture of the window.",
         file=sys.stderr,
     )
-    async with demo_cluster(options.demo) as demo, in_background(_keep_drawing(window), "pictures"):
-        # `tail` runs the monitor, and nothing is recorded.
+    async with demo_cluster(start.request.demo) as demo, in_background(_keep_drawing(window), "pictures"):
+        # `print_events` runs the monitor, and nothing is recorded.
         opened = OpenCluster(demo.target(), demo.access)
         opened.monitor = monitor = Monitor(
             opened.target, now_ns=make_clock(), rng=random.SystemRandom(), wall_ns=program.now_ns
         )
         program.fleet.add(opened)
-        return await tail(
-            monitor,
-            TailOptions(for_s=for_s),
-            out=sys.stdout,
-            err=sys.stderr,
-            colour=is_terminal and not os.environ.get("NO_COLOR"),
-        )
+        return await start.print_events(monitor)
 
 
 async def _keep_drawing(window: MainWindow) -> NoReturn:
@@ -269,5 +281,5 @@ def _save_picture(window: MainWindow, path: Path) -> None:
         raise _not_written(path, error.strerror) from None
 
 
-def _not_written(path: Path, reason: str | None) -> CommandError:
-    return CommandError(ExitCode.FAILURE, f"Cannot write {path}: {reason}.")
+def _not_written(path: Path, reason: str | None) -> StartError:
+    return StartError(f"Cannot write {path}: {reason}.")

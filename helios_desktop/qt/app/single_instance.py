@@ -6,6 +6,7 @@ import os
 import platform
 import sys
 from collections.abc import Callable
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Final
@@ -14,7 +15,6 @@ import msgspec
 from msgspec import Struct
 from PySide6.QtNetwork import QLocalServer, QLocalSocket
 
-from helios_desktop.cli.options import Options
 from helios_desktop.core.config.resolve import SourceOptions
 from helios_desktop.core.system.version import PROGRAM
 from helios_gateway.demo_cluster import DemoOptions
@@ -26,33 +26,19 @@ _log = logging.getLogger(__name__)
 
 
 class OpenRequest(Struct, frozen=True):
-    """What a start wants to open. It has no secrets, and no paths of files with secrets."""
+    """What a start wants to open. It has no secrets."""
 
     source: SourceOptions = SourceOptions()
     demo: DemoOptions = DemoOptions()
     recording: Path | None = None
     link: str = ""
 
-    @classmethod
-    def of(cls, options: Options) -> "OpenRequest":
-        """Return the request of a command line, with absolute paths, since the other process has another folder."""
-        named = options.source
-        source = SourceOptions(
-            is_demo=named.is_demo,
-            name=named.name,
-            username=named.username,
-            ca_file=None if named.ca_file is None else named.ca_file.absolute(),
-            cert_file=None if named.cert_file is None else named.cert_file.absolute(),
-            key_file=None if named.key_file is None else named.key_file.absolute(),
-            tls_server_name=named.tls_server_name,
-            allows_plain_text=named.allows_plain_text,
-        )
-        recording = None if options.replay is None else options.replay.absolute()
-        return cls(source, options.demo, recording, options.window.link)
-
     def encode(self) -> bytes:
-        """Return the request as JSON."""
-        return msgspec.json.encode(self, enc_hook=str)
+        """Return the request as JSON for another process: with absolute paths, and without the files of secrets."""
+        source = replace(self.source, password_file=None, token_file=None)
+        return msgspec.json.encode(
+            msgspec.structs.replace(self, source=source), enc_hook=lambda path: str(path.absolute())
+        )
 
     @classmethod
     def decode(cls, content: bytes) -> "OpenRequest":

@@ -7,7 +7,7 @@ import pytest
 
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.system import log_file
-from helios_desktop.core.system.log_file import anonymous_log, logging_to
+from helios_desktop.core.system.log_file import logging_to
 
 LOG = logging.getLogger("helios_desktop.test")
 TOKEN = "0123456789abcdef0123456789abcdef"
@@ -73,4 +73,3 @@ def test_program_works_without_a_log_file(tmp_path: Path, capfd: pytest.CaptureF
     with logging_to(tmp_path / "file" / "helios-desktop.log", "info"):
         LOG.error("lost")
     assert capfd.readouterr().err == ""
-    assert anonymous_log(tmp_path / "file" / "helios-desktop.log") == ""

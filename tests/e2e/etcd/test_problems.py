@@ -12,9 +12,8 @@ from pathlib import Path
 import pytest
 import trustme
 
-from helios_desktop.cli.check import check_all
-from helios_desktop.cli.options import CheckOptions
-from helios_desktop.cli.output import ExitCode
+from helios_desktop.cli.check import CheckOptions, check_all
+from helios_desktop.cli.exit_codes import ExitCode
 from helios_desktop.core.cluster.health import Health, assess
 from helios_desktop.core.config.cluster_config import CertificateFiles, ClusterConfig, trust
 from helios_desktop.core.model.event import Event, Incident, IncidentCause

@@ -7,7 +7,6 @@ import pytest
 from PySide6.QtCore import QSettings
 from PySide6.QtWidgets import QApplication
 
-from helios_desktop.cli.arguments import parse
 from helios_desktop.core.config.resolve import SourceOptions
 from helios_desktop.core.config.saved_clusters import Profile, Profiles
 from helios_desktop.core.config.secrets import Secrets
@@ -89,9 +88,10 @@ async def test_a_missing_recording_is_reported_in_the_window(host: WindowHost, p
 
 def test_a_request_has_no_secrets_and_absolute_paths(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.chdir(tmp_path)
-    request = OpenRequest.of(parse(["prod", "--user", "ops", "--password-file", "pw.txt", "--ca-file", "ca.pem"]))
+    source = SourceOptions(name="prod", username="ops", password_file=Path("pw.txt"), ca_file=Path("ca.pem"))
+    request = OpenRequest.decode(OpenRequest(source, recording=Path("a.helios")).encode())
     assert request.source == SourceOptions(name="prod", username="ops", ca_file=tmp_path / "ca.pem")
-    assert OpenRequest.of(parse(["replay", "a.helios"])).recording == tmp_path / "a.helios"
+    assert request.recording == tmp_path / "a.helios"
 
 
 def test_a_request_is_decoded_unchanged() -> None:

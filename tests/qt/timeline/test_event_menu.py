@@ -5,6 +5,7 @@ import io
 import json
 import shlex
 from collections.abc import Iterator
+from contextlib import redirect_stdout
 from pathlib import Path
 
 import pytest
@@ -13,8 +14,6 @@ from PySide6.QtGui import QGuiApplication
 from PySide6.QtTest import QAbstractItemModelTester, QSignalSpy, QTest
 from pytestqt.qtbot import QtBot
 
-from helios_desktop.cli.arguments import parse
-from helios_desktop.cli.recordings import tail_recording
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.block import plain_event
 from helios_desktop.core.model.event import Event
@@ -27,6 +26,7 @@ from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.wording.times import TimeStyle
+from tests.cli.command_line import parse, run
 from tests.qt.recorded import START_NS, Recorded, Recording
 from tests.qt.scene import strict_tasks
 
@@ -113,12 +113,9 @@ def test_the_command_finds_the_same_events_outside(panel: TimelinePanel) -> None
     chosen = [json.loads(line) for line in QGuiApplication.clipboard().text().splitlines()]
     (command,) = copied(panel, "Copy as command")
     program, *arguments = shlex.split(command)
-    options = parse([*arguments, "--json"])
-    assert (program, options.recording) == ("helios-desktop", panel._history())
-    assert options.recording is not None
-    out = io.StringIO()
-    written = tail_recording(options.recording, options.tail, out=out, err=io.StringIO(), colour=False)
-    assert asyncio.run(written) == 0
+    assert (program, parse(arguments).params["name"]) == ("helios-desktop", str(panel._history()))
+    with redirect_stdout(io.StringIO()) as out:
+        assert asyncio.run(run([*arguments, "--json"])) == 0
     assert [json.loads(line) for line in out.getvalue().splitlines()] == chosen
 
 

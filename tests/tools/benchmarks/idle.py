@@ -21,16 +21,14 @@ SCREEN: Final = {"name": "idle", "x": 0, "y": 0, "width": 1440, "height": 900, "
 
 WINDOW: Final = """
 import os, sys, time
-from dataclasses import replace
 from helios_desktop.core.system.process import tune
 from helios_desktop.qt import load_qt
 tune()
 load_qt()
 from PySide6.QtCore import QTimer
 from helios_desktop.qt.app import desktop
-from helios_desktop.core.system.crash_log import CrashLog
-from helios_desktop.cli.arguments import parse
-from helios_desktop.core.system.process import take_secrets
+from functools import partial
+from helios_desktop.cli.main import main
 from helios_desktop.qt.graphs import time_range
 
 # The usual range of the graphs. In the first five minutes it is shorter, and they move faster.
@@ -47,8 +45,8 @@ def opened(window):
         QTimer.singleShot(int(seconds) * 1000, report)
     QTimer.singleShot(int(settled_s) * 1000, measure)
 
-options = replace(parse(arguments), environment=take_secrets(os.environ))
-sys.exit(desktop.run(options, CrashLog(), is_offscreen=False, opened=opened))
+desktop.run = partial(desktop.run, opened=opened)
+sys.exit(main(arguments))
 """
 
 

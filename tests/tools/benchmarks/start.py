@@ -47,8 +47,8 @@ tune()
 load_qt()
 from PySide6.QtCore import QEvent, QObject, QTimer
 from helios_desktop.qt.app import desktop
-from helios_desktop.core.system.crash_log import CrashLog
-from helios_desktop.cli.arguments import parse
+from functools import partial
+from helios_desktop.cli.main import main
 
 def now():
     return time.clock_gettime_ns(time.CLOCK_MONOTONIC)
@@ -82,7 +82,8 @@ def opened(window):
     timer.timeout.connect(look)
     timer.start()
 
-sys.exit(desktop.run(parse(arguments), CrashLog(), is_offscreen=False, opened=opened))
+desktop.run = partial(desktop.run, opened=opened)
+sys.exit(main(arguments))
 """
 DEMO = ("--demo", "--no-faults")
 

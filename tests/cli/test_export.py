@@ -9,10 +9,11 @@ from pathlib import Path
 
 import pytest
 
-from helios_desktop.cli.export import export
-from helios_desktop.cli.options import ExportOptions, TimeRange
-from helios_desktop.cli.output import CommandError, ExitCode
-from helios_desktop.cli.record import RecordedCluster
+from helios_desktop.cli.exit_codes import CommandError, ExitCode
+from helios_desktop.cli.export import ExportOptions, export
+from helios_desktop.cli.options import TimeRange
+from helios_desktop.cli.report import report
+from helios_desktop.cli.watch import LiveCluster
 from helios_desktop.core.export.events_file import Format, meta_path
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, TimeOfDay
@@ -21,7 +22,7 @@ from tests.core.export.story import NS, START_NS, story, write_journal
 
 
 async def run(
-    source: Path | RecordedCluster,
+    source: Path | LiveCluster,
     path: Path,
     err: io.StringIO,
     *,
@@ -30,8 +31,10 @@ async def run(
     types: frozenset[str] | None = None,
     bounds: TimeRange = TimeRange(),  # noqa: B008 - frozen
 ) -> int:
-    options = ExportOptions(path, file_format, for_s, types, UTC, bounds)
-    return await export(source, options, now_ns=lambda: START_NS, err=err)
+    options = ExportOptions(path, for_s, types, UTC, bounds)
+    if file_format is None:
+        return await report(source, options, err=err)
+    return await export(source, options, file_format, now_ns=lambda: START_NS, err=err)
 
 
 def names_in(folder: Path) -> list[str]:

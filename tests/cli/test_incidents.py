@@ -8,10 +8,9 @@ from typing import Any
 
 import pytest
 
-from helios_desktop.cli.arguments import parse
-from helios_desktop.cli.incidents import incidents_of_recording, print_incidents
-from helios_desktop.cli.options import Command, TailOptions, TimeRange
-from helios_desktop.cli.output import ExitCode
+from helios_desktop.cli.exit_codes import ExitCode
+from helios_desktop.cli.incidents import IncidentsOptions, incidents_of_recording, print_incidents
+from helios_desktop.cli.options import TimeRange
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.recordings.saving import Maker, save
 from helios_desktop.core.recordings.time_arguments import BeforeEnd
@@ -46,7 +45,7 @@ def observations() -> list[Observation]:
 async def show(path: Path, **options: Any) -> list[str]:
     out = io.StringIO()
     code = await incidents_of_recording(
-        path, TailOptions(**options), now_ns=0, out=out, err=io.StringIO(), colour=False
+        path, IncidentsOptions(**options), now_ns=0, out=out, err=io.StringIO(), colour=False
     )
     assert code == ExitCode.SUCCESS
     return out.getvalue().splitlines()
@@ -74,7 +73,7 @@ async def test_json_has_cause_times_and_duration(observations: list[Observation]
 async def test_recording_without_incidents_says_so(observations: list[Observation], tmp_path: Path) -> None:
     path, out, err = tmp_path / "a.helios", io.StringIO(), io.StringIO()
     write_journal(path, observations[:20])
-    await incidents_of_recording(path, TailOptions(), now_ns=0, out=out, err=err, colour=False)
+    await incidents_of_recording(path, IncidentsOptions(), now_ns=0, out=out, err=err, colour=False)
     assert (out.getvalue(), err.getvalue()) == ("", "helios-desktop: no incidents\n")
 
 
@@ -118,7 +117,7 @@ async def test_live_cluster_has_a_line_at_the_begin_and_end_of_an_incident(
 ) -> None:
     out, err = io.StringIO(), io.StringIO()
     monitor = monitor_of(*observations, gateways="node1:80,node2:80,node3:80")
-    printing = asyncio.create_task(print_incidents(monitor, TailOptions(), out=out, err=err, colour=False))
+    printing = asyncio.create_task(print_incidents(monitor, IncidentsOptions(), out=out, err=err, colour=False))
     await monitor.has_played.wait()
     printing.cancel()
     await asyncio.wait({printing})
@@ -127,19 +126,3 @@ async def test_live_cluster_has_a_line_at_the_begin_and_end_of_an_incident(
     assert "node2 was " in over
     assert "node3 is stopped" in second
     assert begun[:23] < over[:23] < second[:23]
-
-
-def test_incidents_options(capsys: pytest.CaptureFixture[str]) -> None:
-    options = parse(["incidents", "a.helios", "--json", "--since", "-30m"])
-    assert (options.command, options.recording) == (Command.INCIDENTS, Path("a.helios"))
-    assert options.tail == TailOptions(as_json=True, bounds=TimeRange(since=BeforeEnd(1_800 * NS)))
-    assert parse(["incidents", "--demo", "--for", "5"]).tail.for_s == 5
-
-
-def test_notify_needs_a_live_cluster(capsys: pytest.CaptureFixture[str]) -> None:
-    assert parse(["tail", "--demo", "--notify"]).notifies
-    assert parse(["record", "--demo", "--out", "a.helios", "--notify"]).notifies
-    assert not parse(["tail", "--demo"]).notifies
-    with pytest.raises(SystemExit):
-        parse(["tail", "a.helios", "--notify"])
-    assert "--notify works only with a live cluster" in capsys.readouterr().err

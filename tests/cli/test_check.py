@@ -11,9 +11,8 @@ from typing import Any
 import pytest
 
 from helios_desktop.cli import check as command
-from helios_desktop.cli.arguments import parse
-from helios_desktop.cli.options import CheckOptions, Command
-from helios_desktop.cli.output import ExitCode
+from helios_desktop.cli.check import CheckOptions
+from helios_desktop.cli.exit_codes import ExitCode
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.address import Address
@@ -191,21 +190,3 @@ async def test_output_error_stops_the_check(run: Run) -> None:
 
 def test_step_names_are_unique() -> None:
     assert len({step_name(step) for step in CheckStep}) == len(CheckStep)
-
-
-def test_check_options() -> None:
-    options = parse(["check", "prod-eu", "--watch", "2.5", "--json"])
-    assert options.command is Command.CHECK
-    assert options.source.name == "prod-eu"
-    assert options.check == CheckOptions(2.5, as_json=True)
-    assert parse(["check", "--demo"]).check == CheckOptions(6.0, as_json=False)
-
-
-@pytest.mark.parametrize(
-    "arguments", [[], ["gw:1", "--watch", "0"], ["gw:1", "--watch", "soon"], ["gw:1", "--for", "3"]]
-)
-def test_check_usage_errors(arguments: list[str], capsys: pytest.CaptureFixture[str]) -> None:
-    with pytest.raises(SystemExit) as ended:
-        parse(["check", *arguments])
-    assert ended.value.code == 2
-    assert "helios-desktop check: error:" in capsys.readouterr().err

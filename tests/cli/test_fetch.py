@@ -4,8 +4,9 @@ from datetime import UTC, datetime
 
 import pytest
 
-from helios_desktop.cli.arguments import parse
-from helios_desktop.cli.fetch import find_range
+from helios_desktop.cli.fetch import FetchOptions, find_range
+from helios_desktop.cli.options import TimeRange
+from tests.cli.command_line import parse
 
 NS = 1_000_000_000
 
@@ -23,8 +24,8 @@ NS = 1_000_000_000
     ],
 )
 def test_times_without_a_date_are_the_last_ones(times: list[str], since: str, until: str) -> None:
-    options = parse(["fetch", "http://localhost", "--out", "night.helios", "--utc", *times]).fetch
-    assert options is not None
+    values = parse(["fetch", "http://localhost", "--out", "night.helios", *times]).params
+    options = FetchOptions(values["path"], TimeRange(values["since"], values["until"]), UTC)
     now_ns = int(datetime(2026, 12, 24, 12, 8, tzinfo=UTC).timestamp()) * NS
     found = [
         datetime.fromtimestamp(at_ns / NS, UTC).strftime("%Y-%m-%dT%H:%M") for at_ns in find_range(options, now_ns)

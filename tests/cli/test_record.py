@@ -12,9 +12,9 @@ from typing import Any
 import pytest
 
 from helios_desktop.cli import record as record_module
-from helios_desktop.cli.options import RecordOptions
-from helios_desktop.cli.output import CommandError, ExitCode
-from helios_desktop.cli.record import RecordedCluster, record
+from helios_desktop.cli.exit_codes import CommandError, ExitCode
+from helios_desktop.cli.record import RecordOptions, record
+from helios_desktop.cli.watch import LiveCluster
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.recording import MANIFEST, read_manifest
 from helios_desktop.core.journal.writer import Item, RecordingGap, Writer
@@ -25,9 +25,7 @@ from helios_desktop.core.system.files import WriterLock
 from tests.cli.scripted import STATUS, OutputStream, cluster_of, phase
 
 
-async def run(
-    cluster: RecordedCluster, path: Path, err: io.StringIO, *, for_s: float | None = 0.3, **options: bool
-) -> int:
+async def run(cluster: LiveCluster, path: Path, err: io.StringIO, *, for_s: float | None = 0.3, **options: bool) -> int:
     return await record(cluster, RecordOptions(path, for_s, **options), err)
 
 
@@ -119,16 +117,6 @@ async def test_existing_file_stays_if_connection_fails(tmp_path: Path, err: io.S
     assert path.read_text() == "old"
 
 
-async def test_anonymised_recording_contains_no_host_names(tmp_path: Path, err: io.StringIO) -> None:
-    path = tmp_path / "a.helios"
-    cluster = cluster_of(phase(Phase.LIVE), STATUS, gateways="raft1.example.com:8443")
-    assert await run(cluster, path, err, is_anonymised=True) == ExitCode.SUCCESS
-    assert names_in(tmp_path) == ["a.helios"]
-    with JournalReader(path) as reader:
-        assert read_manifest(reader).is_anonymised
-    assert b"example.com" not in path.read_bytes()
-
-
 @pytest.mark.parametrize(
     ("place", "words"), [("absent/a.helios", "folder does not exist"), (".", "is a folder"), ("x" * 256, "too long")]
 )
@@ -197,9 +185,7 @@ async def test_recording_with_gap_is_a_failure(
     assert caught.value.code == ExitCode.FAILURE
 
 
-async def failure_of(
-    cluster: RecordedCluster, path: Path, err: io.StringIO, spoil: Callable[[], object]
-) -> CommandError:
+async def failure_of(cluster: LiveCluster, path: Path, err: io.StringIO, spoil: Callable[[], object]) -> CommandError:
     """Replace a recording, call `spoil` before the new file is finished, and return the error."""
     make_monitor = cluster.make_monitor
 
@@ -215,7 +201,7 @@ async def failure_of(
         monitor.close_recording = close_and_spoil  # type: ignore[method-assign]
         return monitor
 
-    spoiled = RecordedCluster(cluster.target, cluster.now_ns, make_spoiled)
+    spoiled = LiveCluster(cluster.target, cluster.now_ns, make_spoiled)
     with pytest.raises(CommandError) as caught:
         await run(spoiled, path, err, overwrites=True)
     assert caught.value.code == ExitCode.FAILURE

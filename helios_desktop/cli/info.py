@@ -1,0 +1,236 @@
+"""`helios-desktop info`: what a recording contains, and its gaps."""
+
+import sys
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from datetime import UTC, datetime, tzinfo
+from pathlib import Path
+from typing import Final, TextIO
+
+import click
+
+from helios_desktop.cli import options as shared
+from helios_desktop.cli.exit_codes import CommandError, ExitCode
+from helios_desktop.cli.output import is_utf_8, run_job, write_all
+from helios_desktop.core.export.events_file import json_line
+from helios_desktop.core.export.meta import notes_record, span_record, states_of
+from helios_desktop.core.export.source import EVERYTHING
+from helios_desktop.core.journal.bulk_reader import Passage, snapshot
+from helios_desktop.core.journal.errors import DamagedError
+from helios_desktop.core.journal.notes import Note
+from helios_desktop.core.journal.reader import JournalReader, RunRow
+from helios_desktop.core.journal.recording import (
+    Manifest,
+    MissingSpan,
+    RecordingError,
+    find_manifest,
+    opened,
+    read_manifest,
+    unreadable,
+)
+from helios_desktop.core.model.event import Gap, timestamp_or_none
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.system.atomic_file import Progress
+from helios_desktop.core.system.files import size_of
+from helios_desktop.core.system.terminal import printable
+
+_MAX_LINES: Final = 20
+"""How many sessions, gaps and notes are listed; `--json` has all."""
+
+_MAX_INTEGRITY_ERRORS: Final = 10
+
+_MB: Final = 1_000_000
+
+
+@dataclass(frozen=True)
+class RecordingInfo:
+    """What `info` shows.
+
+    is_finished:      the last session was closed
+    integrity_errors: what SQLite found in the whole file; None if it was not checked
+    """
+
+    path: Path
+    size_bytes: int
+    manifest: Manifest
+    by_type: dict[str, int]
+    sessions: Sequence[RunRow]
+    gaps: Sequence[Gap]
+    notes: Sequence[Note]
+    is_finished: bool
+    integrity_errors: Sequence[str] | None
+
+
+@dataclass(frozen=True)
+class InfoOptions:
+    """Options of `info`."""
+
+    as_json: bool = False
+    checks_integrity: bool = False
+
+
+@shared.command("info")
+@shared.recording
+@click.option("--check", "checks_integrity", is_flag=True, help="Check the whole file for damage.")
+@shared.json_object
+async def command(*, recording: Path, checks_integrity: bool, as_json: bool) -> int:
+    """Show what a recording contains, and its gaps."""
+    return await info(recording, InfoOptions(as_json, checks_integrity), out=sys.stdout, err=sys.stderr)
+
+
+async def info(path: Path, options: InfoOptions, *, out: TextIO, err: TextIO) -> int:
+    """Write what the recording contains to `out`. Raises `CommandError`, also if it is damaged."""
+    found = await run_job(
+        lambda progress, _is_cancelled: _read(path, progress, checks_integrity=options.checks_integrity),
+        "checking" if options.checks_integrity else "reading",
+        failures=(RecordingError,),
+        err=err,
+    )
+    if options.as_json:
+        write_all(out, [json_line(_info_record(found), is_ascii=not is_utf_8(out)).rstrip("\n")])
+    else:
+        write_all(out, _info_lines(found, None))
+    if found.integrity_errors:
+        raise CommandError(ExitCode.FAILURE, str(unreadable(path, DamagedError(found.integrity_errors[0]))))
+    return ExitCode.SUCCESS
+
+
+def _read(path: Path, progress: Progress, *, checks_integrity: bool) -> RecordingInfo:
+    """Read the recording. Call it in a thread: it takes a while if the file is large. Raises `RecordingError`."""
+    with opened(path) as reader:
+        integrity_errors = _check_integrity(reader) if checks_integrity else None
+        progress(0.5)
+        with snapshot(reader):
+            sessions = reader.runs()
+            is_open = bool(sessions) and sessions[-1].ended_ns is None
+            (counted,) = Passage(reader, EVERYTHING).count()
+            return RecordingInfo(
+                path,
+                size_of(path),
+                find_manifest(reader) if is_open else read_manifest(reader),
+                dict(sorted(counted.by_type.items())),
+                sessions,
+                [gap for state in states_of(reader, EVERYTHING) for gap in state.gaps],
+                reader.notes(),
+                not is_open,
+                integrity_errors,
+            )
+
+
+def _check_integrity(reader: JournalReader) -> list[str]:
+    rows = reader.connection.execute(f"PRAGMA integrity_check({_MAX_INTEGRITY_ERRORS})").fetchall()
+    return [str(row[0]) for row in rows if row[0] != "ok"]
+
+
+def _info_record(found: RecordingInfo) -> dict[str, object]:
+    """Return the JSON object. Scripts depend on its keys. Times are RFC 3339 in UTC."""
+    manifest, errors = found.manifest, found.integrity_errors
+    return {
+        "type": "info",
+        "path": str(found.path),
+        "size_bytes": found.size_bytes,
+        "format": manifest.format,
+        "program": manifest.program,
+        "created_at": timestamp_or_none(manifest.created_ns),
+        "cluster": manifest.cluster,
+        "environment": manifest.environment,
+        "sources": list(manifest.sources),
+        "anonymised": manifest.is_anonymised,
+        "observers": list(manifest.observers),
+        "range": {"from": timestamp_or_none(manifest.first_ns), "to": timestamp_or_none(manifest.last_ns)},
+        "observations": manifest.observations,
+        "events": manifest.events,
+        "by_type": found.by_type,
+        "runs": [
+            {
+                "started_at": timestamp_or_none(session.started_ns),
+                "ended_at": timestamp_or_none(session.ended_ns),
+                "program": session.program,
+            }
+            for session in found.sessions
+        ],
+        "ended_well": found.is_finished,
+        "not_recorded": [span_record(span) for span in manifest.gaps],
+        "gaps": [gap.record() for gap in found.gaps],
+        "notes": notes_record(found.notes),
+        "integrity": None if errors is None else {"ok": not errors, "faults": list(errors)},
+    }
+
+
+def _info_lines(found: RecordingInfo, zone: tzinfo | None) -> Iterator[str]:
+    """Yield the lines for a terminal, with times in `zone`, or in local time if it is None."""
+    manifest = found.manifest
+    rows = [
+        ("file", f"{found.path}, {found.size_bytes / _MB:.1f} MB"),
+        ("cluster", " ".join(part for part in (manifest.cluster, manifest.environment) if part) or "—"),
+        ("gateways", ", ".join(manifest.sources) or "—"),
+        ("sources", ", ".join(manifest.observers) or "—"),
+        ("range", _range_text(manifest, zone)),
+        ("records", str(manifest.observations)),
+        ("events", str(manifest.events)),
+        ("program", "{program}, format {format}".format(program=manifest.program or "—", format=manifest.format)),
+    ]
+    if manifest.is_anonymised:
+        rows.append(("names", "host names and addresses are invented"))
+    if not found.is_finished:
+        rows.append(("end", "incomplete: trimmed, still recording, or the recorder was killed"))
+    if found.integrity_errors is not None:
+        rows.append(("integrity", "; ".join(found.integrity_errors) or "OK"))
+    width = max(len(name) for name, _text in rows)
+    for name, text in rows:
+        yield f"{name.ljust(width)}  {printable(text)}"
+    by_count = sorted(found.by_type.items(), key=lambda counted: (-counted[1], counted[0]))
+    types = [f"  {count:>9}  {printable(name)}" for name, count in by_count]
+    yield from _section("event types", types, max_lines=len(types))
+    yield from _section("sessions", [_session_text(session, zone) for session in found.sessions])
+    yield from _section("not recorded", [_span_text(span, zone) for span in manifest.gaps])
+    yield from _section("gaps", [_gap_text(gap, zone) for gap in found.gaps])
+    yield from _section("notes", [_note_text(note, zone) for note in found.notes])
+
+
+def _section(title: str, lines: Sequence[str], max_lines: int = _MAX_LINES) -> Iterator[str]:
+    if not lines:
+        return
+    yield title
+    yield from lines[:max_lines]
+    rest = len(lines) - max_lines
+    if rest > 0:
+        yield (f"  and {rest} more: --json has all")
+
+
+def _range_text(manifest: Manifest, zone: tzinfo | None) -> str:
+    if manifest.first_ns is None or manifest.last_ns is None:
+        return "no data"
+    return (
+        f"{_time_text(manifest.first_ns, zone)} to {_time_text(manifest.last_ns, zone)}, "
+        f"{(manifest.last_ns - manifest.first_ns) / NS:.0f} s"
+    )
+
+
+def _session_text(session: RunRow, zone: tzinfo | None) -> str:
+    until = "still open" if session.ended_ns is None else _time_text(session.ended_ns, zone)
+    return f"  {_time_text(session.started_ns, zone)} to {until}, {printable(session.program)}"
+
+
+def _span_text(span: MissingSpan, zone: tzinfo | None) -> str:
+    text = printable(span.reason)
+    if span.lost:  # zero means that the number is unknown
+        text = f"{text}, at least {span.lost} lost"
+    return f"  {_time_text(span.since_ns, zone)} to {_time_text(span.until_ns, zone)}, {text}"
+
+
+def _gap_text(gap: Gap, zone: tzinfo | None) -> str:
+    until = "now" if gap.until_ns is None else _time_text(gap.until_ns, zone)
+    text = gap.cause if gap.topic is None else f"{gap.cause} ({gap.topic.value})"
+    if gap.lost is not None:
+        text = f"{text}, {gap.lost} lost"
+    return f"  {_time_text(gap.since_ns, zone)} to {until}, {printable(gap.observer)}, {text}"
+
+
+def _note_text(note: Note, zone: tzinfo | None) -> str:
+    until = "" if note.until_ns is None else f" to {_time_text(note.until_ns, zone)}"
+    return f"  {_time_text(note.at_ns, zone)}{until}  {printable(note.text) or 'bookmark'}"
+
+
+def _time_text(at_ns: int, zone: tzinfo | None) -> str:
+    return f"{datetime.fromtimestamp(at_ns // NS, UTC).astimezone(zone):%Y-%m-%d %H:%M:%S%z}"

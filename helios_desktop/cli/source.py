@@ -1,0 +1,221 @@
+"""SOURCE and its options: a live cluster and how to sign in, the demo cluster, or a recording."""
+
+import sys
+from collections.abc import AsyncIterator, Callable, Mapping
+from contextlib import asynccontextmanager, suppress
+from dataclasses import dataclass, field, fields, replace
+from functools import wraps
+from pathlib import Path
+from typing import Any, Final
+from urllib.parse import unquote
+
+import click
+from click.shell_completion import CompletionItem
+
+from helios_desktop.cli.options import FILE, Callback, Decorator, TimeRange, combined, number
+from helios_desktop.cli.prompt import prompt_at
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.config.resolve import SourceOptions, resolve_target
+from helios_desktop.core.config.saved_clusters import Profiles
+from helios_desktop.core.config.secrets import Secrets
+from helios_desktop.core.journal.paths import RECORDING_SUFFIX
+from helios_desktop.core.sources.address_parser import is_link
+from helios_gateway.demo_cluster import DemoOptions, demo_cluster
+
+SOURCE_HELP: Final = (
+    "SOURCE is a URL like localhost:8080, several separated by commas, or the name of a saved cluster. A password "
+    "comes from HELIOS_PASSWORD, a file, the keyring or a prompt; a token from HELIOS_TOKEN, a file or the keyring."
+)
+RECORDING_HELP: Final = "SOURCE can also be a recording: a name that ends in .helios, or any existing file."
+_FILE_URL: Final = "file://"
+
+
+@dataclass(frozen=True)
+class Source:
+    """What SOURCE and its options stand for: a cluster, a recording, a `helios://` link, or nothing.
+
+    environment: passwords and tokens from the environment, by the names of their variables
+    """
+
+    cluster: SourceOptions = field(default_factory=SourceOptions)
+    demo: DemoOptions = field(default_factory=DemoOptions)
+    recording: Path | None = None
+    link: str = ""
+    environment: Mapping[str, str] = field(default_factory=dict, repr=False)
+
+    @property
+    def is_given(self) -> bool:
+        """Whether there is a recording or a cluster. A link does not count: the user decides what to do with it."""
+        return self.recording is not None or self.cluster.is_given
+
+    def check_times(self, bounds: TimeRange, for_s: float | None) -> None:
+        """Raise `click.UsageError` for a part of a live cluster, or `--for` with a recording."""
+        if self.recording is None and not bounds.is_open:
+            raise click.UsageError("--since and --until work only with a recording; for a live cluster use --for.")
+        if self.recording is not None and for_s is not None:
+            raise click.UsageError("--for works only with a live cluster; for a recording use --since and --until.")
+
+    async def resolve(self, profiles: Profiles, secrets: Secrets, *, allows_anonymous: bool = False) -> ClusterConfig:
+        """Return the cluster, which is not the demo. A missing password is asked for. Raises `ResolveError`."""
+        return await resolve_target(
+            self.cluster,
+            profiles=profiles,
+            secrets=secrets,
+            environment=self.environment,
+            prompt=prompt_at(sys.stdin, sys.stderr),
+            allows_anonymous=allows_anonymous,
+        )
+
+
+@asynccontextmanager
+async def open_cluster_config(source: Source, *, allows_anonymous: bool = False) -> AsyncIterator[ClusterConfig]:
+    """Give the addresses and credentials of a live cluster. The demo runs meanwhile. Raises `ResolveError`.
+
+    allows_anonymous: no credentials are needed without a username
+    """
+    if source.cluster.is_demo:
+        async with demo_cluster(source.demo) as demo:
+            yield demo.target()
+    else:
+        yield await source.resolve(Profiles(), Secrets(), allows_anonymous=allows_anonymous)
+
+
+def _complete(context: click.Context, _argument: click.Parameter, incomplete: str) -> list[CompletionItem]:
+    # The first word of the command line can also be a command.
+    return context.command.shell_complete(context, incomplete) or [CompletionItem(incomplete, type="file")]
+
+
+def _file_option(*names: str, meaning: str) -> Decorator:
+    return click.option(*names, metavar="FILE", type=FILE, help=meaning)
+
+
+# Apart from the first two, each parameter has the name of a field of `SourceOptions` or `DemoOptions`.
+_OPTIONS: Final = combined(
+    [
+        click.argument("name", metavar="[SOURCE]", required=False, shell_complete=_complete),
+        click.option("--connect", metavar="SOURCE", help="A cluster, even if its name is that of a file or a command."),
+        click.option("--user", "username", metavar="NAME", default="", help="Username."),
+        _file_option("--password-file", meaning="File with the password in its first line."),
+        _file_option("--token-file", meaning="File with the token in its first line."),
+        _file_option("--ca-file", "--cacert", meaning="Trust the certificates in this file (PEM)."),
+        _file_option("--cert", "cert_file", meaning="Client certificate (PEM)."),
+        _file_option("--key", "key_file", meaning="Private key of the client certificate (PEM)."),
+        click.option(
+            "--tls-server-name",
+            metavar="HOST",
+            default="",
+            help="Host name in the gateway's certificate, if it differs from the address, as with an SSH tunnel.",
+        ),
+        click.option(
+            "--allow-plain-text",
+            "allows_plain_text",
+            is_flag=True,
+            help="Send the password or token unencrypted to another machine.",
+        ),
+        click.option("--demo", "is_demo", is_flag=True, help="A simulated cluster."),
+        click.option("--nodes", metavar="N", type=number(int, 1, 9), help="Number of nodes of the demo (default: 3)."),
+        click.option(
+            "--seed", metavar="N", type=number(int, 0, 2**63 - 1), help="Random seed, for a reproducible demo."
+        ),
+        click.option(
+            "--speed", metavar="X", type=number(float, 1, 50), help="Simulated seconds per second (default: 1)."
+        ),
+        click.option("--no-faults", "is_calm", is_flag=True, help="Do not inject random faults into the demo."),
+    ]
+)
+
+
+def optional_source_argument(callback: Callback) -> Callback:
+    """Add SOURCE and its options to a command, and pass them as `source`. It can be a link, or be left out."""
+    return _with_source(callback, lambda _source: None, f"{SOURCE_HELP} {RECORDING_HELP}")
+
+
+def source_argument(callback: Callback) -> Callback:
+    """Add SOURCE and its options to a command, and pass them as `source`: a live cluster or a recording."""
+    return _with_source(callback, _require_source, f"{SOURCE_HELP} {RECORDING_HELP}")
+
+
+def cluster_argument(callback: Callback) -> Callback:
+    """Add SOURCE and its options to a command, and pass them as `source`: a live cluster."""
+    return _with_source(callback, _require_cluster, SOURCE_HELP)
+
+
+def _with_source(callback: Callback, check: Callable[[Source], None], explanation: str) -> Callback:
+    @wraps(callback)
+    def with_source(name: str | None, connect: str | None, **values: Any) -> Any:
+        access = {one.name: values.pop(one.name) for one in fields(SourceOptions) if one.name != "name"}
+        demo = {one.name: values.pop(one.name) for one in fields(DemoOptions)}
+        given = {key: value for key, value in demo.items() if value is not None and value is not False}
+        source = _source(name, connect, SourceOptions(**access), DemoOptions(**given) if given else None)
+        check(source)
+        return callback(source=replace(source, environment=click.get_current_context().obj), **values)
+
+    with_source.__doc__ = f"{callback.__doc__}\n\n{explanation}"
+    return _OPTIONS(with_source)
+
+
+def _source(argument: str | None, connect: str | None, access: SourceOptions, demo: DemoOptions | None) -> Source:
+    """Return what the values stand for. Raises `click.UsageError` for a combination that makes no sense."""
+    if argument is not None and connect is not None:
+        raise click.UsageError("use either SOURCE or --connect, not both.")
+    name = argument if connect is None else connect
+    if name is None:
+        if access.is_demo and replace(access, allows_plain_text=False) != SourceOptions(is_demo=True):
+            raise click.UsageError("--demo needs no authentication: leave out --user, the files and --tls-server-name.")
+        # The options of the demo are allowed without --demo: the window has a button that starts it.
+        return Source(access, demo or DemoOptions())
+    name = name.strip()
+    if not name:
+        raise click.UsageError("SOURCE is empty: enter a URL or the name of a saved cluster.")
+    if access.is_demo:
+        raise click.UsageError("use either --demo or another source, not both.")
+    if demo is not None:
+        raise click.UsageError("--nodes, --seed, --speed and --no-faults work only with --demo.")
+    has_access = access != SourceOptions()
+    if is_link(name):
+        if has_access:
+            raise click.UsageError("a link opens a dialog that asks for the login: leave out all other options.")
+        return Source(link=name)
+    recording = None if argument is None else _recording(name)
+    if recording is None:
+        return Source(replace(access, name=name))
+    if has_access:
+        raise click.UsageError(
+            f"{recording} is a recording, which needs no authentication. For a cluster of that name, use --connect."
+        )
+    return Source(recording=recording)
+
+
+def _require_source(source: Source) -> None:
+    if source.link:
+        raise click.UsageError(
+            "a link works only with the window: enter the address of the gateway, like localhost:8080."
+        )
+    if not source.is_given:
+        raise click.UsageError(
+            "no cluster given: use --demo, a URL like localhost:8080, or the name of a saved cluster."
+        )
+
+
+def _require_cluster(source: Source) -> None:
+    _require_source(source)
+    if source.recording is not None:
+        raise click.UsageError(
+            f"{source.recording} is a recording, but a cluster is needed. For a cluster of that name, use --connect."
+        )
+
+
+def _recording(name: str) -> Path | None:
+    """Return the recording that SOURCE names, or None if it names a cluster.
+
+    A desktop passes the file that it opens as a `file://` URL.
+    """
+    if name.startswith(_FILE_URL):
+        name = unquote(name.removeprefix(_FILE_URL))
+    if "://" in name:
+        return None
+    path = Path(name)
+    with suppress(OSError, ValueError):  # too long for a file name, or with a null character
+        if path.suffix == RECORDING_SUFFIX or path.is_file():
+            return path
+    return None

@@ -1,0 +1,34 @@
+"""Formats the result of one step of `check` or `doctor`."""
+
+from typing import Final
+
+from helios_desktop.cli.diagnostics import DiagnosticResult
+from helios_desktop.core.monitor.notifications import TargetResult
+from helios_desktop.core.sources.check import CheckResult, Outcome
+from helios_desktop.core.system.terminal import printable
+
+_SIGNS: Final = {Outcome.OK: "✓", Outcome.FAILED: "✗", Outcome.SKIPPED: "–", Outcome.NOTE: "!"}
+
+_ASCII_SIGNS: Final = {Outcome.OK: "+", Outcome.FAILED: "x", Outcome.SKIPPED: "-", Outcome.NOTE: "!"}
+
+_DURATION_WIDTH: Final = len("15000 ms")
+
+
+def step_lines(name: str, result: CheckResult | DiagnosticResult | TargetResult, *, has_unicode: bool) -> str:
+    """Return a line with the sign, the padded name, the duration and the text, and the advice in a line below."""
+    duration = "" if result.outcome is Outcome.SKIPPED else f"{result.took_s * 1000:.0f} ms"
+    sign = (_SIGNS if has_unicode else _ASCII_SIGNS)[result.outcome]
+    head = f"{sign} {name}  {duration.rjust(_DURATION_WIDTH)}  "
+    line = head + printable(result.text)
+    return f"{line}\n{' ' * len(head)}{printable(result.advice)}" if result.advice else line
+
+
+def step_record(result: CheckResult | DiagnosticResult | TargetResult) -> dict[str, object]:
+    """Return the keys that `--json` prints in all these commands. Scripts depend on them."""
+    return {
+        "step": result.step,
+        "outcome": result.outcome,
+        "took_s": round(result.took_s, 6),
+        "text": result.text,
+        "advice": result.advice,
+    }

@@ -1,0 +1,112 @@
+"""`helios-desktop trim`: saves a part of a recording, or what can be read of a damaged one."""
+
+import sys
+from collections.abc import Callable
+from dataclasses import dataclass
+from datetime import tzinfo
+from functools import partial
+from pathlib import Path
+from typing import Any, TextIO, TypeVar
+
+import click
+
+from helios_desktop.cli import options as shared
+from helios_desktop.cli.exit_codes import ExitCode
+from helios_desktop.cli.options import WHOLE_RECORDING, TimeRange
+from helios_desktop.cli.output import print_message, run_job
+from helios_desktop.cli.recordings import SAVE_ERRORS, check_new_recording, print_saved, resolve_range
+from helios_desktop.core.journal.recording import Manifest
+from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.core.recordings.saving import Maker, Rebuilt, rebuild, save
+from helios_desktop.core.recordings.time_arguments import BeforeEnd, Instant
+from helios_desktop.core.system.atomic_file import IsCancelled, Progress
+from helios_desktop.core.system.version import program_version
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True)
+class TrimOptions:
+    """Options of `trim`: save `bounds` of `recording` in `path`."""
+
+    recording: Path
+    path: Path
+    bounds: TimeRange = WHOLE_RECORDING
+    zone: tzinfo | None = None
+    overwrites: bool = False
+
+
+@shared.command("trim")
+@shared.recording
+@shared.new_recording
+@shared.since_until
+@click.option(
+    "--last", "last_ns", metavar="SPAN", type=shared.span_ns, help="Only the end: seconds, or a time like 30m or 1h30m."
+)
+@click.option("--recover", "recovers", is_flag=True, help="Save all that can still be read of a damaged recording.")
+@shared.utc("Times of day are in UTC instead of local time.")
+async def command(
+    *, since: Instant | None, until: Instant | None, last_ns: int | None, recovers: bool, **values: Any
+) -> int:
+    """Save a part of a recording as a new recording."""
+    bounds = TimeRange(since, until)
+    if last_ns is not None:
+        if not bounds.is_open:
+            raise click.UsageError("use either --last, or --since and --until, not both.")
+        bounds = TimeRange(since=BeforeEnd(last_ns))
+    if recovers and not bounds.is_open:
+        raise click.UsageError("--recover saves the whole recording: trim the new one afterwards.")
+    if bounds.is_open and not recovers:
+        raise click.UsageError("no part given: use --last, or --since and --until.")
+    options = TrimOptions(bounds=bounds, **values)
+    return await (recover if recovers else trim)(options, now_ns=make_clock()(), err=sys.stderr)
+
+
+async def trim(options: TrimOptions, *, now_ns: int, err: TextIO) -> int:
+    """Save a part of a recording as a new one. Returns the exit code. Raises `CommandError`."""
+    path = options.recording
+
+    def work(maker: Maker, progress: Progress, is_cancelled: IsCancelled) -> Manifest:
+        times = resolve_range(path, options.bounds, options.zone)
+        return save(
+            path,
+            options.path,
+            maker,
+            since_ns=times.since_ns,
+            until_ns=times.until_ns,
+            progress=progress,
+            is_cancelled=is_cancelled,
+        )
+
+    print_saved(options.path, await _create(options, work, "writing", now_ns, err), err)
+    return ExitCode.SUCCESS
+
+
+async def recover(options: TrimOptions, *, now_ns: int, err: TextIO) -> int:
+    """Save what can still be read of a damaged recording as a new one, with gaps for the rest.
+
+    Returns the exit code. Raises `CommandError`.
+    """
+    path = options.recording
+
+    def work(maker: Maker, progress: Progress, is_cancelled: IsCancelled) -> Rebuilt:
+        return rebuild(path, options.path, maker, progress=progress, is_cancelled=is_cancelled)
+
+    rebuilt = await _create(options, work, "reading", now_ns, err)
+    if rebuilt.lost:
+        sentence = (
+            f"At least {rebuilt.lost} record could not be read; the new recording has a gap there."
+            if rebuilt.lost == 1
+            else f"At least {rebuilt.lost} records could not be read; the new recording has gaps there."
+        )
+        print_message(err, sentence)
+    print_saved(options.path, rebuilt.manifest, err)
+    return ExitCode.SUCCESS
+
+
+async def _create(
+    options: TrimOptions, work: Callable[[Maker, Progress, IsCancelled], T], activity: str, now_ns: int, err: TextIO
+) -> T:
+    check_new_recording(options.path, overwrites=options.overwrites)
+    maker = Maker(program_version(), now_ns)
+    return await run_job(partial(work, maker), activity, failures=SAVE_ERRORS, err=err)

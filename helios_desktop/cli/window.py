@@ -1,0 +1,197 @@
+"""`helios-desktop [SOURCE]`: opens the window, or shows the cluster in the terminal if there can be no window."""
+
+import ctypes
+import difflib
+import os
+import re
+import sys
+from collections.abc import Coroutine, Iterable
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final
+
+import click
+
+from helios_desktop.cli import options as shared
+from helios_desktop.cli.exit_codes import CommandError, ExitCode
+from helios_desktop.cli.output import has_colours
+from helios_desktop.cli.source import Source, optional_source_argument
+from helios_desktop.core.sources.registry import SOURCES
+from helios_desktop.core.system.system_libraries import install_command, missing_libraries
+from helios_desktop.core.system.version import PROGRAM, print_version
+
+if TYPE_CHECKING:
+    from helios_desktop.core.monitor.monitor import Monitor
+
+WITHOUT_TERMINAL_S: Final = 30.0
+"""How long `--or-terminal` runs if nobody can press Ctrl-C."""
+_SIZE: Final = re.compile(r"(\d{2,5})[x×](\d{2,5})", re.ASCII)
+_MAX_SIDE: Final = 16_384
+
+
+def _size(text: str) -> tuple[int, int]:
+    match = _SIZE.fullmatch(text)
+    sides = (0, 0) if match is None else (int(match[1]), int(match[2]))
+    if not all(0 < side <= _MAX_SIDE for side in sides):
+        raise click.BadParameter(f"“{text}” is not a size like 1280x800.")
+    return sides
+
+
+def _print_version(context: click.Context, _option: click.Parameter, is_given: bool) -> None:
+    if is_given and not context.resilient_parsing:
+        print_version()
+        context.exit()
+
+
+window_options: Final = shared.combined(
+    [
+        click.option("--theme", type=click.Choice(["dark", "light"]), help="Colours of the window."),
+        click.option(
+            "--screenshot", metavar="FILE", type=shared.FILE, help="Save a picture of the window (.png) and exit."
+        ),
+        click.option(
+            "--after", "after_s", metavar="S", type=shared.seconds, help="Seconds until the screenshot (default: 5)."
+        ),
+        click.option("--size", metavar="WxH", type=_size, help="Size of the screenshot (default: 1280x800)."),
+    ]
+)
+
+
+@shared.command("window")
+@window_options
+@click.option("--or-terminal", is_flag=True, hidden=True)  # for `make demo`
+@click.option(
+    "--version",
+    is_flag=True,
+    is_eager=True,
+    expose_value=False,
+    callback=_print_version,
+    help="Print the version and exit.",
+)
+@optional_source_argument
+def command(source: Source, **options: Any) -> int | Coroutine[Any, Any, int]:
+    """Watch a Raft cluster in a window."""
+    return open_window(source, **options)
+
+
+def open_window(
+    source: Source,
+    *,
+    theme: str | None,
+    screenshot: Path | None,
+    after_s: float | None,
+    size: tuple[int, int] | None,
+    or_terminal: bool = False,
+) -> int | Coroutine[Any, Any, int]:
+    """Run the window and return the exit code, or return the coroutine that shows `source` in the terminal instead.
+
+    or_terminal: without a display, print the events of the demo, and keep a picture of the window in a file
+
+    Raises `CommandError`, `ResolveError` and `click.UsageError`.
+    """
+    if screenshot is None and (after_s is not None or size is not None):
+        raise click.UsageError("--after and --size work only with --screenshot FILE.")
+    if screenshot is not None and not source.is_given:
+        raise click.UsageError("--screenshot needs a source: use --demo, a URL or the name of a saved cluster.")
+    is_offscreen = screenshot is not None or not has_display()
+    if is_offscreen and screenshot is None and not or_terminal:
+        return _without_display(source)
+    if is_offscreen:
+        os.environ["QT_QPA_PLATFORM"] = os.environ.get("QT_QPA_PLATFORM") or "offscreen"
+    try:
+        # Qt is optional, and takes a while to load.
+        from helios_desktop.qt import load_qt  # noqa: PLC0415 - see above
+
+        load_qt()
+        from helios_desktop.qt.app import desktop  # noqa: PLC0415 - see above
+        from helios_desktop.qt.app.single_instance import OpenRequest  # noqa: PLC0415 - see above
+    except ImportError as error:
+        if isinstance(error, ModuleNotFoundError) and source.cluster.name and not is_offscreen:
+            # A server that is reached with `ssh -X` has a display, but often no Qt.
+            return _show_in_terminal(source)
+        raise CommandError(ExitCode.FAILURE, _why_no_qt(error)) from None
+    _check_system_libraries()
+    if not _can_connect_to_x11():
+        display = os.environ.get("DISPLAY", "")
+        sentence = f"Cannot connect to the display {display}. Check that it is running, or use “{PROGRAM} tail”."
+        raise CommandError(ExitCode.FAILURE, sentence)
+    start = desktop.Start(
+        OpenRequest(source.cluster, source.demo, source.recording, source.link),
+        source.resolve,
+        theme,
+        desktop.Screenshot(screenshot, after_s or 5.0, size or (1280, 800)) if is_offscreen else None,
+        _print_demo_events,
+    )
+    try:
+        return desktop.run(start)
+    except desktop.StartError as error:
+        raise CommandError(ExitCode.FAILURE, str(error)) from None
+
+
+def command_like(word: str, commands: Iterable[str]) -> str:
+    """Return the command that is spelled like `word`, or "" if there is none."""
+    if word in SOURCES:
+        return ""  # `etcd` is spelled like `fetch`
+    return next(iter(difflib.get_close_matches(word, commands, 1)), "")
+
+
+def _without_display(source: Source) -> Coroutine[Any, Any, int]:
+    program = click.get_current_context().command
+    if isinstance(program, click.Group) and (similar := command_like(source.cluster.name, program.commands)):
+        raise CommandError(ExitCode.FAILURE, f"There is no display for a window. Did you mean the command “{similar}”?")
+    if not source.cluster.is_given:
+        advice = f"Use “{PROGRAM} tail” in this terminal, or --screenshot FILE for a picture."
+        raise CommandError(ExitCode.FAILURE, f"There is no display for a window. {advice}")
+    return _show_in_terminal(source)
+
+
+async def _show_in_terminal(source: Source) -> int:
+    from helios_desktop.cli.overview import show_overview  # noqa: PLC0415 - it loads numpy, which would delay --help
+    from helios_desktop.cli.watch import open_cluster  # noqa: PLC0415 - the same
+
+    async with open_cluster(source) as cluster:
+        return await show_overview(cluster.make_monitor(None), out=sys.stdout, err=sys.stderr, colour=has_colours())
+
+
+async def _print_demo_events(monitor: "Monitor") -> int:
+    from helios_desktop.cli.tail import TailOptions, tail  # noqa: PLC0415 - it loads numpy, which would delay --help
+
+    options = TailOptions(for_s=None if sys.stdout.isatty() else WITHOUT_TERMINAL_S)
+    return await tail(monitor, options, out=sys.stdout, err=sys.stderr, colour=has_colours())
+
+
+def _why_no_qt(error: ImportError) -> str:
+    """Return the sentence for the user. Raises `CommandError` if the cause is a missing system library."""
+    if not isinstance(error, ModuleNotFoundError):
+        _check_system_libraries()
+        install = "pip install --force-reinstall '.[gui]'"
+        return f"Cannot load Qt: {error}. To reinstall it, run in the project's folder: {install}"
+    if getattr(sys, "frozen", False):
+        return f"This package has no window. Specify a cluster to see it in this terminal: {PROGRAM} etcd"
+    install = "pip install '.[gui]'"
+    return f"The window needs the extra “gui” ({error.name} is missing). In the project's folder, run: {install}"
+
+
+def has_display() -> bool:
+    """Return whether a window can be shown."""
+    if sys.platform in ("win32", "darwin"):
+        return True
+    return any(os.environ.get(name) for name in ("DISPLAY", "WAYLAND_DISPLAY", "QT_QPA_PLATFORM"))
+
+
+def _can_connect_to_x11() -> bool:
+    """Return False if the window needs an X server and there is none. Qt would abort the process."""
+    platform = os.environ.get("QT_QPA_PLATFORM") or ("wayland" if os.environ.get("WAYLAND_DISPLAY") else "xcb")
+    if sys.platform != "linux" or not platform.startswith("xcb"):
+        return True
+    xcb = ctypes.CDLL("libxcb.so.1")
+    xcb.xcb_connect.restype = ctypes.c_void_p
+    # The connection stays open: an X server without any client may reset, and refuses connections meanwhile.
+    return not xcb.xcb_connection_has_error(ctypes.c_void_p(xcb.xcb_connect(None, None)))
+
+
+def _check_system_libraries() -> None:
+    """Raise `CommandError` if a system library is missing. Qt would end the process without naming it."""
+    if missing := missing_libraries():
+        sentence = "The window needs system libraries that are missing: {names}. On Debian or Ubuntu: {command}"
+        command = install_command(missing.values())
+        raise CommandError(ExitCode.FAILURE, sentence.format(names=", ".join(missing), command=command))

@@ -1,0 +1,80 @@
+"""Formats tracebacks for the log.
+
+The message of an error can quote a password, a host name or a message from the cluster. So the text has only the types
+of the errors and the lines of code that led to them, never a message or a variable.
+"""
+
+import errno
+import sys
+import traceback
+from collections.abc import Iterator
+from pathlib import Path
+from types import TracebackType
+from typing import Final
+
+MAX_ERRORS: Final = 20
+"""In one traceback: the causes of an error, and the members of an exception group."""
+OUTER_FRAMES: Final = 10
+INNER_FRAMES: Final = 40
+"""The middle of a longer traceback, for example of an endless recursion, is left out."""
+
+
+def error_identity(error: BaseException) -> str:
+    """Return the type of the error and the line that raised it, which are equal for the same error."""
+    frames = _frames(error.__traceback__)
+    return f"{error_kind(error)} {frames[-1] if frames else ''}"
+
+
+def error_kind(error: BaseException) -> str:
+    """Return the type of the error, with an errno or a missing name, which come from code and not from data."""
+    name = type(error).__name__
+    match error:
+        case OSError(errno=int(number)):
+            return f"{name} {errno.errorcode.get(number, number)}"
+        case AttributeError(name=str(missing)) | NameError(name=str(missing)) | ImportError(name=str(missing)):
+            return f"{name} {missing}"
+        case _:
+            return name
+
+
+def error_text(error: BaseException) -> str:
+    """Return the error and its causes with their tracebacks, the last error first."""
+    return "\n".join(_error_lines(error)) + "\n"
+
+
+def _error_lines(first: BaseException) -> Iterator[str]:
+    waiting: list[tuple[str, BaseException]] = [("", first)]
+    seen: set[int] = set()
+    while waiting and len(seen) < MAX_ERRORS:
+        relation, error = waiting.pop(0)
+        if id(error) in seen:
+            continue
+        seen.add(id(error))
+        yield f"{relation}{error_kind(error)}"
+        frames = _frames(error.__traceback__)
+        omitted = len(frames) - OUTER_FRAMES - INNER_FRAMES
+        if omitted > 0:
+            frames[OUTER_FRAMES:-INNER_FRAMES] = [f"… {omitted} more …"]
+        yield from (f"  {frame}" for frame in frames)
+        if isinstance(error, BaseExceptionGroup):
+            waiting.extend(("one of them: ", member) for member in error.exceptions)
+        if error.__cause__ is not None:
+            waiting.append(("caused by: ", error.__cause__))
+        elif error.__context__ is not None and not error.__suppress_context__:
+            waiting.append(("while handling: ", error.__context__))
+
+
+def _frames(trace: TracebackType | None) -> list[str]:
+    """Return the lines of code, from the outermost call to the one that raised the error."""
+    return [
+        f"{_short_file_name(frame.f_code.co_filename)}:{line} {frame.f_code.co_qualname}"
+        for frame, line in traceback.walk_tb(trace)
+    ]
+
+
+def _short_file_name(path: str) -> str:
+    """Return the path of a source file relative to `sys.path`, because the rest can contain the user's name."""
+    for root in sorted(filter(None, sys.path), key=len, reverse=True):
+        if Path(path).is_relative_to(root):
+            return Path(path).relative_to(root).as_posix()
+    return Path(path).name

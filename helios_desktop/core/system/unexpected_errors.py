@@ -1,0 +1,56 @@
+"""An error that no code handles goes to the log with its traceback, and the user gets one sentence."""
+
+import asyncio
+import faulthandler
+import logging
+import sys
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager, suppress
+from typing import Any
+
+from helios_desktop.core.system.log_file import log_path
+from helios_desktop.core.system.tracebacks import error_identity, error_kind
+
+_log = logging.getLogger(__name__)
+
+
+class ErrorReporter:
+    """Logs unexpected errors. `notify` is called with a sentence, in any thread, and only once for the same error."""
+
+    def __init__(self, notify: Callable[[str], None]) -> None:
+        self._notify = notify
+        self._reported: set[str] = set()
+
+    def report(self, error: BaseException | None) -> None:
+        """Log the error and notify the user, unless it only asks the program to exit."""
+        if error is None or isinstance(error, (SystemExit, KeyboardInterrupt)):
+            return
+        _log.error("unhandled error", exc_info=error)
+        identity = error_identity(error)
+        if identity not in self._reported:
+            self._reported.add(identity)
+            self._notify(f"Internal error ({error_kind(error)}): the details are in {log_path()}.")
+
+    def handle_loop_error(self, loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+        """Report the error of a callback or a Qt slot. This is an exception handler for the event loop."""
+        if "exception" in context:
+            self.report(context["exception"])
+        else:
+            loop.default_exception_handler(context)
+
+    @contextmanager
+    def installed(self) -> Iterator[None]:
+        """Report the errors of all threads. If a native library crashes, Python writes the traceback to the log."""
+        before = sys.excepthook, threading.excepthook
+        sys.excepthook = lambda _kind, error, _traceback: self.report(error)
+        threading.excepthook = lambda details: self.report(details.exc_value)
+        try:
+            with ExitStack() as stack:
+                # The file must be open before the crash.
+                with suppress(OSError):
+                    faulthandler.enable(stack.enter_context(log_path().open("ab")))
+                    stack.callback(faulthandler.disable)
+                yield
+        finally:
+            sys.excepthook, threading.excepthook = before

@@ -1,0 +1,303 @@
+"""The command line: what each command receives, usage errors, and the help."""
+
+import faulthandler
+import os
+from collections.abc import AsyncIterator, Callable, Iterator
+from contextlib import asynccontextmanager
+from datetime import UTC
+from importlib import import_module
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+from helios_desktop.cli import export, main, window
+from helios_desktop.cli.changes import ChangesOptions
+from helios_desktop.cli.check import CheckOptions
+from helios_desktop.cli.export import ExportOptions
+from helios_desktop.cli.fetch import FetchOptions
+from helios_desktop.cli.incidents import IncidentsOptions
+from helios_desktop.cli.info import InfoOptions
+from helios_desktop.cli.options import TimeRange
+from helios_desktop.cli.record import RecordOptions
+from helios_desktop.cli.source import Source
+from helios_desktop.cli.tail import TailOptions
+from helios_desktop.cli.trim import TrimOptions
+from helios_desktop.core.config.resolve import SourceOptions
+from helios_desktop.core.export.events_file import Format
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.event_types import PERIODIC_TYPES, Severity
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.recordings.time_arguments import BeforeEnd, TimeOfDay
+from helios_desktop.qt.app import desktop
+from helios_desktop.qt.app.single_instance import OpenRequest
+from helios_gateway.demo_cluster import DemoOptions
+
+Passed = Callable[[str, str], list[Any]]
+PART = "--since -30m --until 10:30 a.helios"
+BOUNDS = TimeRange(BeforeEnd(1800 * NS), TimeOfDay(10, 30))
+A, B = Path("a.helios"), Path("b")
+
+
+@pytest.fixture(autouse=True)
+def same_process(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+    """Keep `main` from changing the process of the tests."""
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+    monkeypatch.setattr(main, "tune", lambda: None)
+    monkeypatch.setattr(faulthandler, "enable", lambda _file: None)
+    monkeypatch.setattr(faulthandler, "disable", lambda: None)
+    umask = os.umask(0o077)
+    yield
+    os.umask(umask)
+
+
+@pytest.fixture
+def passed(monkeypatch: pytest.MonkeyPatch) -> Passed:
+    """Return a function that runs a line, and returns its live source and the arguments of one function."""
+    seen: list[Any] = []
+
+    @asynccontextmanager
+    async def open_cluster(source: Source, **options: bool) -> AsyncIterator[object]:
+        seen.extend([source, options])
+        yield SimpleNamespace(make_monitor=lambda _recorder: None)
+
+    async def body(*arguments: object, **_streams: object) -> int:
+        seen.extend(arguments)
+        return 7
+
+    def run(line: str, function: str) -> list[Any]:
+        seen.clear()
+        module = import_module(f"helios_desktop.cli.{line.split(maxsplit=1)[0]}")
+        monkeypatch.setattr(export, "open_cluster", open_cluster)
+        for name in ("open_cluster", "open_cluster_config"):
+            monkeypatch.setattr(module, name, open_cluster, raising=False)
+        monkeypatch.setattr(module, function, body)
+        assert main.main(line.split()) == 7
+        return seen
+
+    return run
+
+
+@pytest.fixture
+def started(monkeypatch: pytest.MonkeyPatch) -> Callable[[str], desktop.Start]:
+    """Return a function that runs a line, and returns how the window would start."""
+    starts: list[desktop.Start] = []
+    monkeypatch.setenv("QT_QPA_PLATFORM", "offscreen")
+    monkeypatch.setattr(window, "_check_system_libraries", lambda: None)
+
+    def open_window(start: desktop.Start) -> int:
+        starts.append(start)
+        return 0
+
+    def run(line: str) -> desktop.Start:
+        assert main.main(line.split()) == 0
+        return starts.pop()
+
+    monkeypatch.setattr(desktop, "run", open_window)
+    return run
+
+
+@pytest.mark.parametrize(
+    ("line", "wanted"),
+    [
+        ("", OpenRequest()),
+        ("--demo", OpenRequest(SourceOptions(is_demo=True))),
+        ("--nodes 5 --seed 0 --speed 10 --no-faults", OpenRequest(demo=DemoOptions(5, 0, 10.0, is_calm=True))),
+        ("Production --user ops", OpenRequest(SourceOptions(name="Production", username="ops"))),
+        ("--connect tail", OpenRequest(SourceOptions(name="tail"))),
+        ("--connect=-odd", OpenRequest(SourceOptions(name="-odd"))),
+        ("helios://gw:8443", OpenRequest(link="helios://gw:8443")),
+        ("file:///home/ada/a%20night.helios", OpenRequest(recording=Path("/home/ada/a night.helios"))),
+        ("replay x.db", OpenRequest(recording=Path("x.db"))),
+    ],
+)
+def test_what_the_window_opens(line: str, wanted: OpenRequest, started: Callable[[str], desktop.Start]) -> None:
+    assert started(line).request == wanted
+
+
+def test_screenshot_options(started: Callable[[str], desktop.Start]) -> None:
+    start = started("--demo --screenshot a.png --after 3 --size 1600x900 --theme dark")
+    assert (start.screenshot, start.theme) == (desktop.Screenshot(Path("a.png"), 3.0, (1600, 900)), "dark")
+    assert started("replay a --screenshot a.png").screenshot == desktop.Screenshot(Path("a.png"), 5.0, (1280, 800))
+    assert started("--demo").screenshot is None
+
+
+def test_helios_suffix_or_existing_file_is_a_recording(started: Callable[[str], desktop.Start]) -> None:
+    Path("prod").write_text("any file")
+    Path("localhost").mkdir()
+    for name in ("absent.helios", "prod"):
+        assert started(name).request == OpenRequest(recording=Path(name))
+    for line in ("localhost", "--connect prod", "http://prod.helios", "prod:8080", "n" * 5000):
+        assert started(line).request == OpenRequest(SourceOptions(name=line.split()[-1]))
+
+
+@pytest.mark.parametrize(
+    ("line", "function", "value"),
+    [
+        ("tail --demo --json --for 2.5", "tail", TailOptions(as_json=True, for_s=2.5)),
+        ("tail --demo --raw --for 1h30m", "tail", TailOptions(is_raw=True, for_s=5400)),
+        ("tail --demo --type a,b,", "tail", TailOptions(events=EventFilter(types=frozenset("ab")))),
+        ("tail --demo --node a,b", "tail", TailOptions(events=EventFilter(nodes=frozenset("ab")))),
+        ("tail --demo --changes-only", "tail", TailOptions(events=EventFilter(hidden_types=PERIODIC_TYPES))),
+        (
+            "tail --demo --severity warning",
+            "tail",
+            TailOptions(events=EventFilter(severities=frozenset({Severity.WARNING, Severity.CRITICAL}))),
+        ),
+        ("tail --demo --notify", "tail", {"notifies": True}),
+        (f"tail {PART}", "tail_recording", TailOptions(bounds=BOUNDS)),
+        (f"incidents {PART} --json", "incidents_of_recording", IncidentsOptions(as_json=True, bounds=BOUNDS)),
+        ("incidents --demo --for 5", "print_incidents", IncidentsOptions(for_s=5)),
+        ("export gw:1 --for 60 --out b --utc", "export", ExportOptions(B, 60.0, None, UTC)),
+        (f"export {PART} --format csv --out b", "export", Format.CSV),
+        (f"report {PART} --out b", "report", ExportOptions(B, bounds=BOUNDS)),
+        ("record --demo --out b --for 5 --force", "record", RecordOptions(B, 5.0, overwrites=True)),
+        ("record --demo --out b --notify", "record", {"notifies": True}),
+        ("fetch gw:1 --out b --since 30m --until 10:30 --utc", "fetch", FetchOptions(B, BOUNDS, UTC)),
+        ("check prod-eu --watch 2.5 --json", "check_all", CheckOptions(2.5, as_json=True)),
+        ("check --demo --compare-data", "check_all", CheckOptions(6.0, compares_data=True)),
+        ("info a --json --check", "info", InfoOptions(as_json=True, checks_integrity=True)),
+        (f"changes {PART} --json --utc", "changes", ChangesOptions(as_json=True, zone=UTC, bounds=BOUNDS)),
+        (f"trim {PART} --out b", "trim", TrimOptions(A, B, BOUNDS)),
+        ("trim a.helios --last 1h --out b", "trim", TrimOptions(A, B, TimeRange(BeforeEnd(3600 * NS)))),
+        ("trim a.helios --recover --force --out b", "recover", TrimOptions(A, B, overwrites=True)),
+    ],
+)
+def test_options_reach_the_command(line: str, function: str, value: object, passed: Passed) -> None:
+    assert value in passed(line, function)
+
+
+def test_authentication_options(passed: Passed) -> None:
+    files = "--password-file p --token-file t --cacert a --cert c --key k"
+    source, *_rest = passed(f"tail https://h --user ops {files} --tls-server-name gw --allow-plain-text", "tail")
+    assert source.cluster == SourceOptions(
+        False, "https://h", "ops", Path("p"), Path("t"), Path("a"), Path("c"), Path("k"), "gw", True
+    )
+
+
+def test_password_and_token_are_removed_from_the_environment(passed: Passed, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("HELIOS_PASSWORD", "p1")
+    monkeypatch.setenv("HELIOS_TOKEN", "t1")
+    source, *_rest = passed("tail localhost:8080 --user ada", "tail")
+    assert not {"HELIOS_PASSWORD", "HELIOS_TOKEN"} & os.environ.keys()
+    assert source.environment == {"HELIOS_PASSWORD": "p1", "HELIOS_TOKEN": "t1"}
+    assert "p1" not in repr(source)
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "tail",
+        "export --demo",
+        "export --demo --for 3",
+        "export --demo --out x",
+        "export --demo --for 3 --out x --format xml",
+        "tail --demo localhost:8080",
+        "tail a --connect b",
+        "tail --demo --json --raw",
+        "tail --demo --for 0",
+        "tail --demo --for -1",
+        "tail --demo --for nan",
+        "tail --demo --for inf",
+        "tail --demo --for soon",
+        "tail --demo --type ,",
+        "tail --demo --node ,",
+        "tail --demo --severity fatal",
+        "tail --demo --nodes 0",
+        "tail --demo --nodes 10",
+        "tail --demo --nodes x",
+        "tail --demo --speed 51",
+        "tail localhost:8080 --no-faults",
+        "tail localhost:8080 --seed 4",
+        "tail --demo --user ops",
+        "--size 100x100",
+        "--demo --screenshot a.png --size big",
+        "--demo --screenshot a.png --size 99999x99999",
+        "--screenshot a.png",
+        "--theme pink",
+        "tail --connect=",
+        "tail a.helios --for 3",
+        "tail a.helios --user ops",
+        "tail a.helios --seed 3",
+        "tail --demo --since 10:30",
+        "tail a.helios --since soon",
+        "export a.helios --out x --for 3",
+        "export gw:1 --for 3 --since -3m --out x",
+        "report gw:1 --out x",
+        "report a.helios",
+        "record --demo",
+        "record --out x",
+        "record a.helios --out x",
+        "check a.helios",
+        "replay",
+        "info",
+        "trim a.helios --out b",
+        "trim a.helios --last 3 --since 10:30 --out b",
+        "trim a.helios --last 3x --out b",
+        "trim a.helios --last 3",
+        "trim a.helios --recover --last 3 --out b",
+        "merge a b --out x",
+        "trim a.helios --anonymise --out b",
+        "doctor --bundle a.zip",
+        "tail a.helios --notify",
+        "tail --demo --speed nan",
+        "check",
+        "check gw:1 --watch 0",
+        "check gw:1 --for 3",
+        "fetch --demo --out x",
+        "tail helios://gw:8443",
+        "check helios://ada:hunter2@gw:8443",
+        "--user ada helios://gw:8443",
+        "--screenshot a.png helios://gw:8443",
+        "changes a",
+        "changes --since -3m",
+    ],
+)
+def test_usage_errors(line: str, capsys: pytest.CaptureFixture[str]) -> None:
+    assert main.main(line.split()) == 2
+    error, hint = capsys.readouterr().err.splitlines()
+    name = " ".join(["helios-desktop", *{line.split(maxsplit=1)[0]} & main.COMMANDS.keys()])
+    assert error.startswith(f"{name}: error: ")
+    assert "hunter2" not in error
+    assert f"{name} --help" in hint
+
+
+@pytest.mark.parametrize(
+    ("line", "words"),
+    [
+        ("tial prod-eu", "“tial” is not a command. Did you mean “tail”?"),
+        ("prod-eu staging", "(staging)\n"),
+        ("prod --password x", "never an argument"),
+        ("export a.helios --out -", "“-” is not a file. To write to the terminal or a pipe, use “tail”."),
+        ("tail --demo --for 5x", "“5x”"),
+        ("tail nowhere", "No saved cluster named “nowhere”"),
+    ],
+)
+def test_usage_error_with_hint(line: str, words: str, capsys: pytest.CaptureFixture[str]) -> None:
+    assert main.main(line.split()) == 2
+    assert words in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("option", ["--password", "--token"])
+@pytest.mark.parametrize("form", ["{option} hunter2", "{option}=hunter2", "{option} -hunter2", "{option}"])
+@pytest.mark.parametrize("command", ["", "tail ", "export --for 1 --out x "])
+def test_secret_as_argument_is_refused_and_not_repeated(
+    command: str, form: str, option: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    assert main.main(f"{command}localhost:8080 {form.format(option=option)}".split()) == 2
+    error = capsys.readouterr().err
+    assert "never an argument" in error
+    assert "hunter2" not in error
+
+
+@pytest.mark.parametrize(
+    ("line", "words"), [("--version", "helios-desktop "), ("--help", "Exit codes"), ("tail -h", "--raw")]
+)
+def test_version_and_help_exit_with_success(line: str, words: str, capsys: pytest.CaptureFixture[str]) -> None:
+    assert main.main(line.split()) == 0
+    text = capsys.readouterr().out
+    assert words in text
+    assert "--or-terminal" not in text
+    assert "--password " not in text

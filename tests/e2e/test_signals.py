@@ -1,0 +1,49 @@
+"""Ctrl-C and SIGTERM end a command, whatever it is doing."""
+
+import signal
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.e2e.conftest import DEADLINE_S
+
+STUCK = """
+import asyncio, sys, threading
+from helios_desktop.cli import info, main, signals
+from helios_desktop.cli.output import run_job
+
+def work(*_functions):
+    print("stuck", flush=True)
+    threading.Event().wait()
+
+async def in_job(*_arguments, **_streams):
+    await run_job(work, "reading", failures=(), err=sys.stderr)
+
+async def in_thread(*_arguments, **_streams):
+    await asyncio.to_thread(work)
+
+signals.DEADLINE_S = 0.1
+info.info = globals()[sys.argv[1]]
+sys.exit(main.main(["info", "a.helios"]))
+"""
+
+
+@pytest.mark.parametrize("where", ["in_job", "in_thread"])
+@pytest.mark.parametrize(("number", "code"), [(signal.SIGINT, 130), (signal.SIGTERM, 143)])
+def test_one_signal_ends_a_command_that_never_checks_for_it(where: str, number: int, code: int, tmp_path: Path) -> None:
+    with subprocess.Popen(
+        [sys.executable, "-c", STUCK, where],
+        env={"HOME": str(tmp_path)},
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+    ) as process:
+        try:
+            assert process.stdout is not None
+            assert process.stdout.readline() == b"stuck\n"
+            process.send_signal(number)
+            _out, err = process.communicate(timeout=DEADLINE_S)
+        finally:
+            process.kill()
+    assert (process.returncode, err) == (code, b"")
