@@ -21,7 +21,6 @@ from helios_desktop.core.cluster.state import (
     ObserverState,
     Role,
     Sourced,
-    TopicState,
 )
 from helios_desktop.core.model.messages import (
     MAX_METRICS,
@@ -61,7 +60,6 @@ MAX_REMEMBERED_PUSHES: Final = 32
 MAX_DELAY_NS: Final = 30 * NS
 """If a server's clock went back by more than this, it was corrected: no message is delayed that long."""
 OTHER_TYPES: Final = "other"
-_COUNTED_BY_TYPE_ONLY: Final[frozenset[type]] = frozenset({Latency, Uptime, ServerError, Pong})
 _ROLES: Final = {str(role): role for role in (Role.LEADER, Role.FOLLOWER, Role.CANDIDATE, Role.LEARNER)}
 MEASURED_FOR_NS: Final = 3 * STATUS_PERIOD_NS
 """How long latency that was measured per kind of RPC is preferred to the mix of all kinds in a status."""
@@ -138,11 +136,9 @@ def count_message(
     topic = TOPICS_BY_TYPE.get(message.type)
     if topic is not None:
         known = topics[topic]
-        topics = dict(topics)
         # A message that was sent before its topic was turned off confirms nothing.
-        topics[topic] = TopicState(
-            known.requested, known.requested_ns, known.requested, known.count + 1, known.rate_hz, now_ns
-        )
+        seen = replace(known, is_confirmed=known.requested, count=known.count + 1, last_seen_ns=now_ns)
+        topics = {**topics, topic: seen}
     counters = _count_by_type(observer, message, observation, is_stale=is_stale)
     if message.boot is not None and observer.boot is not None and message.boot != observer.boot:
         # The gateway restarted. Its old measurements must not be mixed with the new ones.
@@ -187,8 +183,6 @@ def _count_by_type(
     if name not in by_type and len(by_type) >= MAX_MESSAGE_TYPES:
         name = OTHER_TYPES  # a hostile server could invent a new type for each message
     by_type[name] = by_type.get(name, 0) + 1
-    if body_type in _COUNTED_BY_TYPE_ONLY and not (message.unread or is_stale):
-        return replace(known, by_type=by_type)
     missed, last = 0, observer.report.status
     if body_type is Status and observer.is_go_gateway and last is not None and observer.phase is Phase.LIVE:
         # The Go gateway does not number its messages, but it sends a status in each period.
@@ -196,17 +190,14 @@ def _count_by_type(
         is_requested = topic.requested and (topic.requested_ns or 0) <= last_ns
         if is_requested and last.observation.epoch == observation.epoch:
             missed = max(0, round((observation.received_ns - last_ns) / observer.status_period_ns) - 1)
-    return MessageCounters(
-        by_type,
-        known.unknown + (body_type is Unknown),
-        known.partly_parsed + bool(message.unread),
-        known.out_of_order + is_stale,
-        known.missed_statuses + missed,
-        known.rest_responses,
-        known.rest_failures,
-        known.pushed + (body_type in PUSHED),
-        known.inferred,
-        known.confirmed,
+    return replace(
+        known,
+        by_type=by_type,
+        unknown=known.unknown + (body_type is Unknown),
+        partly_parsed=known.partly_parsed + bool(message.unread),
+        out_of_order=known.out_of_order + is_stale,
+        missed_statuses=known.missed_statuses + missed,
+        pushed=known.pushed + (body_type in PUSHED),
     )
 
 
@@ -358,7 +349,6 @@ _APPLY: Final[dict[type, Callable[[NodeReport, Any, Observation], NodeReport]]] 
     Certificate: _apply_certificate,
     DataHash: _apply_data_hash,
 }
-"""A table, because `match` compares one type after the other, which is noticeable in a flood of messages."""
 
 
 def _apply_status(observer: ObserverState, status: Status, observation: Observation, timestamp: str) -> ObserverState:
@@ -381,7 +371,6 @@ def _apply_status(observer: ObserverState, status: Status, observation: Observat
     elif status.term is not None and status.term < (before.term or 0):
         term_before_restart = before.term if _may_have_restarted(before, status, observation) else None
     report = _apply_go_parts(before, status, observation)
-    # A step of its own, because Python builds a dict first if a call has more than 15 keywords.
     report = replace(
         report,
         status=Sourced(status, observation),

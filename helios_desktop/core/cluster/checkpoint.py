@@ -17,7 +17,7 @@ from helios_desktop.core.cluster.state import ClusterState, PendingEvent, Pendin
 from helios_desktop.core.model.event import Event, StoredFact, restore_fact, store_fact
 from helios_desktop.core.model.observation import Observation
 
-FOLD_VERSION: Final = 20
+FOLD_VERSION: Final = 21
 """Raise it whenever the same observations lead to another state, or the fields of the state change.
 
 Checkpoints of another version are ignored, and created again from the observations.

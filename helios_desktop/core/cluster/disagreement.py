@@ -39,10 +39,7 @@ def update_disagreements(state: ClusterState, observation: Observation) -> tuple
     """Find the conflicts in the merged state, with an event for each one that began or ended."""
     state = _update_blind_spans(state)
     reporting = [observer for observer in state.observers.values() if _is_reporting(observer)]
-    has_differences = _has_differences(reporting)
-    if has_differences is not state.has_differences:
-        state = replace(state, has_differences=has_differences)
-    if not has_differences and not state.disagreements:
+    if not state.disagreements and not _has_differences(reporting):
         return state, []
     before = {(conflict.kind, conflict.subject): conflict for conflict in state.disagreements}
     found = tuple(

@@ -1,11 +1,9 @@
 """The latest events in memory: numbered, and with columns that can be filtered fast.
 
-From here an alert or a reason finds its event, and an event finds the related ones before and after it.
+From here an alert finds its event, and an event finds the related ones before and after it.
 """
 
-from array import array
 from bisect import bisect_left, bisect_right
-from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from enum import IntEnum
 from typing import Final, NamedTuple
@@ -15,7 +13,6 @@ import numpy.typing as npt
 from msgspec import Struct
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.health import Reason
 from helios_desktop.core.model.event import (
     Alert,
     AlertKind,
@@ -39,9 +36,9 @@ NOT_KEPT: Final = -1
 OTHER_TYPES: Final = "other"
 AROUND_NS: Final = 10_000_000_000
 """Related events are at most two status periods apart."""
-MOST: Final = 8
+MAX_RELATED: Final = 8
 """Related events that are shown."""
-LOOKED_AT: Final = 40
+MAX_EXAMINED: Final = 40
 """Events that are examined before and after an event. In a flood the nearest ones are enough."""
 _MAX_NUMBERS_BACK: Final = 2_000
 NOTABLE: Final = EventFilter(severities=frozenset({Severity.NOTICE, Severity.WARNING, Severity.CRITICAL}))
@@ -75,13 +72,10 @@ class EventLog:
         """Rises with each event that replaced another."""
         self._end = start
         self._events: list[Event] = []
-        # Columns. `array` is faster than numpy at writing single values; numpy reads the same memory.
-        self._codes_written = array("H", bytes(2 * capacity))
-        self._codes = np.frombuffer(self._codes_written, dtype=np.uint16)
-        self._at_written = array("q", bytes(8 * capacity))
-        self._at_ns = np.frombuffer(self._at_written, dtype=np.int64)
+        self._codes = np.zeros(capacity, dtype=np.uint16)
+        self._at_ns = np.zeros(capacity, dtype=np.int64)
         self._facets: list[Facet] = []
-        self._code_of: dict[tuple[str, str, str], int] = {}
+        self._code_of: dict[Facet, int] = {}
 
     @property
     def first(self) -> int:
@@ -117,31 +111,22 @@ class EventLog:
 
         Returns the number of each event; `NOT_KEPT` if it completes an event that was dropped, and is dropped as well.
         """
-        first = self._end
-        numbers: list[int] = []  # filled as soon as they are not simply consecutive
-        for event in events:
+        return [self._append(event) for event in events]
+
+    def _append(self, event: Event) -> int:
+        if event.completes is None:
             number = self._end
-            if event.completes is None:
-                self._end = number + 1
-            else:
-                numbers = numbers or list(range(first, number))
-                number = self._number_of(event.completes)
-            if numbers or event.completes is not None:
-                numbers.append(number)
-            if number == NOT_KEPT:
-                continue
-            slot = (number - self.start) % self.capacity
-            if slot == len(self._events):
-                self._events.append(event)
-            else:
-                self._events[slot] = event
-            # A plain tuple equals a named one, and is created faster.
-            code = self._code_of.get((event.type, event.node, event.observer))
-            if code is None:
-                code = self._code(Facet(event.type, event.node, event.observer))
-            self._codes_written[slot] = code
-            self._at_written[slot] = event.at_ns
-        return numbers or range(first, self._end)
+            self._end += 1
+        elif (number := self._number_of(event.completes)) == NOT_KEPT:
+            return NOT_KEPT
+        slot = self._slot(number)
+        if slot == len(self._events):
+            self._events.append(event)
+        else:
+            self._events[slot] = event
+        self._codes[slot] = self._code(Facet(event.type, event.node, event.observer))
+        self._at_ns[slot] = event.at_ns
+        return number
 
     def _slot(self, number: int) -> int:
         return (number - self.start) % self.capacity
@@ -153,13 +138,6 @@ class EventLog:
                 self.revision += 1
                 return number
         return NOT_KEPT
-
-    def count_by_type(self) -> Mapping[str, int]:
-        """Return the number of kept events per type, without types that have none."""
-        counts: Counter[str] = Counter()
-        for facet, count in zip(self._facets, np.bincount(self._codes[: len(self._events)]).tolist(), strict=False):
-            counts[facet.type] += count
-        return +counts
 
     @property
     def facets(self) -> Sequence[Facet]:
@@ -216,40 +194,15 @@ class EventLog:
 
     def _code(self, facet: Facet) -> int:
         # A hostile server could invent a new type for each message. From some point on they all share the last code.
-        if len(self._facets) >= MAX_FACETS:
+        if facet not in self._code_of and len(self._facets) >= MAX_FACETS:
             facet = Facet(OTHER_TYPES, "", "")
-            if facet in self._code_of:
-                return self._code_of[facet]
-        code = len(self._facets)
-        self._code_of[facet] = code
-        self._facets.append(facet)
-        return code
+        if facet not in self._code_of:
+            self._code_of[facet] = len(self._facets)
+            self._facets.append(facet)
+        return self._code_of[facet]
 
 
 # --- Find an event ----------------------------------------------------------------------------------------------------
-
-
-def event_of_reason(log: EventLog, reason: Reason) -> int | None:
-    """Return the number of the event that caused the reason, or that shows it; None if it was dropped."""
-    times_ns = (reason.at_ns, *(observation.received_ns for observation in reason.evidence))
-    at_ns, _facets = log.columns(log.first)
-    for time_ns in times_ns:
-        if time_ns is None:
-            continue
-        numbers = (np.flatnonzero(at_ns == time_ns) + log.first).tolist()
-        found = [number for number in numbers if _shows(log[number], reason)]
-        if found:
-            return max(found, key=lambda number: _relevance(log[number], reason))
-    return None
-
-
-def _shows(event: Event, reason: Reason) -> bool:
-    # Another gateway may have reported something at the same time.
-    return event.observation in reason.evidence or event.node == reason.about
-
-
-def _relevance(event: Event, reason: Reason) -> tuple[bool, Severity]:
-    return event.node == reason.about, event.severity
 
 
 def event_of_alert(log: EventLog, alert: Alert) -> int | None:
@@ -289,7 +242,7 @@ class Neighbour(Struct, frozen=True, gc=False):
 
 
 def neighbours(event: Event, others: Iterable[tuple[int, Event]]) -> tuple[Neighbour, ...]:
-    """Return the `MOST` relevant of `others`, sorted by time: preferably related, then severe, then near ones.
+    """Return the `MAX_RELATED` most relevant of `others`, by time: preferably related, then severe, then near ones.
 
     Of events that one gateway repeats, only the nearest is returned.
 
@@ -299,7 +252,7 @@ def neighbours(event: Event, others: Iterable[tuple[int, Event]]) -> tuple[Neigh
     distinct: dict[tuple[str, str, str], Neighbour] = {}
     for one in sorted(found, key=lambda one: _rank(event, one)):
         distinct.setdefault((one.event.type, one.event.observer, summary(one.event)), one)
-    selected = list(distinct.values())[:MOST]
+    selected = list(distinct.values())[:MAX_RELATED]
     return tuple(sorted(selected, key=lambda one: (one.event.at_ns, one.number)))
 
 
@@ -309,7 +262,7 @@ def near_in(log: EventLog, number: int) -> tuple[Neighbour, ...]:
     within = replace(NOTABLE, since_ns=event.at_ns - AROUND_NS, until_ns=event.at_ns + AROUND_NS)
     found = log.select(within, max(log.first, number - _MAX_NUMBERS_BACK), 2 * _MAX_NUMBERS_BACK)
     position = bisect_left(found, number)
-    near = found[max(0, position - LOOKED_AT) : position] + found[bisect_right(found, number) :][:LOOKED_AT]
+    near = found[max(0, position - MAX_EXAMINED) : position] + found[bisect_right(found, number) :][:MAX_EXAMINED]
     return neighbours(event, [(other, log[other]) for other in near])
 
 

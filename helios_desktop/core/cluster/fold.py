@@ -53,7 +53,6 @@ from helios_desktop.core.cluster.merge import (
     members_after_peer_change,
     members_after_status,
     merge,
-    merge_report,
 )
 from helios_desktop.core.cluster.state import (
     MAX_SPANS,
@@ -73,7 +72,6 @@ from helios_desktop.core.model.messages import (
     DecodedFrame,
     Malformed,
     PeerChange,
-    ServerError,
     Status,
     StorageReport,
 )
@@ -81,8 +79,6 @@ from helios_desktop.core.model.observation import RECEIVING, Cause, Kind, Observ
 from helios_desktop.core.sources.reader import Reader
 from helios_desktop.core.sources.registry import READERS, STREAM
 
-_REST: Final = Kind.REST  # constants, because Python 3.11 looks up enum members slowly
-_TICK: Final = Kind.TICK
 CONNECTED: Final = RECEIVING | {Phase.SYNCING}
 """Phases with an open WebSocket, or with REST responses instead."""
 _REJECTED_WHILE_LIVE: Final = frozenset({Cause.BAD_CREDENTIALS, Cause.REST_REFUSED})
@@ -95,7 +91,7 @@ def fold(state: ClusterState, observation: Observation) -> Step:
     stepped, events = _FOLDS[observation.kind](state, observation)
     if (stepped.commit_index or 0) < (state.commit_index or 0):
         stepped = suspect_lost_commits(stepped, state, observation)
-    if len(events) > 1 or observation.kind is _TICK:
+    if len(events) > 1 or observation.kind is Kind.TICK:
         return update_incidents(stepped, events, observation)
     return stepped, events
 
@@ -107,14 +103,11 @@ def _fold_frame(state: ClusterState, observation: Observation) -> Step:
     if before.previous_seq is not None:
         return _fold_first_frame(state, before, message, observation)
 
-    # `type(…) in` and not `isinstance`, which is slow for a Struct.
     is_push = type(body) in PUSHED
     is_repeated = is_push and observation.text in before.recent_pushes
     is_old = is_repeated or (type(body) in ORDERED and is_stale(before, message, observation))
 
-    # Nearly every message of the demo gateway follows the last one, and needs no further check.
-    may_follow_loss = message.prev is not None and (message.prev != before.seq or type(body) is ServerError)
-    is_after_loss = may_follow_loss and has_lost_messages(before, message, observation)
+    is_after_loss = has_lost_messages(before, message, observation)
     counted = count_message(before, message, observation, is_stale=is_old, is_after_loss=is_after_loss)
     if is_repeated:
         observers = {**state.observers, name: counted}
@@ -141,10 +134,9 @@ def _fold_frame(state: ClusterState, observation: Observation) -> Step:
         stepped, inferred = _merge_and_infer(state, stepped, before, after, body, observation)
         events += inferred
     elif before.is_catching_up and not after.is_catching_up:
-        stepped, inferred = _infer_from_cluster(state, merge(stepped, observation), observation)
+        stepped, inferred = _merge_cluster(state, stepped, observation)
         events += inferred
-    # A flood of messages that change nothing must cost nothing more.
-    return _remember(stepped, events, name, missing) if is_push or len(events) > 1 else (stepped, tuple(events))
+    return _remember(stepped, events, name, missing)
 
 
 def _fold_first_frame(
@@ -184,7 +176,7 @@ def _merge_and_infer(
     events = inferred_events.from_report(state, before, after, observation, body)
     old, new = before.report, after.report
     # A promotion changes the peers, but not the members. Only sources that are polled report it like that.
-    has_new_peers = observation.kind is _REST and old.status is not new.status and old.status is not None
+    has_new_peers = observation.kind is Kind.REST and old.status is not new.status and old.status is not None
     if old.role is not new.role or old.members is not new.members or has_new_peers:
         stepped = replace(stepped, learners=learners_after_report(state.learners, after))
     if type(body) is PeerChange:
@@ -208,37 +200,22 @@ def _merge_and_infer(
     if after.is_catching_up and not has_new_members:
         # These messages are about the past. The pong after them ends that, and merges how things are now.
         return stepped, events
-    if has_new_members or _may_change_leader(before, after):
-        stepped, inferred = _infer_from_cluster(state, merge(stepped, observation), observation)
-        return stepped, events + inferred
-    merged = merge_report(stepped, before, after, observation)
-    if before.report.status is not after.report.status and _may_conflict(state, before, after):
-        stepped, inferred = _infer_from_cluster(state, merged, observation)
-        return stepped, events + inferred
-    return merged, events + inferred_events.from_cluster(state, merged, observation)
+    if not (has_new_members or _may_change_leader(before, after) or _merged_parts(old) != _merged_parts(new)):
+        return stepped, events  # such as custom metrics, or a push of what is already known
+    stepped, inferred = _merge_cluster(state, stepped, observation)
+    return stepped, events + inferred
 
 
-def _may_conflict(state: ClusterState, before: ObserverState, after: ObserverState) -> bool:
-    """Return whether a new status can begin or end a conflict between reports.
-
-    It cannot if all reports were the same, and this one still has the same term, members and leader.
-    """
-    old, new = before.report, after.report
-    if state.has_differences or old.status is None or new.status is None:
-        return True
-    highest, index = new.max_commit_index, new.status.value.commit_index
-    return (
-        old.term_source is not new.term_source
-        or old.members is not new.members
-        or old.status.value.leader_id != new.status.value.leader_id
-        or (highest is not None and index is not None and index < highest.value)
-    )
+def _merged_parts(report: NodeReport) -> tuple[object, ...]:
+    """Return what the view of the cluster takes from a report, besides role and term."""
+    return report.status, report.latency, report.uptime, report.uptime_history, report.snapshot
 
 
-def _infer_from_cluster(
-    state: ClusterState, merged: ClusterState, observation: Observation
+def _merge_cluster(
+    state: ClusterState, stepped: ClusterState, observation: Observation
 ) -> tuple[ClusterState, list[Event]]:
-    """Infer events from a change in the view of the cluster, then from reports that conflict."""
+    """Merge the reports in `stepped`. Infer events from what changed since `state`, then from reports that conflict."""
+    merged = merge(stepped, observation)
     events = inferred_events.from_cluster(state, merged, observation)
     merged, conflicts = update_disagreements(merged, observation)
     return merged, events + conflicts
@@ -372,7 +349,7 @@ def _fold_connection(state: ClusterState, observation: Observation) -> Step:
     if ended is not None:
         events.append(gap_event(ended, node, observation))
     if _may_change_leader(before, after):
-        stepped, inferred = _infer_from_cluster(state, merge(stepped, observation), observation)
+        stepped, inferred = _merge_cluster(state, stepped, observation)
         events += inferred
     return stepped, tuple(events)
 
@@ -406,7 +383,7 @@ def _fold_tick(state: ClusterState, observation: Observation) -> Step:
     if changed:
         stepped = replace(stepped, observers={**state.observers, **changed})
     if is_newly_stale:
-        stepped, inferred = _infer_from_cluster(state, merge(stepped, observation), observation)
+        stepped, inferred = _merge_cluster(state, stepped, observation)
         events += inferred
     return stepped, tuple(events)
 
@@ -509,4 +486,3 @@ _FOLDS: Final[dict[Kind, Callable[[ClusterState, Observation], Step]]] = {
     Kind.CONNECTION: _fold_connection,
     Kind.TICK: _fold_tick,
 }
-"""A table, because Python 3.11 needs as long to look up `Kind.FRAME` for a `match` as to create an event."""

@@ -33,7 +33,6 @@ SUSPENDED_AFTER_NS: Final = 10_000_000_000
 """There is a tick per second, and a busy machine delays it by less than this."""
 _RESTART_TOLERANCE_NS: Final = 1_500_000_000
 """Uptimes are rounded to seconds, so a smaller step back means nothing."""
-_REST: Final = Kind.REST  # a constant, because each message needs it, and Python 3.11 looks up enum members slowly
 _RAFT_ROLES: Final = frozenset({Role.LEADER, Role.FOLLOWER, Role.CANDIDATE, Role.LEARNER})
 
 
@@ -113,7 +112,7 @@ def from_report(
     events: list[Event] = []
     node, old, new = after.node, before.report, after.report
     if node is not None and before.node == node:
-        if type(body) is Status or observation.kind is _REST:
+        if type(body) is Status or observation.kind is Kind.REST:
             if old.role is not new.role:
                 events += _state_change(node, before, after, observation)
             if old.snapshot is not new.snapshot:

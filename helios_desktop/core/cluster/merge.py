@@ -43,7 +43,6 @@ class Sources(Struct, frozen=True, gc=False):
     reports:   how the leader's RPCs to each peer went; without a leader, those of candidates to nodes without a report
     latency:   AppendEntries round trips from the leader to each peer; latency_ns: when they were reported
     details:   what the leader of a Go gateway reports about each peer in its status
-    has_unreachable: a node is reported as unreachable
     """
 
     own: Mapping[str, ObserverState]
@@ -52,7 +51,6 @@ class Sources(Struct, frozen=True, gc=False):
     latency: Mapping[str, Stats]
     latency_ns: int | None
     details: Mapping[str, StatusPeer]
-    has_unreachable: bool
 
 
 def members_after_peer_change(members: frozenset[str], change: PeerChange) -> frozenset[str]:
@@ -142,56 +140,6 @@ def merge(state: ClusterState, observation: Observation) -> ClusterState:
     return _merge_nodes(state, find_sources(state, own), observation)
 
 
-def merge_report(
-    state: ClusterState, before: ObserverState, after: ObserverState, observation: Observation
-) -> ClusterState:
-    """Merge a report that cannot change the leader. This is the usual case, and costs much less than `merge`."""
-    old, new = before.report, after.report
-    if old.status is not new.status:
-        known = None if state.leader is None else state.nodes.get(state.leader)
-        leader = None if known is None else state.observers.get(known.reported_by)
-        # It is the usual case only if the leader reports itself, and this status names the same leader as the last one.
-        if (
-            leader is None
-            or leader.is_stale
-            or leader.node != state.leader
-            or leader.report.role is None
-            or leader.report.role.value is not Role.LEADER
-            or old.status is None
-            or new.status is None
-            or after.node in state.unreachable
-            or old.status.value.leader_id != new.status.value.leader_id
-        ):
-            return merge(state, observation)
-        own = find_reporters(state.observers.values(), connected_only=True)
-        sources = find_sources(state, own)
-        if after.node != leader.node:
-            return _merge_nodes(state, sources, observation, frozenset((after.node or "",)))
-        # Without details about each peer, the leader's status changes only the lag of nodes with their own gateway.
-        touched = None if sources.details else frozenset(own)
-        return _merge_nodes(_merge_commit_index(state, own), sources, observation, touched)
-    if old.latency is not new.latency:
-        if new.role is None or new.role.value not in RPC_SENDERS:
-            return state
-        sources = find_sources(state, find_reporters(state.observers.values(), connected_only=True))
-        measured = frozenset(node.id for node in state.nodes.values() if node.latency is not None)
-        touched = measured | sources.reports.keys()
-        return _merge_nodes(state, sources, observation, touched) if touched else state
-    node = None if after.node is None else state.nodes.get(after.node)
-    if node is None or node.reported_by != after.name:
-        return state
-    if old.uptime is new.uptime and old.snapshot is new.snapshot and old.uptime_history is new.uptime_history:
-        return state
-    merged = replace(
-        node,
-        uptime_ns=None if new.uptime is None else new.uptime.value.current_ns,
-        uptime_reported_ns=None if new.uptime is None else new.uptime.at_ns,
-        history=None if new.uptime_history is None else new.uptime_history.value,
-        snapshot=new.snapshot,
-    )
-    return replace(state, nodes={**state.nodes, node.id: merged})
-
-
 def _merge_leader(state: ClusterState, claim: LeadershipClaim | None, now_ns: int, *, is_known: bool) -> ClusterState:
     leader = None if claim is None else claim.leader
     term = (claim.term if claim is not None else 0) or None
@@ -266,13 +214,8 @@ def find_sources(state: ClusterState, own: Mapping[str, ObserverState]) -> Sourc
         reports = rpc_results(leader, Role.LEADER)
     elif state.leader is None:
         reports = _candidate_results(own)
-    has_unreachable = False
-    for result in reports.values():
-        has_unreachable = has_unreachable or result.reachable is False
-    for observer in own.values():
-        has_unreachable = has_unreachable or observer.is_down
     if leader is None:
-        return Sources(own, None, reports, {}, None, {}, has_unreachable)
+        return Sources(own, None, reports, {}, None, {})
     details, status = {}, leader.report.status
     if status is not None and not leader.is_stale:
         for peer in status.value.peers or ():
@@ -280,14 +223,14 @@ def find_sources(state: ClusterState, own: Mapping[str, ObserverState]) -> Sourc
                 details[peer.id] = peer
     latency, role = leader.report.latency, leader.report.role
     if latency is None or role is None or latency.at_ns < role.at_ns:
-        return Sources(own, leader, reports, {}, None, details, has_unreachable)
+        return Sources(own, leader, reports, {}, None, details)
     round_trips = {}
     for name, measured in (latency.value.peers or {}).items():
         by_rpc = measured.append_entries
         stats = by_rpc if by_rpc is not None and by_rpc.count else measured.aggregated
         if stats is not None and stats.count:
             round_trips[name] = stats
-    return Sources(own, leader, reports, round_trips, latency.at_ns, details, has_unreachable)
+    return Sources(own, leader, reports, round_trips, latency.at_ns, details)
 
 
 def rpc_results(observer: ObserverState, role: Role) -> Mapping[str, PeerLatency]:
@@ -299,30 +242,19 @@ def rpc_results(observer: ObserverState, role: Role) -> Mapping[str, PeerLatency
     return {} if peer_latency.observation.received_ns < known.observation.received_ns else peer_latency.value
 
 
-def _merge_nodes(
-    state: ClusterState, sources: Sources, observation: Observation, touched: frozenset[str] | None = None
-) -> ClusterState:
-    """Merge the nodes in `touched`; all nodes if it is None, or if another node is unreachable now."""
-    if state.unreachable or sources.has_unreachable:
-        unreachable = find_unreachable(state, sources.own, sources.reports, observation)
-        if unreachable is not state.unreachable:
-            state = replace(state, unreachable=unreachable)
-            touched = None
+def _merge_nodes(state: ClusterState, sources: Sources, observation: Observation) -> ClusterState:
+    unreachable = find_unreachable(state, sources.own, sources.reports, observation)
+    if unreachable is not state.unreachable:
+        state = replace(state, unreachable=unreachable)
     nodes, new_roles = {}, []
     is_same = len(state.nodes) == len(state.members)
     for name in sorted(state.members):
         known = state.nodes.get(name)
-        if known is None or touched is None or name in touched:
-            merged = merge_node(name, known, state, sources)
-            if known is None or merged != known:
-                if (
-                    known is None
-                    or known.role is not merged.role
-                    or known.term != merged.term
-                    or known.is_stale is not merged.is_stale
-                ):
-                    new_roles.append(merged)
-                known, is_same = merged, False
+        merged = merge_node(name, known, state, sources)
+        if known is None or merged != known:
+            if known is None or (known.role, known.term, known.is_stale) != (merged.role, merged.term, merged.is_stale):
+                new_roles.append(merged)
+            known, is_same = merged, False
         nodes[name] = known
     if is_same:
         return state
@@ -427,25 +359,24 @@ def _merge_reporting(
             reported_by, reported_ns, is_stale = follower.name, follower.report.status.at_ns, False
     lag, lag_ns = _lag(name, known, sources, own, is_reachable=is_reachable)
     latency = None if name == state.leader else sources.latency.get(name)
-    # By position, because Python builds a dict first if a call has more than 15 keywords.
     return NodeState(
-        name,
-        role,
-        address,
-        term,
-        None if status is None else status.commit_index,
-        None if status is None else status.last_applied,
-        None if status is None else status.leader_id,
-        reported_by,
-        reported_ns,
-        reported_by == own.name,
-        is_stale,
-        own_report_ns,
-        own.is_stale,
-        lag,
-        lag_ns,
-        latency,
-        None if latency is None else sources.latency_ns,
+        id=name,
+        role=role,
+        address=address,
+        term=term,
+        commit_index=None if status is None else status.commit_index,
+        last_applied=None if status is None else status.last_applied,
+        leader=None if status is None else status.leader_id,
+        reported_by=reported_by,
+        reported_ns=reported_ns,
+        is_direct=reported_by == own.name,
+        is_stale=is_stale,
+        own_report_ns=own_report_ns,
+        is_own_report_stale=own.is_stale,
+        lag=lag,
+        lag_ns=lag_ns,
+        latency=latency,
+        latency_ns=None if latency is None else sources.latency_ns,
         uptime_ns=None if report.uptime is None else report.uptime.value.current_ns,
         uptime_reported_ns=None if report.uptime is None else report.uptime.at_ns,
         history=None if report.uptime_history is None else report.uptime_history.value,

@@ -372,7 +372,7 @@ class SeriesBook:
             self._append(SeriesKey("term", "", "value"), state.term, state, None, now_ns)
 
     def _add_periodic(self, last_tick: Observation | None, state: ClusterState, now_ns: int) -> None:
-        """Add the samples that are taken once per status period, so that a flood of messages costs nothing here."""
+        """Add the samples that are taken once per status period."""
         if last_tick is not None and last_tick.received_ns // STATUS_PERIOD_NS == now_ns // STATUS_PERIOD_NS:
             return
         if any(not observer.is_stale for observer in state.observers.values()):

@@ -411,7 +411,6 @@ class ClusterState(Struct, frozen=True, gc=False):
     learners:        nodes whose last known role is learner, also while they are unreachable
     unreachable:     members that are reported as unreachable, with the reason
     disagreements:   present conflicts between reports, most severe first
-    has_differences: reports differ at present, although that may only be a delay and no conflict
     blind_spans:     oldest first, at most `MAX_SPANS`
     role_spans:      the latest roles of each node, oldest first, also of nodes that were removed lately
     pending_events:  the last events that another report may complete
@@ -437,7 +436,6 @@ class ClusterState(Struct, frozen=True, gc=False):
     learners: frozenset[str] = frozenset()
     unreachable: Mapping[str, Sourced[str]] = MappingProxyType({})
     disagreements: tuple[Disagreement, ...] = ()
-    has_differences: bool = True
     blind_spans: tuple[BlindSpan, ...] = ()
     role_spans: Mapping[str, tuple[RoleSpan, ...]] = MappingProxyType({})
     pending_events: Mapping[PendingKey, PendingEvent] = MappingProxyType({})

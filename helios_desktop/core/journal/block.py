@@ -21,7 +21,7 @@ from msgspec.structs import replace
 from helios_desktop.core.journal.errors import DamagedError, wrong_type_error
 from helios_desktop.core.model.event import Event, StoredFact, restore_fact, store_fact, summary
 from helios_desktop.core.model.event_filter import may_begin, seen_text, tokens
-from helios_desktop.core.model.event_types import Severity, current_name
+from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.messages import Malformed, PeerChange, StateChange
 from helios_desktop.core.model.observation import MONITOR, Int64, Kind, Observation
 from helios_desktop.core.model.timestamps import NS
@@ -446,7 +446,7 @@ def _facets(text: str) -> tuple[EventFacet, ...]:
 @lru_cache(maxsize=4_096)
 def _facet(facet: EventFacet) -> EventFacet:
     """Return a facet with its current name. It is one object for all blocks, of which a process can know thousands."""
-    return facet._replace(type=current_name(facet.type))
+    return facet._replace(type=facet.type)
 
 
 def _decode_lines(decode: Any, packed: bytes | str) -> Any:
@@ -531,7 +531,7 @@ def summary_of(event: BlockEvent, text: str) -> str:
     if event.payload is None:
         return summary(plain_event(Observation(MONITOR, 0, 0, _FRAME, text), ""))
     found = event_of(event, Observation(MONITOR, 0, 0, _FRAME), ())
-    return current_name(event.facet.type) if found is None else summary(found)
+    return event.facet.type if found is None else summary(found)
 
 
 def severity_of_facet(facet: EventFacet) -> Severity:

@@ -478,18 +478,7 @@ class ConflictKind(StrEnum):
     MEMBERSHIP_MISMATCH = "membership_mismatch"  # nodes list different members
     COMMIT_INDEX_REGRESSED = "commit_index_regressed"  # the commit index of a node fell without a restart
 
-    @classmethod
-    def _missing_(cls, value: object) -> "ConflictKind | None":
-        """Read the names that version 0.1 stored."""
-        return _STORED_CONFLICT_KINDS.get(value) if isinstance(value, str) else None
 
-
-_STORED_CONFLICT_KINDS: Final = {
-    "two_leaders": ConflictKind.SPLIT_BRAIN,
-    "terms_differ": ConflictKind.TERM_MISMATCH,
-    "members_differ": ConflictKind.MEMBERSHIP_MISMATCH,
-    "commit_went_back": ConflictKind.COMMIT_INDEX_REGRESSED,
-}
 _CONFLICTS: Final = {
     ConflictKind.SPLIT_BRAIN: "split brain, two leaders in one term",
     ConflictKind.TERM_MISMATCH: "nodes are in different terms",
@@ -498,7 +487,7 @@ _CONFLICTS: Final = {
 }
 
 
-class Disagreement(Struct, frozen=True, gc=False, rename={"subject": "about", "claims": "sayings"}):
+class Disagreement(Struct, frozen=True, gc=False):
     """Conflicting reports. While they last, they are also part of the state.
 
     kind:     what they are about, which is also the type of the event
@@ -596,25 +585,8 @@ class Event(Struct, frozen=True, gc=False):
         return severity_of(self.type)
 
 
-_STORED_NAMES: Final[dict[type[Fact], str]] = {
-    **{fact: fact.__name__ for fact in get_args(Body)},
-    ConnectionEvent: "ConnectionEvent",
-    Gap: "Gap",
-    LeaderChange: "LeaderChange",
-    LeaderLost: "LeaderLost",
-    TermChange: "TermChange",
-    NodeReach: "NodeReach",
-    NodeRestarted: "NodeRestarted",
-    NodeCrashed: "NodeCrashed",
-    DataLost: "DataLost",
-    Incident: "Incident",
-    CommitProgress: "CommitProgress",
-    MonitorSuspended: "Slept",
-    ClockChange: "ClockChange",
-    Disagreement: "Disagreement",
-}
-"""The name of each type of body in recordings. These names never change, even if the class is renamed."""
-_STORED_TYPES: Final = {name: fact for fact, name in _STORED_NAMES.items()}
+_FACT_TYPES: Final = {fact.__name__: fact for fact in get_args(Fact)}
+"""Recordings contain these names: if a class is renamed, their format changes."""
 _encode: Final = msgspec.json.Encoder().encode
 
 
@@ -627,12 +599,12 @@ class StoredFact(Struct, frozen=True, gc=False):
 
 def store_fact(fact: Fact) -> StoredFact:
     """Return the body as it is stored."""
-    return StoredFact(_STORED_NAMES[type(fact)], msgspec.Raw(_encode(fact)))
+    return StoredFact(type(fact).__name__, msgspec.Raw(_encode(fact)))
 
 
 def restore_fact(stored: StoredFact) -> Fact:
     """Return the stored body. Raises `msgspec.MsgspecError` if it is damaged or unknown to this version."""
-    known: Any = _STORED_TYPES.get(stored.type)
+    known: Any = _FACT_TYPES.get(stored.type)
     if known is None:
         raise msgspec.ValidationError(f"unknown type of event body: {stored.type!r}")
     fact: Fact = msgspec.json.decode(stored.body, type=known)

@@ -27,13 +27,11 @@ class EventType(Struct, frozen=True):
     """One type of event.
 
     explanation: what it means and what to check, for the engineer on call; `{node}` and `{at}` are filled in
-    stored_as:   its name in recordings and saved filters of version 0.1, if that was another
     synonyms:    other words that people search for, in lower case and separated by spaces; never shown
     """
 
     severity: Severity
     explanation: str
-    stored_as: str = ""
     synonyms: str = ""
 
 
@@ -116,7 +114,6 @@ EVENT_TYPES: Final[dict[str, EventType]] = {
         Severity.CRITICAL,
         "The gateway rejected the login, so retrying will not help. "
         "Sign in with other credentials, or ask for the admin role.",
-        stored_as="connection_refused",
         synonyms="login denied unauthorized",
     ),
     "gap": EventType(
@@ -151,14 +148,12 @@ EVENT_TYPES: Final[dict[str, EventType]] = {
         "The node is stopped, or the leader gets no response from it. The cluster keeps working while a majority "
         "is left (Raft paper §5.5), but tolerates one failure less. Check that {node} and its machine are "
         "running; if they are, test the network to the leader in both directions.",
-        stored_as="peer_unreachable",
         synonyms="down dead offline partition heartbeat",
     ),
     "node_reachable": EventType(
         Severity.NOTICE,
         "The node responds again. The leader sends it the entries it missed, or a snapshot (Raft paper §5.3, "
         "§7). Watch the lag of {node} fall to zero: until then it does not count towards committing new entries.",
-        stored_as="peer_reachable",
         synonyms="up online recovered",
     ),
     "status_timeout": EventType(
@@ -166,14 +161,12 @@ EVENT_TYPES: Final[dict[str, EventType]] = {
         "Connected, but two status updates in a row are missing. If the leader still reaches {node}, only its "
         "gateway is stuck; if not, the process hangs or is partitioned. "
         "Check its log before {at} for a long pause, and for a full disk.",
-        stored_as="node_silent",
         synonyms="down silent heartbeat partition freeze frozen pause paused",
     ),
     "status_resumed": EventType(
         Severity.NOTICE,
         "Status updates resumed; what happened in between is missing here. "
         "Check the log of {node} around {at} for a pause or a network error.",
-        stored_as="node_heard",
         synonyms="heartbeat recovered",
     ),
     "node_restarted": EventType(
@@ -218,7 +211,6 @@ EVENT_TYPES: Final[dict[str, EventType]] = {
         Severity.WARNING,
         "Helios Desktop was suspended: this machine was asleep or frozen. The cluster is not affected, but "
         "nothing was recorded. On a server that should never sleep, check its load and its hypervisor.",
-        stored_as="slept",
         synonyms="sleep freeze frozen pause paused",
     ),
     "clock_changed": EventType(
@@ -233,14 +225,12 @@ EVENT_TYPES: Final[dict[str, EventType]] = {
         "writes, and back up all logs before you restart anything. Then compare the member lists. Likely causes: "
         "a node lost its stored vote with a disk, nodes disagree on the members, or two clusters share node "
         "names.",
-        stored_as="two_leaders",
         synonyms="two leaders partition",
     ),
     "term_mismatch": EventType(
         Severity.WARNING,
         "A node is stuck in an older term, although every message between nodes carries the newer one (Raft "
         "paper §5.1): almost nothing reaches it. Check its network around {at}, in both directions.",
-        stored_as="terms_differ",
         synonyms="partition conflict",
     ),
     "membership_mismatch": EventType(
@@ -248,7 +238,6 @@ EVENT_TYPES: Final[dict[str, EventType]] = {
         "Nodes disagree on the member list, and so on the quorum. For a moment that is normal while a membership "
         "change spreads (Raft paper §6). If it lasts, one of them is not receiving the log: "
         "check its lag, and whether it was removed without being stopped.",
-        stored_as="members_differ",
         synonyms="quorum conflict",
     ),
     "commit_index_regressed": EventType(
@@ -256,7 +245,6 @@ EVENT_TYPES: Final[dict[str, EventType]] = {
         "A commit index went down without a restart, which Raft rules out (Raft paper §5.4). Another process may "
         "answer under that name, or its data was replaced while it ran. "
         "Find out which process answers for {node}, and save its log from {at} on.",
-        stored_as="commit_went_back",
         synonyms="data loss",
     ),
     "conflict_resolved": EventType(
@@ -264,7 +252,6 @@ EVENT_TYPES: Final[dict[str, EventType]] = {
         "The conflicting reports match again. After a term or membership mismatch, nothing is left to do. After "
         "a split brain or a commit index that went down, data may be lost: "
         "compare the nodes' logs from the start of the conflict.",
-        stored_as="agreement",
     ),
     "commit_stalled": EventType(
         Severity.CRITICAL,
@@ -287,7 +274,6 @@ _UNKNOWN_TYPE: Final = EventType(
 )
 PERIODIC_TYPES: Final = frozenset({"status", "status_update", "latency", "uptime", "custom_metrics", "pong"})
 """Messages that arrive regularly, whether anything has changed or not."""
-_BY_STORED_NAME: Final = {known.stored_as: name for name, known in EVENT_TYPES.items() if known.stored_as}
 
 
 def severity_of(event_type: str) -> Severity:
@@ -302,18 +288,9 @@ def explanation(event_type: str, node: str = "", at: str = "") -> str:
 
 
 def types_by_synonym(word: str, *, is_beginning: bool) -> list[str]:
-    """Return the names, also the stored ones, of the types that have this synonym, or one that begins with it.
-
-    A renamed type is found by both names, since the search index of an old recording has only the stored one.
-    """
-    names: list[str] = []
-    for name, known in EVENT_TYPES.items():
-        synonyms = known.synonyms.split() + (name.split("_") if known.stored_as else [])
-        if any(synonym == word or (is_beginning and synonym.startswith(word)) for synonym in synonyms):
-            names += filter(None, (name, known.stored_as))
-    return names
-
-
-def current_name(stored_type: str) -> str:
-    """Return the name of a type that was read from a recording or a saved filter."""
-    return _BY_STORED_NAME.get(stored_type, stored_type)
+    """Return the names of the types that have this synonym, or one that begins with it."""
+    return [
+        name
+        for name, known in EVENT_TYPES.items()
+        if any(synonym == word or (is_beginning and synonym.startswith(word)) for synonym in known.synonyms.split())
+    ]

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, CheckpointError, restore
 from helios_desktop.core.cluster.diff import Difference, FactChange, FactKind, difference
-from helios_desktop.core.cluster.event_log import AROUND_NS, LOOKED_AT, NOTABLE, EventLog, Neighbour, neighbours
+from helios_desktop.core.cluster.event_log import AROUND_NS, MAX_EXAMINED, NOTABLE, EventLog, Neighbour, neighbours
 from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.projection import ClusterProjection, blank_projection
 from helios_desktop.core.cluster.series import SamplesError, SeriesBook, book_of, broken_off
@@ -190,7 +190,7 @@ def event_context(reader: JournalReader, number: int) -> EventContext | None:
 def _nearby_events(reader: JournalReader, number: int, event: Event) -> list[tuple[int, Event]]:
     nearby = replace(NOTABLE, since_ns=event.at_ns - AROUND_NS, until_ns=event.at_ns + AROUND_NS)
     search = Search(reader, nearby)
-    pages = search.older(number, LOOKED_AT), search.newer(number + 1, LOOKED_AT)
+    pages = search.older(number, MAX_EXAMINED), search.newer(number + 1, MAX_EXAMINED)
     rows = reader.rows(found for page in pages for found in page.numbers.tolist())
     return [(other, found) for other, row in rows.items() if (found := reader.event_of(row)) is not None]
 

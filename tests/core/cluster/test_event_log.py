@@ -1,6 +1,7 @@
 """The event log: absolute numbers, dropped events, counts, and filters in slices."""
 
 import random
+from collections import Counter
 
 import pytest
 from msgspec.structs import replace
@@ -25,6 +26,11 @@ def filled(count: int, capacity: int) -> EventLog:
     return log
 
 
+def count_by_type(log: EventLog) -> Counter[str]:
+    """Count the kept events by the type in their column."""
+    return Counter(log.facets[code].type for code in log.columns(log.first)[1])
+
+
 def test_event_numbers_are_absolute() -> None:
     log = filled(25, 10)
     assert (log.first, log.end) == (15, 25)
@@ -43,9 +49,9 @@ def test_events_since_a_number_are_in_order(count: int) -> None:
 
 def test_event_counts_are_for_kept_events() -> None:
     log = filled(25, 10)
-    assert log.count_by_type() == dict.fromkeys(TYPES, 2)
+    assert count_by_type(log) == dict.fromkeys(TYPES, 2)
     log.extend(event(number) for number in range(25, 35))
-    assert log.count_by_type() == {"error": 10}
+    assert count_by_type(log) == {"error": 10}
 
 
 def test_empty_filter_matches_all_events() -> None:
@@ -112,7 +118,7 @@ def test_completing_event_is_found_by_its_own_values() -> None:
     log.extend([event(0), earlier])
     log.extend([replace(event(5, "peer_change", node="node2"), completes=earlier)])
     assert log.select(EventFilter(nodes=frozenset({"node2"}), since_ns=5), 0) == [1]
-    assert log.count_by_type() == {"error": 1, "peer_change": 1}
+    assert count_by_type(log) == {"error": 1, "peer_change": 1}
 
 
 def test_search_covers_summary_type_node_and_gateway() -> None:
@@ -149,7 +155,7 @@ def test_search_finds_an_event_that_replaced_another() -> None:
 def test_many_event_types_share_one_facet() -> None:
     log = EventLog(10)
     log.extend(event(number, f"type{number}") for number in range(66_000))
-    assert log.count_by_type() == {"other": 10}
+    assert count_by_type(log) == {"other": 10}
     assert log.select(EventFilter(), 0) == list(range(65_990, 66_000))
 
 

@@ -32,4 +32,4 @@ def test_fold_version_is_raised_if_the_fields_of_the_state_change() -> None:
     structs = [kind for kind in vars(state).values() if isinstance(kind, type) and issubclass(kind, Struct)]
     fields = repr([kind.__struct_fields__ for kind in structs if kind.__module__ == state.__name__])
     # If this fails, raise FOLD_VERSION, and then update both numbers here.
-    assert (FOLD_VERSION, zlib.crc32(fields.encode())) == (20, 1667581661)
+    assert (FOLD_VERSION, zlib.crc32(fields.encode())) == (21, 2007370174)

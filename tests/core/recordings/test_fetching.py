@@ -58,7 +58,8 @@ class Pair:
         """Let the laptop record the observations from `first` to below `end`, after an attempt to connect."""
         begin = self.restarted if first > self.restarted else 0
         whole = blank_projection(self.seen[begin].received_ns)
-        whole.apply_all(self.seen[begin:first])
+        for observation in self.seen[begin:first]:
+            whole.apply(observation)
         now_ns = whole.state.now_ns
         with closing(open_journal(self.laptop)) as connection:
             writer = Writer(connection)
@@ -66,7 +67,7 @@ class Pair:
             attempt = blank_projection(began_ns, max(began_ns // 1_000, writer.last_event + 1))
             writer.begin_run(began_ns, attempt.log.end, "0.1.0", FOLD_VERSION, unended="killed")
             connecting = connection_observation("gateway", 0, began_ns, ConnectionChange(Phase.CONNECTING))
-            writer.write([*attempt.apply_all([connecting, tick(began_ns + 1)])])
+            writer.write([attempt.apply(connecting), attempt.apply(tick(began_ns + 1))])
             here = ClusterProjection(whole.state, EventLog(start=max(attempt.log.end, now_ns // 1_000)), whole.series)
             start = NewRun(now_ns, now_ns, here.log.end, history_since_ns=now_ns - self.length_ns)
             writer.write([start, checkpoint_of(here, {})])

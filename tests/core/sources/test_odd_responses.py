@@ -190,7 +190,8 @@ async def test_state_with_huge_responses_is_restored(monkeypatch: pytest.MonkeyP
     monkeypatch.setattr(checkpoint, "MAX_STATE_BYTES", 1_000_000)
     observations, _members = await observe([USUAL | {Request.STATUS: (200, USUAL[Request.STATUS][1] + " " * 10**6)}])
     projection = blank_projection(START_NS)
-    projection.apply_all(observations)
+    for observation in observations:
+        projection.apply(observation)
     assert restore(store(projection.state)).leader == "n1"
 
 
