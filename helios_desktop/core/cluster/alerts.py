@@ -69,7 +69,7 @@ def find_conditions(
         unknown.add("incident")
     nodes = {incident.node for incident in state.open_incidents.incidents if incident.cause not in PROBLEMS}
     conditions = (
-        *_lost_gateways(missing, nodes, is_blind=is_blind),
+        *_lost_observers(missing, nodes, is_blind=is_blind),
         *map(_data_loss, data_losses),
         *_open_incidents(state),
     )
@@ -136,7 +136,7 @@ def _is_missing(observer: ObserverState) -> bool:
     return observer.phase not in RECEIVING or is_due
 
 
-def _lost_gateways(missing: list[ObserverState], nodes: Container[str], *, is_blind: bool) -> Iterator[Condition]:
+def _lost_observers(missing: list[ObserverState], nodes: Container[str], *, is_blind: bool) -> Iterator[Condition]:
     """Find the gateways that are lost. `nodes` are those that have an incident."""
     if is_blind and missing:
         last_ns = max((observer.last_ns for observer in missing if observer.last_ns is not None), default=None)

@@ -1,7 +1,7 @@
-"""The stages of the fold that apply a message to the state of the gateway that sent it.
+"""The stages of the fold that apply a message to the state of the observer that received it.
 
 `is_stale` rejects a message that is older than what is known, `count_message` counts it, and `apply_message` applies it
-to the report of the gateway's node.
+to the report of the observed node.
 
 One connection keeps the order of its frames, but a gateway writes to it from several goroutines (wire.md §2,
 "Ordering"), so one status can overtake another. Only the demo gateway numbers its messages. For others the server's

@@ -3,7 +3,7 @@
 from itertools import chain
 from typing import NamedTuple
 
-from helios_desktop.core.cluster.state import ClusterState, Sourced, find_reporters
+from helios_desktop.core.cluster.state import ClusterState, Sourced, observers_by_node
 from helios_desktop.core.model.messages import DataHash
 from helios_desktop.core.model.sentences import names_text
 
@@ -47,8 +47,8 @@ class ComparedData(NamedTuple):
 def comparisons(state: ClusterState) -> dict[int, ComparedData]:
     """Return the results of the last comparisons by their number, the oldest first. The last may still be running."""
     hashes: dict[int, dict[str, Sourced[DataHash]]] = {}
-    for node, own in sorted(find_reporters(state.observers.values()).items()):
-        for known in own.report.data_hashes:
+    for node, observer in sorted(observers_by_node(state.observers.values()).items()):
+        for known in observer.report.data_hashes:
             hashes.setdefault(known.value.comparison, {})[node] = known
     results: dict[int, ComparedData] = {}
     groups_before: tuple[tuple[str, ...], ...] = ()

@@ -20,7 +20,7 @@ from helios_desktop.core.cluster.state import (
     NodeState,
     ObserverState,
     Role,
-    find_reporters,
+    observers_by_node,
 )
 from helios_desktop.core.model.event_types import Severity, severity_of
 from helios_desktop.core.model.messages import Stats
@@ -125,13 +125,13 @@ def known(state: ClusterState) -> Known:
         whole.add((FactKind.DISAGREEMENT, ""))
         if state.members:
             whole.add((FactKind.MEMBER, ""))
-        own = find_reporters(state.observers.values())
+        observers = observers_by_node(state.observers.values())
         for node in state.nodes.values():
             facts.update(_node_facts(node, state.now_ns))
-            gateway = own.get(node.id)
-            if gateway is not None and not gateway.is_stale and node.role is not Role.UNREACHABLE:
-                facts.update(_process_facts(node, gateway))
-                if gateway.report.metrics is not None and gateway.report.metrics.value.is_complete:
+            observer = observers.get(node.id)
+            if observer is not None and not observer.is_stale and node.role is not Role.UNREACHABLE:
+                facts.update(_process_facts(node, observer))
+                if observer.report.metrics is not None and observer.report.metrics.value.is_complete:
                     whole.add((FactKind.METRIC, node.id))
     return Known(facts, frozenset(whole))
 
@@ -181,17 +181,17 @@ def _node_facts(node: NodeState, now_ns: int) -> Iterator[tuple[FactKey, Fact]]:
         yield FactKey(FactKind.LATENCY, node.id), Fact(node.latency, node.latency_ns)
 
 
-def _process_facts(node: NodeState, gateway: ObserverState) -> Iterator[tuple[FactKey, Fact]]:
+def _process_facts(node: NodeState, observer: ObserverState) -> Iterator[tuple[FactKey, Fact]]:
     """Yield what only the node's own gateway reports."""
-    if gateway.report.uptime is not None and node.uptime_ns is not None:
-        run = ProcessRun(node.uptime_ns, gateway.report.uptime.value.total_sessions)
-        yield FactKey(FactKind.RESTART, node.id), Fact(run, gateway.report.uptime.at_ns)
-        statistics = gateway.report.uptime.value.statistics
+    if observer.report.uptime is not None and node.uptime_ns is not None:
+        run = ProcessRun(node.uptime_ns, observer.report.uptime.value.total_sessions)
+        yield FactKey(FactKind.RESTART, node.id), Fact(run, observer.report.uptime.at_ns)
+        statistics = observer.report.uptime.value.statistics
         if statistics is not None and statistics.total_crashes is not None:
-            yield FactKey(FactKind.CRASHES, node.id), Fact(statistics.total_crashes, gateway.report.uptime.at_ns)
-    if gateway.report.metrics is not None:
-        for name, metric in gateway.report.metrics.value.metrics.items():
-            yield FactKey(FactKind.METRIC, node.id, name), Fact(metric.value, gateway.report.metrics.at_ns)
+            yield FactKey(FactKind.CRASHES, node.id), Fact(statistics.total_crashes, observer.report.uptime.at_ns)
+    if observer.report.metrics is not None:
+        for name, metric in observer.report.metrics.value.metrics.items():
+            yield FactKey(FactKind.METRIC, node.id, name), Fact(metric.value, observer.report.metrics.at_ns)
 
 
 # --- Differences ------------------------------------------------------------------------------------------------------

@@ -7,7 +7,7 @@ from msgspec import Struct
 
 from helios_desktop.core.cluster.problems import STORAGE_VALID_NS, find_problems
 from helios_desktop.core.cluster.role_history import member_since_ns
-from helios_desktop.core.cluster.state import ClusterState, ObserverState, Role, find_reporters
+from helios_desktop.core.cluster.state import ClusterState, ObserverState, Role, observers_by_node
 from helios_desktop.core.model.observation import Cause, Observation
 from helios_desktop.core.model.timestamps import NS, parse_timestamp
 
@@ -33,7 +33,7 @@ class Contact(Struct, frozen=True, gc=False):
 class Evidence:
     """The reports that are valid at `now_ns`.
 
-    own:    the gateway of each node, whether its report is valid or not
+    observers: that of each node, whether its report is valid or not
     valid:  those of them whose last report shows how the node is at present
     voters: those of the valid reports that count for a majority
     quorum: a majority of the members that vote
@@ -51,9 +51,11 @@ class Evidence:
             for observer in state.observers.values()
             if observer.node not in self.duplicates or observer.report.has_role(Role.LEADER)
         ]
-        self.own = find_reporters(unique, connected_only=True)
+        self.observers = observers_by_node(unique, connected_only=True)
         self.valid = {
-            node: observer for node, observer in self.own.items() if node in state.members and self._is_valid(observer)
+            node: observer
+            for node, observer in self.observers.items()
+            if node in state.members and self._is_valid(observer)
         }
         self.voters = {node: observer for node, observer in self.valid.items() if node in state.voters}
         self.quorum = len(state.voters) // 2 + 1
@@ -138,8 +140,8 @@ class Evidence:
             last_ns = max(
                 (one.at_ns for one in reports if peer not in one.value.silent_peers), default=reports[0].at_ns
             )
-            own = self.own.get(peer)
-            if own is not None and (own.cause is Cause.REFUSED or (own.steady_ns or 0) > last_ns):
+            of_peer = self.observers.get(peer)
+            if of_peer is not None and (of_peer.cause is Cause.REFUSED or (of_peer.steady_ns or 0) > last_ns):
                 continue  # it is stopped, or has returned since
             if latest.at_ns - last_ns > CONTACT_NS:
                 yield peer, Contact(True, latest.at_ns - last_ns, last_ns, latest.observation)

@@ -473,7 +473,7 @@ def _begin_simulation(state: ClusterState, boot: str | None) -> ClusterState:
 
 
 def _node_of(state: ClusterState, observer: ObserverState) -> str:
-    """Return the node whose gateway this is. Before its first status, it is the one in `?node=`."""
+    """Return the node that it observes. Before its first status, it is the one in `?node=`."""
     if observer.node is not None:
         return observer.node
     return observer.name if observer.name in state.members else ""

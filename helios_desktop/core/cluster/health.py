@@ -299,13 +299,13 @@ def _may_lead(leader: str, term: int | None, reported_ns: int, evidence: Evidenc
     """Return whether a node that does not report that it leads may still do so, as others reported at `reported_ns`."""
     if leader not in evidence.state.members:
         return False
-    own = evidence.own.get(leader)
-    if own is None:
+    observer = evidence.observers.get(leader)
+    if observer is None:
         return True
     if leader in evidence.valid:
-        return own.last_report_ns < reported_ns and not own.report.cannot_lead(term)
+        return observer.last_report_ns < reported_ns and not observer.report.cannot_lead(term)
     # If the node stopped together with its gateway, the others notice that soon.
-    return not own.is_down or reported_ns > (own.last_ns or 0) + CONTACT_NS
+    return not observer.is_down or reported_ns > (observer.last_ns or 0) + CONTACT_NS
 
 
 def _knows_no_leader(observer: ObserverState) -> bool:
@@ -325,21 +325,21 @@ def _is_steady(observer: ObserverState) -> bool:
 
 
 def _assess_member(node: str, evidence: Evidence, leadership: _Leadership) -> MemberHealth:
-    own, valid = evidence.own.get(node), evidence.valid.get(node)
+    observer, valid = evidence.observers.get(node), evidence.valid.get(node)
     role = Role.UNKNOWN if valid is None or valid.report.role is None else valid.report.role.value
     if node == leadership.leader and leadership.is_deaf:
         text = f"{node} is partitioned: it is leader, but gets no responses."
-        reason = _reason(evidence, text, Health.CRITICAL, node, _last_report(own))
+        reason = _reason(evidence, text, Health.CRITICAL, node, _last_report(observer))
         return MemberHealth(node, Role.LEADER, Reachability.PARTITIONED, reason)
     if node == leadership.leader:
         text = "{node} is leader." if leadership.term is None else "{node} is leader in term {term}."
         text = text.format(node=node, term=leadership.term)
-        reason = _reason(evidence, text, Health.HEALTHY, node, _last_report(own))
+        reason = _reason(evidence, text, Health.HEALTHY, node, _last_report(observer))
         return MemberHealth(node, Role.LEADER, Reachability.REACHABLE, reason)
     stopped_ns: int | None = None
-    if own is not None and own.phase is Phase.BACKOFF and own.cause is Cause.REFUSED:
+    if observer is not None and observer.phase is Phase.BACKOFF and observer.cause is Cause.REFUSED:
         # A gateway can be down without its node.
-        stopped_ns = (own.since_ns or 0) if own.is_member or _is_replaced(node, evidence) else None
+        stopped_ns = (observer.since_ns or 0) if observer.is_member or _is_replaced(node, evidence) else None
     witness = _find_witness(node, evidence, leadership)
     contact = None if witness is None else evidence.contacts(witness).get(node)
     if (
@@ -348,7 +348,7 @@ def _assess_member(node: str, evidence: Evidence, leadership: _Leadership) -> Me
         and _is_isolated(valid, evidence, leadership)
     ):
         text = f"{node} is partitioned: it keeps starting elections that it does not win."
-        reason = _reason(evidence, text, Health.DEGRADED, node, _last_report(own))
+        reason = _reason(evidence, text, Health.DEGRADED, node, _last_report(observer))
         return MemberHealth(node, role, Reachability.PARTITIONED, reason, None if contact is None else contact.last_ns)
     if contact is not None and witness is not None:
         if contact.is_lost:
@@ -359,9 +359,9 @@ def _assess_member(node: str, evidence: Evidence, leadership: _Leadership) -> Me
             follower = Role.FOLLOWER if role is Role.UNKNOWN and witness == leadership.leader else role
             reason = _reason(evidence, text, Health.HEALTHY, node, contact.observation)
             return MemberHealth(node, follower, Reachability.REACHABLE, reason)
-    if own is not None and own.report.has_role(Role.UNREACHABLE) and own.phase in RECEIVING:
+    if observer is not None and observer.report.has_role(Role.UNREACHABLE) and observer.phase in RECEIVING:
         text = f"{node} is stopped: its own gateway reports that."
-        reason = _reason(evidence, text, Health.DEGRADED, node, _last_report(own))
+        reason = _reason(evidence, text, Health.DEGRADED, node, _last_report(observer))
         return MemberHealth(node, Role.UNKNOWN, Reachability.UNREACHABLE, reason)
     if valid is not None:
         return _reporting_member(node, role, valid, evidence, leadership)
@@ -370,11 +370,11 @@ def _assess_member(node: str, evidence: Evidence, leadership: _Leadership) -> Me
 
 def _silent_member(node: str, evidence: Evidence, *, is_stopped: bool) -> MemberHealth:
     """Assess a member without a valid report."""
-    own = evidence.own.get(node)
-    if own is not None and own.report.role is not None and is_defragmenting(own, evidence.now_ns):
+    observer = evidence.observers.get(node)
+    if observer is not None and observer.report.role is not None and is_defragmenting(observer, evidence.now_ns):
         text = f"{node} runs. It responds again when it has been defragmented."
-        reason = _reason(evidence, text, Health.HEALTHY, node, own.report.storage[-1].observation)
-        return MemberHealth(node, own.report.role.value, Reachability.REACHABLE, reason)
+        reason = _reason(evidence, text, Health.HEALTHY, node, observer.report.storage[-1].observation)
+        return MemberHealth(node, observer.report.role.value, Reachability.REACHABLE, reason)
     if node in evidence.not_started:
         text = f"{node} was added, but has not been started."
         reason = _reason(evidence, text, Health.DEGRADED, node, evidence.not_started[node])
@@ -396,28 +396,29 @@ def _find_witness(node: str, evidence: Evidence, leadership: _Leadership) -> str
     """
     if leadership.leader in evidence.valid:
         return None if leadership.is_deaf else leadership.leader
-    if leadership.exists or node in evidence.valid or node not in evidence.own:
+    if leadership.exists or node in evidence.valid or node not in evidence.observers:
         return None
     return next((other for other in evidence.valid if node in evidence.contacts(other)), None)
 
 
 def _lost_member(node: str, evidence: Evidence, witness: str, contact: Contact) -> MemberHealth:
-    own, reported_ns = evidence.valid.get(node), contact.observation.received_ns
+    observer, reported_ns = evidence.valid.get(node), contact.observation.received_ns
     lost_ns = reported_ns - contact.silent_ns
     # After a pause, its first reports can come before the leader's report that it responds again.
-    is_back = own is not None and (
-        reported_ns < (own.steady_ns or 0) + NS or evidence.now_ns - (own.last_status_ns or 0) > own.valid_ns
+    is_back = observer is not None and (
+        reported_ns < (observer.steady_ns or 0) + NS
+        or evidence.now_ns - (observer.last_status_ns or 0) > observer.valid_ns
     )
-    if own is not None and (contact.silent_ns < CUT_OFF_NS or is_back):
+    if observer is not None and (contact.silent_ns < CUT_OFF_NS or is_back):
         text = f"{node} runs, but has not responded to {witness} lately."
         reason = _reason(evidence, text, Health.UNKNOWN, node, contact.observation)
-        own_role = Role.UNKNOWN if own.report.role is None else own.report.role.value
+        own_role = Role.UNKNOWN if observer.report.role is None else observer.report.role.value
         return MemberHealth(node, own_role, Reachability.UNKNOWN, reason, lost_ns)
-    is_running = own is not None and own.phase in RECEIVING and own.last_report_ns > lost_ns + CONTACT_NS
-    if own is not None and is_running and _is_cut_off(own):
+    is_running = observer is not None and observer.phase in RECEIVING and observer.last_report_ns > lost_ns + CONTACT_NS
+    if observer is not None and is_running and _is_cut_off(observer):
         text = f"{node} is partitioned: its process runs, but it does not respond to {witness}."
         reason = _reason(evidence, text, Health.DEGRADED, node, contact.observation)
-        own_role = Role.UNKNOWN if own.report.role is None else own.report.role.value
+        own_role = Role.UNKNOWN if observer.report.role is None else observer.report.role.value
         return MemberHealth(node, own_role, Reachability.PARTITIONED, reason, lost_ns)
     text = "{node} is unreachable: it does not respond to {leader}."
     if is_running:
@@ -426,52 +427,52 @@ def _lost_member(node: str, evidence: Evidence, witness: str, contact: Contact) 
     return MemberHealth(node, Role.UNKNOWN, Reachability.UNREACHABLE, reason, lost_ns)
 
 
-def _is_cut_off(own: ObserverState) -> bool:
+def _is_cut_off(observer: ObserverState) -> bool:
     """Return whether the reports of a member that does not respond to the others fit a partition.
 
     Without messages, an etcd member soon knows no leader, even if it was the leader itself. If it still reports one, it
     waits for its disk, or only its responses are lost.
     """
-    return not own.is_member or _knows_no_leader(own)
+    return not observer.is_member or _knows_no_leader(observer)
 
 
-def _is_isolated(own: ObserverState, evidence: Evidence, leadership: _Leadership) -> bool:
+def _is_isolated(observer: ObserverState, evidence: Evidence, leadership: _Leadership) -> bool:
     """Return whether a node stays a candidate although the others have a leader."""
     roles = [one.report.role for one in evidence.valid.values() if one.report.role is not None]
     candidates = [role for role in roles if role.value is Role.CANDIDATE]
     if (
         not leadership.exists
-        or candidates != [own.report.role]
-        or own.last_report_ns - candidates[0].at_ns < CONTACT_NS
+        or candidates != [observer.report.role]
+        or observer.last_report_ns - candidates[0].at_ns < CONTACT_NS
     ):
         return False
     # If the others ended their election only after its last report, it may have taken part.
-    return sum(role.at_ns < own.last_report_ns for role in roles) - 1 >= evidence.quorum
+    return sum(role.at_ns < observer.last_report_ns for role in roles) - 1 >= evidence.quorum
 
 
 def _reporting_member(
-    node: str, role: Role, own: ObserverState, evidence: Evidence, leadership: _Leadership
+    node: str, role: Role, observer: ObserverState, evidence: Evidence, leadership: _Leadership
 ) -> MemberHealth:
     """Assess a member of which only its own gateway reports anything."""
     if role is Role.CANDIDATE:
         text = f"{node} is a candidate. Whether the others get its messages is unknown."
-        reason = _reason(evidence, text, Health.UNKNOWN, node, _last_report(own))
+        reason = _reason(evidence, text, Health.UNKNOWN, node, _last_report(observer))
         return MemberHealth(node, role, Reachability.UNKNOWN, reason)
     if role is Role.LEADER and leadership.exists is False and evidence.has_majority(node, CUT_OFF_NS) is False:
         text = f"{node} is partitioned: it claims leadership, but gets no responses from a majority."
-        reason = _reason(evidence, text, Health.CRITICAL, node, _last_report(own))
+        reason = _reason(evidence, text, Health.CRITICAL, node, _last_report(observer))
         return MemberHealth(node, role, Reachability.PARTITIONED, reason, evidence.state.commit_moved_ns)
     leader = evidence.valid.get(leadership.leader or "")
     led_ns = None if leader is None or leader.report.role is None else leader.report.role.at_ns
     # Its report came after that of the new leader, so it does not just come from before the election.
-    is_deposed = led_ns is not None and role is Role.LEADER and own.last_report_ns > led_ns + NS
-    is_deposed = is_deposed and (own.report.term or 0) < (leadership.term or 0)
-    if is_deposed and not _is_cut_off(own):
+    is_deposed = led_ns is not None and role is Role.LEADER and observer.last_report_ns > led_ns + NS
+    is_deposed = is_deposed and (observer.report.term or 0) < (leadership.term or 0)
+    if is_deposed and not _is_cut_off(observer):
         text = f"{node} runs, but still reports an earlier term. Its disk may be slow."
-        return MemberHealth(node, reason=_reason(evidence, text, Health.UNKNOWN, node, _last_report(own)))
+        return MemberHealth(node, reason=_reason(evidence, text, Health.UNKNOWN, node, _last_report(observer)))
     if is_deposed:
         text = f"{node} is partitioned: it takes no part in the term of the leader."
-        reason = _reason(evidence, text, Health.DEGRADED, node, _last_report(own))
+        reason = _reason(evidence, text, Health.DEGRADED, node, _last_report(observer))
         return MemberHealth(node, role, Reachability.PARTITIONED, reason)
     # Some gateways never report how the leader's RPCs go. Then a node's own status has to do.
     is_leader_silent = leader is not None and (
@@ -484,21 +485,21 @@ def _reporting_member(
     if leadership.exists is not False and not leadership.is_deaf and not is_leader_silent:
         # A follower that still gets heartbeats may be unable to send: only the leader knows.
         text = f"{node} runs. Whether the leader gets its responses is unknown."
-        reason = _reason(evidence, text, Health.UNKNOWN, node, _last_report(own))
+        reason = _reason(evidence, text, Health.UNKNOWN, node, _last_report(observer))
         return MemberHealth(node, role, Reachability.UNKNOWN, reason)
     text = f"{node} reports that it runs."
-    reason = _reason(evidence, text, Health.HEALTHY, node, _last_report(own))
+    reason = _reason(evidence, text, Health.HEALTHY, node, _last_report(observer))
     return MemberHealth(node, role, Reachability.REACHABLE, reason)
 
 
 def _is_replaced(node: str, evidence: Evidence) -> bool:
     """Return whether the others continue without a leader that refuses connections: its gateway alone may be down."""
-    own = evidence.own[node]
-    if evidence.now_ns - (own.since_ns or 0) > own.valid_ns:
+    observer = evidence.observers[node]
+    if evidence.now_ns - (observer.since_ns or 0) > observer.valid_ns:
         return False  # it was asked too long ago
-    if member_since_ns(evidence.state, node) > (own.since_ns or 0):
+    if member_since_ns(evidence.state, node) > (observer.since_ns or 0):
         return False  # it was added again since
-    term = own.report.term or 0
+    term = observer.report.term or 0
     return any((other.report.term or 0) > term for other in evidence.valid.values())
 
 

@@ -40,7 +40,7 @@ from helios_desktop.core.cluster.state import (
     RoleSpan,
     Sourced,
     Takeover,
-    find_reporters,
+    observers_by_node,
 )
 from helios_desktop.core.model.event import (
     PROBLEMS,
@@ -207,8 +207,8 @@ def _leaderless_until_ns(state: ClusterState, event: Event, first: Event) -> int
 
     `event` is its `LeaderChange`, and `first` the first event of the same observation.
     """
-    own = find_reporters(state.observers.values())
-    reporting = sum(not observer.is_stale and observer.report.role is not None for observer in own.values())
+    observers = observers_by_node(state.observers.values())
+    reporting = sum(not observer.is_stale and observer.report.role is not None for observer in observers.values())
     if reporting < len(state.members) // 2 + 1:
         return None
     if isinstance(first.body, StateChange) and not first.is_derived:
@@ -254,27 +254,27 @@ def _update(
     known: OpenIncidents, state: ClusterState, health: ClusterHealth
 ) -> tuple[OpenIncidents, list[tuple[str, Incident]]]:
     """Return the open incidents after a tick, and the incidents that began or ended, with the type of their events."""
-    own = find_reporters(state.observers.values(), connected_only=True)
+    observers = observers_by_node(state.observers.values(), connected_only=True)
     if known.takeover is not None:
-        known = replace(known, takeover=_continue_takeover(known.takeover, state, health, own))
+        known = replace(known, takeover=_continue_takeover(known.takeover, state, health, observers))
     changes: list[tuple[str, Incident]] = []
     lasting: list[Incident] = []
     back_ns: dict[str, int] = {}
     ended_ns = known.ended_ns
     for incident in known.incidents:
-        ended = _continue(incident, known, state, health, own.get(incident.node), back_ns)
+        ended = _continue(incident, known, state, health, observers.get(incident.node), back_ns)
         if ended.until_ns is None:
             lasting.append(ended)
         else:
             changes.append(("incident_resolved", ended))
             if ended.cause not in PROBLEMS:
                 ended_ns = max(ended_ns or 0, ended.until_ns)
-    for incident in _new_incidents(lasting, known, state, health, own):
+    for incident in _new_incidents(lasting, known, state, health, observers):
         lasting.append(incident)
         changes.append((_event_type(incident, health), incident))
     takeover = known.takeover
     if takeover is not None and state.now_ns - takeover.at_ns > SETTLED_NS:
-        old = own.get(takeover.old_leader)
+        old = observers.get(takeover.old_leader)
         has_incident = any(one.node == takeover.old_leader and one.new_leader is not None for one in lasting)
         # A node that was partitioned returns with a later term, and so ends the leadership of another one.
         is_explained = any(one.cause not in PROBLEMS for one in lasting) or (
@@ -290,7 +290,7 @@ def _update(
             and _is_restart_known(old, takeover.lost_ns[0])
             and not may_be_disk
         ):
-            transfer = _transfer(takeover, own, health)
+            transfer = _transfer(takeover, observers, health)
             if transfer is not None:
                 changes.append(("incident_resolved", transfer))
                 if transfer.cause is not IncidentCause.TRANSFERRED:
@@ -303,13 +303,13 @@ def _update(
 
 
 def _continue_takeover(
-    takeover: Takeover, state: ClusterState, health: ClusterHealth, gateways: Mapping[str, ObserverState]
+    takeover: Takeover, state: ClusterState, health: ClusterHealth, observers: Mapping[str, ObserverState]
 ) -> Takeover | None:
     """Return the takeover with what is known now about the old leader; None if the new one has no majority."""
     if health.is_quorum_lost:
         return None  # an etcd member that is stopped first transfers leadership, even if no majority is left then
     if takeover.cause is IncidentCause.TRANSFERRED:
-        takeover = _with_cause(takeover, state, health, gateways)
+        takeover = _with_cause(takeover, state, health, observers)
     old = health.members.get(takeover.old_leader)
     if old is None or old.reachability is Reachability.REACHABLE:
         return takeover
@@ -321,7 +321,7 @@ def _new_incidents(
     known: OpenIncidents,
     state: ClusterState,
     health: ClusterHealth,
-    own: dict[str, ObserverState],
+    observers: dict[str, ObserverState],
 ) -> Iterator[Incident]:
     open_causes = {incident.cause for incident in lasting}
     if health.duplicates and IncidentCause.DUPLICATE_ID not in open_causes:
@@ -338,7 +338,7 @@ def _new_incidents(
     for member in lost:
         is_new = not member.is_started and state.now_ns - member_since_ns(state, member.id) < START_NS
         if member.id not in open_subjects and not is_new:
-            yield _lost_incident(member, known, state, own.get(member.id))
+            yield _lost_incident(member, known, state, observers.get(member.id))
     if any(conflict.kind is ConflictKind.SPLIT_BRAIN for conflict in state.disagreements):
         if IncidentCause.SPLIT_BRAIN not in open_causes:
             yield Incident(IncidentCause.SPLIT_BRAIN, "", state.now_ns)
@@ -352,14 +352,14 @@ def _new_incidents(
 
 
 def _lost_incident(
-    member: MemberHealth, known: OpenIncidents, state: ClusterState, own: ObserverState | None
+    member: MemberHealth, known: OpenIncidents, state: ClusterState, observer: ObserverState | None
 ) -> Incident:
-    cause, is_probable = _cause_of_loss(member, own, state.now_ns)
+    cause, is_probable = _cause_of_loss(member, observer, state.now_ns)
     since_ns = state.now_ns if member.lost_ns is None else min(member.lost_ns, state.now_ns)
-    if own is not None and member.reachability is Reachability.UNREACHABLE:
-        since_ns = max(since_ns, own.last_report_ns)  # it still ran then
-        if member.lost_ns is None and own.report.has_role(Role.UNREACHABLE):
-            since_ns = own.last_report_ns  # its gateway reported then that it is stopped
+    if observer is not None and member.reachability is Reachability.UNREACHABLE:
+        since_ns = max(since_ns, observer.last_report_ns)  # it still ran then
+        if member.lost_ns is None and observer.report.has_role(Role.UNREACHABLE):
+            since_ns = observer.last_report_ns  # its gateway reported then that it is stopped
     if not member.is_started:
         since_ns = member_since_ns(state, member.id)
     takeover = known.takeover
@@ -368,23 +368,27 @@ def _lost_incident(
     return _with_takeover(Incident(cause, member.id, since_ns, is_probable=is_probable), known)
 
 
-def _cause_of_loss(member: MemberHealth, own: ObserverState | None, now_ns: int) -> tuple[IncidentCause, bool]:
+def _cause_of_loss(member: MemberHealth, observer: ObserverState | None, now_ns: int) -> tuple[IncidentCause, bool]:
     """Return the cause by the present reports, and whether another one would look the same."""
     if not member.is_started:
         return IncidentCause.NOT_STARTED, False
     if member.reachability is Reachability.PARTITIONED:
         return IncidentCause.PARTITIONED, False
-    if own is None:
+    if observer is None:
         return IncidentCause.UNREACHABLE, False
     # The system closes the sockets of a process that ended. Those of a frozen one stay open.
-    if own.is_down or own.cause in (Cause.REFUSED, Cause.SERVER_CLOSED):
+    if observer.is_down or observer.cause in (Cause.REFUSED, Cause.SERVER_CLOSED):
         return IncidentCause.STOPPED, False
-    if own.phase is Phase.LIVE and own.last_ns is not None and own.last_ns - own.last_report_ns > SETTLED_NS:
+    if (
+        observer.phase is Phase.LIVE
+        and observer.last_ns is not None
+        and observer.last_ns - observer.last_report_ns > SETTLED_NS
+    ):
         # It responds, but not with a status: a node behind a gateway is stopped, an etcd member may wait for its disk.
-        return (IncidentCause.UNREACHABLE, False) if own.is_member else (IncidentCause.STOPPED, True)
+        return (IncidentCause.UNREACHABLE, False) if observer.is_member else (IncidentCause.STOPPED, True)
     # The process is frozen, or the whole host is cut off. A login gets no response either.
-    last_ns = max(own.last_report_ns + SETTLED_NS, (own.since_ns or 0) + CONTACT_NS)
-    if own.cause in (Cause.SILENT, Cause.TIMEOUT) or (own.phase is not Phase.BACKOFF and now_ns > last_ns):
+    last_ns = max(observer.last_report_ns + SETTLED_NS, (observer.since_ns or 0) + CONTACT_NS)
+    if observer.cause in (Cause.SILENT, Cause.TIMEOUT) or (observer.phase is not Phase.BACKOFF and now_ns > last_ns):
         return IncidentCause.FROZEN, True
     return IncidentCause.UNREACHABLE, False
 
@@ -394,7 +398,7 @@ def _continue(
     known: OpenIncidents,
     state: ClusterState,
     health: ClusterHealth,
-    own: ObserverState | None,
+    observer: ObserverState | None,
     back_ns: dict[str, int],
 ) -> Incident:
     """Return the incident as it is now. `until_ns` is set if it is over."""
@@ -411,20 +415,20 @@ def _continue(
             return replace(incident, until_ns=now_ns) if is_over else incident
         case IncidentCause.DUPLICATE_ID:
             # Both can be followers for a while, which looks like one node with two gateways.
-            gateways = [one for one in state.observers.values() if one.phase not in NOT_CONNECTED]
-            is_over = not health.duplicates and sum(one.node == incident.node for one in gateways) < 2
+            observers = [one for one in state.observers.values() if one.phase not in NOT_CONNECTED]
+            is_over = not health.duplicates and sum(one.node == incident.node for one in observers) < 2
             return replace(incident, until_ns=now_ns) if is_over else incident
         case IncidentCause.NO_LEADER:
             return replace(incident, until_ns=now_ns) if health.has_leader else incident
     if incident.cause in PROBLEMS:
         if incident.cause is IncidentCause.SLOW_DISK:
             incident = _with_takeover(incident, known)
-        return _continue_problem(incident, state, health, own)
-    return _continue_loss(_with_takeover(incident, known), known, state, health, own, back_ns)
+        return _continue_problem(incident, state, health, observer)
+    return _continue_loss(_with_takeover(incident, known), known, state, health, observer, back_ns)
 
 
 def _continue_problem(
-    incident: Incident, state: ClusterState, health: ClusterHealth, own: ObserverState | None
+    incident: Incident, state: ClusterState, health: ClusterHealth, observer: ObserverState | None
 ) -> Incident:
     """Return the incident of a member that takes part, with the worst value so far."""
     now_ns = state.now_ns
@@ -435,15 +439,15 @@ def _continue_problem(
         is_less = incident.cause is IncidentCause.SLOW_DISK and (problem.value or 0) < (incident.value or 0)
         is_same = (problem.detail, problem.value) == (incident.detail, incident.value)
         return incident if is_less or is_same else replace(incident, detail=problem.detail, value=problem.value)
-    if all(observer.is_stale for observer in state.observers.values()):
+    if all(other.is_stale for other in state.observers.values()):
         return incident  # nothing shows that it is over
     if incident.cause not in (IncidentCause.SLOW_DISK, IncidentCause.DEFRAGMENTATION):
         return replace(incident, until_ns=now_ns)
-    if own is None or not has_valid_storage(own, now_ns):
+    if observer is None or not has_valid_storage(observer, now_ns):
         return incident
     if incident.cause is IncidentCause.SLOW_DISK:
-        return replace(incident, until_ns=max(incident.since_ns, last_slow_write_ns(own)))
-    latest = own.report.storage[-1]
+        return replace(incident, until_ns=max(incident.since_ns, last_slow_write_ns(observer)))
+    latest = observer.report.storage[-1]
     if latest.value.is_defragmenting:
         return incident  # its next report is a little late
     detail = f"{incident.detail} became {size_text(latest.value.size_bytes or 0)}"
@@ -455,7 +459,7 @@ def _continue_loss(
     known: OpenIncidents,
     state: ClusterState,
     health: ClusterHealth,
-    own: ObserverState | None,
+    observer: ObserverState | None,
     back_ns: dict[str, int],
 ) -> Incident:
     """Return the incident of a lost member as it is now."""
@@ -466,7 +470,7 @@ def _continue_loss(
     if member.reachability is not Reachability.REACHABLE or not health.has_leader:
         if member.reachability not in LOST or incident.cause is IncidentCause.PARTITIONED:
             return incident
-        cause, is_probable = _cause_of_loss(member, own, now_ns)
+        cause, is_probable = _cause_of_loss(member, observer, now_ns)
         if cause is IncidentCause.PARTITIONED and incident.cause is not IncidentCause.UNREACHABLE:
             # A process that continues or starts again first has to find the leader.
             since_ns = known.back_ns.get(incident.node, now_ns)
@@ -478,16 +482,18 @@ def _continue_loss(
         return replace(incident, cause=cause, is_probable=is_probable)
     since_ns = back_ns[incident.node] = known.back_ns.get(incident.node, now_ns)
     is_certain = incident.cause is IncidentCause.STOPPED and not incident.is_probable
-    has_own_report = own is None or (own.last_report_ns >= since_ns and _is_restart_known(own, incident.since_ns))
+    has_own_report = observer is None or (
+        observer.last_report_ns >= since_ns and _is_restart_known(observer, incident.since_ns)
+    )
     if not is_certain and not has_own_report and now_ns - since_ns < RECONNECT_NS:
         return incident
     del back_ns[incident.node]
-    return replace(_with_final_cause(incident, own), until_ns=since_ns)
+    return replace(_with_final_cause(incident, observer), until_ns=since_ns)
 
 
-def _process_start(own: ObserverState) -> tuple[int, int] | None:
+def _process_start(observer: ObserverState) -> tuple[int, int] | None:
     """Return when the latest uptime was reported, and when the process started by that; None if it is unknown."""
-    status, uptime = own.report.status, own.report.uptime
+    status, uptime = observer.report.status, observer.report.uptime
     reports = (
         None if status is None else (status.at_ns, uptime_ns(status.value)),
         None if uptime is None else (uptime.at_ns, uptime.value.current_ns),
@@ -496,16 +502,16 @@ def _process_start(own: ObserverState) -> tuple[int, int] | None:
     return max(found, default=None)
 
 
-def _is_restart_known(own: ObserverState | None, since_ns: int) -> bool:
+def _is_restart_known(observer: ObserverState | None, since_ns: int) -> bool:
     """Return whether a node's gateway has shown, as far as it can, whether the process restarted after that time."""
-    if own is None or (own.opened_ns is not None and own.opened_ns <= since_ns):
+    if observer is None or (observer.opened_ns is not None and observer.opened_ns <= since_ns):
         return True
-    start = _process_start(own)
-    return own.opened_ns is not None and start is not None and start[0] >= own.opened_ns
+    start = _process_start(observer)
+    return observer.opened_ns is not None and start is not None and start[0] >= observer.opened_ns
 
 
-def _has_restarted(own: ObserverState, since_ns: int) -> bool:
-    start = _process_start(own)
+def _has_restarted(observer: ObserverState, since_ns: int) -> bool:
+    start = _process_start(observer)
     return start is not None and start[1] > since_ns - NS  # an uptime can be in whole seconds
 
 
@@ -516,18 +522,18 @@ def _with_takeover(incident: Incident, known: OpenIncidents) -> Incident:
     return replace(incident, new_leader=takeover.new_leader, takeover_ns=takeover.gap_ns)
 
 
-def _with_final_cause(incident: Incident, own: ObserverState | None) -> Incident:
+def _with_final_cause(incident: Incident, observer: ObserverState | None) -> Incident:
     """Return the incident with the cause that the node's own reports show after it is back."""
-    if incident.cause is IncidentCause.PARTITIONED or own is None:
+    if incident.cause is IncidentCause.PARTITIONED or observer is None:
         return incident
-    if _has_restarted(own, incident.since_ns):
+    if _has_restarted(observer, incident.since_ns):
         return replace(incident, cause=IncidentCause.STOPPED, is_probable=False)
     if incident.cause is not IncidentCause.UNREACHABLE:
         return incident
     # Its process continued. If the socket stayed open, it was frozen; otherwise its host was cut off, too.
     cause = IncidentCause.PARTITIONED
-    if own.opened_ns is not None and own.opened_ns <= incident.since_ns:
-        cause = IncidentCause.SLOW if own.is_member else IncidentCause.FROZEN  # a frozen member is known as such
+    if observer.opened_ns is not None and observer.opened_ns <= incident.since_ns:
+        cause = IncidentCause.SLOW if observer.is_member else IncidentCause.FROZEN  # a frozen member is known as such
     return replace(incident, cause=cause, is_probable=True)
 
 
@@ -539,28 +545,28 @@ def _may_be_disk(old: ObserverState, takeover: Takeover) -> bool:
 
 
 def _with_cause(
-    takeover: Takeover, state: ClusterState, health: ClusterHealth, gateways: Mapping[str, ObserverState]
+    takeover: Takeover, state: ClusterState, health: ClusterHealth, observers: Mapping[str, ObserverState]
 ) -> Takeover:
     """Return the takeover with its cause if the old leader does not respond, even if only for a few seconds."""
-    old, own = health.members.get(takeover.old_leader), gateways.get(takeover.old_leader)
-    if old is None or own is None or own.last_ns is None:
+    old, observer = health.members.get(takeover.old_leader), observers.get(takeover.old_leader)
+    if old is None or observer is None or observer.last_ns is None:
         return takeover
     if old.lost_ns is not None:
         # The time of the last response is in whole seconds.
-        is_running = own.last_ns > old.lost_ns + 2 * NS
+        is_running = observer.last_ns > old.lost_ns + 2 * NS
         return replace(takeover, cause=IncidentCause.PARTITIONED if is_running else IncidentCause.FROZEN)
     # After a transfer, it follows within a round trip, and pushes that, except behind a Go gateway.
-    is_push_missing = not own.is_go_gateway and own.last_ns < takeover.at_ns < state.now_ns - NS
-    if own.phase is Phase.LIVE and (is_push_missing or state.now_ns - own.last_report_ns > CONFIRM_NS):
+    is_push_missing = not observer.is_go_gateway and observer.last_ns < takeover.at_ns < state.now_ns - NS
+    if observer.phase is Phase.LIVE and (is_push_missing or state.now_ns - observer.last_report_ns > CONFIRM_NS):
         return replace(takeover, cause=IncidentCause.FROZEN)
     # A transfer takes one round trip. A leader that loses its majority steps down before the others elect another one.
     is_too_long = takeover.gap_ns[0] > NS // 2
     if is_too_long and _is_deposed(takeover, state.role_spans.get(takeover.old_leader, ())):
         return replace(takeover, terms=2)
-    is_unanswered = own.last_ns > takeover.at_ns and _is_unanswered(gateways.get(takeover.new_leader), takeover)
-    if own.is_member and _led_until_ns(own) > takeover.at_ns + NS:
+    is_unanswered = observer.last_ns > takeover.at_ns and _is_unanswered(observers.get(takeover.new_leader), takeover)
+    if observer.is_member and _led_until_ns(observer) > takeover.at_ns + NS:
         return replace(takeover, cause=IncidentCause.SLOW)  # if it were partitioned, it would know no leader by then
-    if is_too_long or is_unanswered or _led_until_ns(own) > takeover.at_ns + NS // 2:
+    if is_too_long or is_unanswered or _led_until_ns(observer) > takeover.at_ns + NS // 2:
         return replace(takeover, cause=IncidentCause.PARTITIONED)
     return takeover
 
@@ -584,12 +590,12 @@ def _is_unanswered(new: ObserverState | None, takeover: Takeover) -> bool:
     return old_s is not None and max(contacts_s.values()) - old_s >= 2  # in whole seconds
 
 
-def _led_until_ns(own: ObserverState) -> int:
+def _led_until_ns(observer: ObserverState) -> int:
     """Return until when a leader certainly claimed to lead; 0 if that is unknown."""
-    if own.report.has_role(Role.LEADER):
-        return own.last_report_ns
+    if observer.report.has_role(Role.LEADER):
+        return observer.last_report_ns
     # A Go gateway does not push that it follows now.
-    return 0 if own.report.role is None or own.is_go_gateway else own.report.role.at_ns
+    return 0 if observer.report.role is None or observer.is_go_gateway else observer.report.role.at_ns
 
 
 def _slowness(takeover: Takeover, new: ObserverState | None) -> tuple[IncidentCause, str] | None:
@@ -608,15 +614,15 @@ def _slowness(takeover: Takeover, new: ObserverState | None) -> tuple[IncidentCa
     return (IncidentCause.FROZEN, takeover.old_leader) if late == {takeover.old_leader} else None
 
 
-def _transfer(takeover: Takeover, gateways: Mapping[str, ObserverState], health: ClusterHealth) -> Incident | None:
+def _transfer(takeover: Takeover, observers: Mapping[str, ObserverState], health: ClusterHealth) -> Incident | None:
     """Return an incident for a change of the leader that no other incident explains."""
-    old, own = health.members.get(takeover.old_leader), gateways.get(takeover.old_leader)
+    old, observer = health.members.get(takeover.old_leader), observers.get(takeover.old_leader)
     if old is None or old.reachability is not Reachability.REACHABLE:
         return None
-    has_restarted = own is not None and _has_restarted(own, takeover.lost_ns[0])
+    has_restarted = observer is not None and _has_restarted(observer, takeover.lost_ns[0])
     cause, node = IncidentCause.STOPPED if has_restarted else takeover.cause, takeover.old_leader
     if cause is IncidentCause.TRANSFERRED:
-        cause, node = _slowness(takeover, gateways.get(takeover.new_leader)) or (cause, node)
+        cause, node = _slowness(takeover, observers.get(takeover.new_leader)) or (cause, node)
     if cause is IncidentCause.TRANSFERRED and takeover.terms > 1:
         return None  # a transfer takes one election, but the cause of several is unknown
     # An election after lost heartbeats looks the same: the old leader leads until it gets a message of the new term.

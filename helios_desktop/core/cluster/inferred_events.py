@@ -11,7 +11,14 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.apply_message import uptime_ns
 from helios_desktop.core.cluster.leadership import why_lost
-from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan, ObserverState, Role, Sourced, find_reporters
+from helios_desktop.core.cluster.state import (
+    ClusterState,
+    LeadershipSpan,
+    ObserverState,
+    Role,
+    Sourced,
+    observers_by_node,
+)
 from helios_desktop.core.model.event import (
     CommitProgress,
     Event,
@@ -107,7 +114,7 @@ def from_report(
     """
     for other in state.observers.values():
         if other is not before and other.node == after.node is not None:
-            before = _report_of_all_gateways(state, before, after.node)
+            before = _report_of_all_observers(state, before, after.node)
             break
     events: list[Event] = []
     node, old, new = after.node, before.report, after.report
@@ -130,7 +137,7 @@ def from_report(
     return events
 
 
-def _report_of_all_gateways(state: ClusterState, before: ObserverState, node: str | None) -> ObserverState:
+def _report_of_all_observers(state: ClusterState, before: ObserverState, node: str | None) -> ObserverState:
     """Return the latest values from all gateways of a node, so that two of them do not report one change twice."""
     each = [other for other in state.observers.values() if other is not before and other.node == node]
     if before.node == node:
@@ -287,7 +294,7 @@ def _leadership(before: ClusterState, after: ClusterState, observation: Observat
         last = _last_report_before_leading(before, span) or _last_report_of_leading(before, old)
         return inferred("leader_change", span.leader, LeaderChange(old, span.leader, span.term), observation, last)
     leader, term = old or "", None if led is None else led.term
-    reason = why_lost(after, leader, find_reporters(after.observers.values())) or "no node claims leadership"
+    reason = why_lost(after, leader, observers_by_node(after.observers.values())) or "no node claims leadership"
     last = _last_report_of_leading(before, old)
     return inferred("leader_lost", leader, LeaderLost(leader, term, reason), observation, last)
 
@@ -316,13 +323,13 @@ def _last_report_of_leading(state: ClusterState, leader: str | None) -> Observat
     """Return the last observation that showed `leader` as the leader, preferably its own report."""
     if leader is None:
         return None
-    own = [o for o in state.observers.values() if o.node == leader and o.report.role is not None]
-    for observer in own:
+    observers = [o for o in state.observers.values() if o.node == leader and o.report.role is not None]
+    for observer in observers:
         if observer.report.has_role(Role.LEADER):
             return last_role_report(observer)
     statuses = [observer.report.status for observer in state.observers.values()]
     named = _latest(s.observation for s in statuses if s is not None and s.value.leader_id == leader)
-    return named if named is not None or not own else last_role_report(own[0])
+    return named if named is not None or not observers else last_role_report(observers[0])
 
 
 def _reachability(before: ClusterState, after: ClusterState, observation: Observation) -> Iterator[Event]:

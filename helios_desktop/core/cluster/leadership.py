@@ -1,4 +1,4 @@
-"""Which node is leader, by the reports of all gateways."""
+"""Which node is leader, by the reports of all observers."""
 
 from collections.abc import Mapping
 
@@ -16,14 +16,14 @@ class LeadershipClaim(Struct, frozen=True, gc=False):
     leader: str
 
 
-def find_leader(state: ClusterState, own: Mapping[str, ObserverState]) -> LeadershipClaim | None:
+def find_leader(state: ClusterState, observers: Mapping[str, ObserverState]) -> LeadershipClaim | None:
     """Return the claim with the highest term, preferably a node's own claim; None if no leader is known.
 
     If two nodes claim the same term, the present leader stays; the conflict is reported separately. A claim about
     another node does not count if that node has denied it since. Without new reports the last known leader stays, until
     itself, a majority or a later term shows otherwise.
     """
-    claims = [claim for observer in own.values() if (claim := _claim(observer, own)) is not None]
+    claims = [claim for observer in observers.values() if (claim := _claim(observer, observers)) is not None]
     best = max(
         claims,
         key=lambda claim: (claim.term, claim.is_direct, claim.leader == state.leader, claim.at_ns, claim.leader),
@@ -32,12 +32,12 @@ def find_leader(state: ClusterState, own: Mapping[str, ObserverState]) -> Leader
     # A claim for an earlier term comes from a deposed leader that does not know about its successor yet.
     if best is not None and best.term >= state.last_led_term:
         return best
-    if state.leader is None or why_lost(state, state.leader, own):
+    if state.leader is None or why_lost(state, state.leader, observers):
         return None
     return LeadershipClaim(state.last_led_term, False, state.leader_since_ns or 0, state.leader)
 
 
-def is_leader_unknown(state: ClusterState, own: Mapping[str, ObserverState], now_ns: int) -> bool:
+def is_leader_unknown(state: ClusterState, observers: Mapping[str, ObserverState], now_ns: int) -> bool:
     """Return whether there probably is a leader that no gateway names: a member without a status.
 
     A follower receives heartbeats from a leader, or it would become a candidate (Raft paper §5.2). Behind a Go gateway
@@ -45,12 +45,13 @@ def is_leader_unknown(state: ClusterState, own: Mapping[str, ObserverState], now
     """
     if not state.leaderships:
         return False
-    last, fresh = state.leaderships[-1], [observer for observer in own.values() if not observer.is_stale]
+    last, fresh = state.leaderships[-1], [observer for observer in observers.values() if not observer.is_stale]
     if last.until_ns is not None and not fresh:
         return True  # it was unknown before
     lost_ns = last.since_ns if last.leader is None else last.until_ns or now_ns
     return any(_follows_unnamed(observer, lost_ns) for observer in fresh) and any(
-        node not in state.unreachable and (node not in own or (own[node].is_stale and not own[node].is_down))
+        node not in state.unreachable
+        and (node not in observers or (observers[node].is_stale and not observers[node].is_down))
         for node in state.voters
     )
 
@@ -62,7 +63,7 @@ def _follows_unnamed(observer: ObserverState, since_ns: int) -> bool:
     return status.value.leader_id is None and not _knows_no_leader(observer)
 
 
-def _claim(observer: ObserverState, own: Mapping[str, ObserverState]) -> LeadershipClaim | None:
+def _claim(observer: ObserverState, observers: Mapping[str, ObserverState]) -> LeadershipClaim | None:
     if observer.is_stale or observer.report.role is None or observer.report.status is None or observer.node is None:
         return None
     if observer.report.role.value is Role.LEADER:
@@ -73,7 +74,7 @@ def _claim(observer: ObserverState, own: Mapping[str, ObserverState]) -> Leaders
         return None
     if observer.report.term is not None and status.term is not None and observer.report.term > status.term:
         return None  # it named the leader of an earlier term
-    other = own.get(named)
+    other = observers.get(named)
     if other is not None and (
         other.is_down or other.report.cannot_lead(status.term) or _denies(other, observer.report.status.at_ns)
     ):
@@ -90,14 +91,14 @@ def _denies(observer: ObserverState, since_ns: int) -> bool:
     )
 
 
-def why_lost(state: ClusterState, leader: str, own: Mapping[str, ObserverState]) -> str:
+def why_lost(state: ClusterState, leader: str, observers: Mapping[str, ObserverState]) -> str:
     """Return why `leader`, the last known one, lost leadership, as an English phrase; "" if it may still be leader."""
-    old = own.get(leader)
+    old = observers.get(leader)
     if old is not None and old.is_down:
         if old.report.has_role(Role.UNREACHABLE):
             return "its gateway reports that the node is stopped"
         # Without a status from another node, the leader is unknown, which does not mean that there is none.
-        if any(not observer.is_stale for observer in own.values()):
+        if any(not observer.is_stale for observer in observers.values()):
             return "it refuses connections" if old.is_member else "its gateway refuses connections"
     if (
         old is not None
@@ -108,7 +109,9 @@ def why_lost(state: ClusterState, leader: str, own: Mapping[str, ObserverState])
         return f"its new role is {old.report.role.value.value}"
     if not state.last_led_term and not state.leader:
         return "the cluster was reset"
-    fresh = [observer for observer in own.values() if not observer.is_stale and observer.report.status is not None]
+    fresh = [
+        observer for observer in observers.values() if not observer.is_stale and observer.report.status is not None
+    ]
     if not fresh:
         return ""
     term = next((led.term for led in reversed(state.leaderships) if led.leader == leader), None)

@@ -21,7 +21,7 @@ from helios_desktop.core.cluster.state import (
     ObserverState,
     Role,
     Sourced,
-    find_reporters,
+    observers_by_node,
 )
 from helios_desktop.core.model.messages import MAX_MEMBERS, PeerChange, PeerLatency, Stats, Status, StatusPeer
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Observation
@@ -38,14 +38,14 @@ SAME_PERIOD_NS: Final = 500_000_000
 class Sources(Struct, frozen=True, gc=False):
     """What the nodes are merged from.
 
-    own:       the gateway that reports for a node, by node
-    leader:    the gateway of the leader, if it has one
+    observers: by node
+    leader:    the observer of the leader, if it has one
     reports:   how the leader's RPCs to each peer went; without a leader, those of candidates to nodes without a report
     latency:   AppendEntries round trips from the leader to each peer; latency_ns: when they were reported
     details:   what the leader of a Go gateway reports about each peer in its status
     """
 
-    own: Mapping[str, ObserverState]
+    observers: Mapping[str, ObserverState]
     leader: ObserverState | None
     reports: Mapping[str, PeerLatency]
     latency: Mapping[str, Stats]
@@ -128,16 +128,16 @@ def _renamed(before: Status, after: Status) -> frozenset[str]:
 
 def merge(state: ClusterState, observation: Observation) -> ClusterState:
     """Merge everything: leader, term, commit index and nodes. Parts that do not change stay the same objects."""
-    own = find_reporters(state.observers.values(), connected_only=True)
+    observers = observers_by_node(state.observers.values(), connected_only=True)
     now_ns = observation.received_ns
-    claim = find_leader(state, own)
-    is_known = claim is not None or not is_leader_unknown(state, own, now_ns)
-    terms = [state.term, *[observer.report.term for observer in own.values() if not observer.is_stale]]
+    claim = find_leader(state, observers)
+    is_known = claim is not None or not is_leader_unknown(state, observers, now_ns)
+    terms = [state.term, *[observer.report.term for observer in observers.values() if not observer.is_stale]]
     highest = max([term for term in terms if term is not None], default=None)
     if highest != state.term:
         state = replace(state, term=highest)
-    state = _merge_commit_index(_merge_leader(state, claim, now_ns, is_known=is_known), own)
-    return _merge_nodes(state, find_sources(state, own), observation)
+    state = _merge_commit_index(_merge_leader(state, claim, now_ns, is_known=is_known), observers)
+    return _merge_nodes(state, find_sources(state, observers), observation)
 
 
 def _merge_leader(state: ClusterState, claim: LeadershipClaim | None, now_ns: int, *, is_known: bool) -> ClusterState:
@@ -159,14 +159,14 @@ def _merge_leader(state: ClusterState, claim: LeadershipClaim | None, now_ns: in
     return replace(state, leader=leader, leader_since_ns=since_ns, leaderships=spans, last_led_term=last_led_term)
 
 
-def _merge_commit_index(state: ClusterState, own: Mapping[str, ObserverState]) -> ClusterState:
+def _merge_commit_index(state: ClusterState, observers: Mapping[str, ObserverState]) -> ClusterState:
     """Take the commit index from the leader; without its report, the highest one that any node reports."""
-    leader = None if state.leader is None else own.get(state.leader)
+    leader = None if state.leader is None else observers.get(state.leader)
     if leader is not None:
         last, role = leader.report.status, leader.report.role
         if leader.is_stale or last is None or (role is not None and last.at_ns < role.at_ns):
             leader = None  # a status from before it became leader can be behind
-    status = _highest_committed(own) if leader is None else leader.report.status
+    status = _highest_committed(observers) if leader is None else leader.report.status
     index = None if status is None else status.value.commit_index
     if status is None or index is None:
         return state
@@ -192,10 +192,10 @@ def _merge_commit_index(state: ClusterState, own: Mapping[str, ObserverState]) -
     return state if is_stalled == state.is_commit_stalled else replace(state, is_commit_stalled=is_stalled)
 
 
-def _highest_committed(own: Mapping[str, ObserverState]) -> Sourced[Status] | None:
+def _highest_committed(observers: Mapping[str, ObserverState]) -> Sourced[Status] | None:
     best: Sourced[Status] | None = None
     highest = -1
-    for observer in own.values():
+    for observer in observers.values():
         status = observer.report.status
         index = None if status is None or observer.is_stale else status.value.commit_index
         if index is not None and index >= highest:
@@ -206,16 +206,16 @@ def _highest_committed(own: Mapping[str, ObserverState]) -> Sourced[Status] | No
 # --- Nodes ------------------------------------------------------------------------------------------------------------
 
 
-def find_sources(state: ClusterState, own: Mapping[str, ObserverState]) -> Sources:
+def find_sources(state: ClusterState, observers: Mapping[str, ObserverState]) -> Sources:
     """Collect the sources for all nodes at once."""
-    leader = None if state.leader is None else own.get(state.leader)
+    leader = None if state.leader is None else observers.get(state.leader)
     reports: Mapping[str, PeerLatency] = {}
     if leader is not None:
         reports = rpc_results(leader, Role.LEADER)
     elif state.leader is None:
-        reports = _candidate_results(own)
+        reports = _candidate_results(observers)
     if leader is None:
-        return Sources(own, None, reports, {}, None, {})
+        return Sources(observers, None, reports, {}, None, {})
     details, status = {}, leader.report.status
     if status is not None and not leader.is_stale:
         for peer in status.value.peers or ():
@@ -223,14 +223,14 @@ def find_sources(state: ClusterState, own: Mapping[str, ObserverState]) -> Sourc
                 details[peer.id] = peer
     latency, role = leader.report.latency, leader.report.role
     if latency is None or role is None or latency.at_ns < role.at_ns:
-        return Sources(own, leader, reports, {}, None, details)
+        return Sources(observers, leader, reports, {}, None, details)
     round_trips = {}
     for name, measured in (latency.value.peers or {}).items():
         by_rpc = measured.append_entries
         stats = by_rpc if by_rpc is not None and by_rpc.count else measured.aggregated
         if stats is not None and stats.count:
             round_trips[name] = stats
-    return Sources(own, leader, reports, round_trips, latency.at_ns, details)
+    return Sources(observers, leader, reports, round_trips, latency.at_ns, details)
 
 
 def rpc_results(observer: ObserverState, role: Role) -> Mapping[str, PeerLatency]:
@@ -243,7 +243,7 @@ def rpc_results(observer: ObserverState, role: Role) -> Mapping[str, PeerLatency
 
 
 def _merge_nodes(state: ClusterState, sources: Sources, observation: Observation) -> ClusterState:
-    unreachable = find_unreachable(state, sources.own, sources.reports, observation)
+    unreachable = find_unreachable(state, sources.observers, sources.reports, observation)
     if unreachable is not state.unreachable:
         state = replace(state, unreachable=unreachable)
     nodes, new_roles = {}, []
@@ -267,14 +267,14 @@ def _merge_nodes(state: ClusterState, sources: Sources, observation: Observation
 
 def merge_node(name: str, known: NodeState | None, state: ClusterState, sources: Sources) -> NodeState:
     """Merge one member. `known` is the last result, whose lag stays until there is a newer one."""
-    own, result, detail = sources.own.get(name), sources.reports.get(name), sources.details.get(name)
+    observer, result, detail = sources.observers.get(name), sources.reports.get(name), sources.details.get(name)
     address = "" if detail is None else detail.address
     if not address and known is not None:
         address = known.address
     if not address:
         address = (result.address if result is not None else "") or _listed_address(name, sources)
-    if own is not None:
-        return _merge_reporting(name, known, state, sources, own, result, address)
+    if observer is not None:
+        return _merge_reporting(name, known, state, sources, observer, result, address)
     # Only others report the node, because no gateway of its own has sent anything.
     role, term, source, reported_ns = Role.UNKNOWN, None, None, None
     is_reachable = None if result is None else result.reachable
@@ -307,22 +307,22 @@ def merge_node(name: str, known: NodeState | None, state: ClusterState, sources:
     )
 
 
-def _candidate_results(own: Mapping[str, ObserverState]) -> Mapping[str, PeerLatency]:
+def _candidate_results(observers: Mapping[str, ObserverState]) -> Mapping[str, PeerLatency]:
     """Return how the RPCs of candidates went, to nodes that do not report themselves.
 
     An isolated candidate reaches no other node, which says nothing about the others.
     """
     return {
         peer: result
-        for candidate in own.values()
+        for candidate in observers.values()
         for peer, result in rpc_results(candidate, Role.CANDIDATE).items()
-        if peer not in own or own[peer].is_stale
+        if peer not in observers or observers[peer].is_stale
     }
 
 
 def _listed_address(name: str, sources: Sources) -> str:
     """Return the node's address from the status of any other node, "" if there is none."""
-    for observer in sources.own.values():
+    for observer in sources.observers.values():
         if (observer.is_go_gateway or observer.is_member) and observer.report.status is not None:
             for peer in observer.report.status.value.peers or ():
                 if not isinstance(peer, str) and peer.id == name and peer.address:
@@ -335,29 +335,29 @@ def _merge_reporting(
     known: NodeState | None,
     state: ClusterState,
     sources: Sources,
-    own: ObserverState,
+    observer: ObserverState,
     result: PeerLatency | None,
     address: str,
 ) -> NodeState:
     """Merge a node whose own gateway is connected, or was."""
-    report = own.report
+    report = observer.report
     status = None if report.status is None else report.status.value
     role = Role.UNKNOWN if report.role is None else report.role.value
-    term, reported_by, is_stale = report.term, own.name, own.is_stale
+    term, reported_by, is_stale = report.term, observer.name, observer.is_stale
     own_report_ns = None if report.status is None else report.status.at_ns
     reported_ns = own_report_ns if own_report_ns is not None or report.role is None else report.role.at_ns
     is_reachable: bool | None = True
     if name in state.unreachable:
         is_reachable = False
-        role = Role.UNREACHABLE if own.is_stale else role
-    elif own.is_stale:
+        role = Role.UNREACHABLE if observer.is_stale else role
+    elif observer.is_stale:
         is_reachable = None if result is None else result.reachable
         follower = _find_follower(name, sources) if name == state.leader else None
         if follower is not None and follower.report.status is not None and not follower.is_stale:
             # Its own gateway is lost, but others still report it as their leader.
             role, term, is_reachable = Role.LEADER, state.leaderships[-1].term, True
             reported_by, reported_ns, is_stale = follower.name, follower.report.status.at_ns, False
-    lag, lag_ns = _lag(name, known, sources, own, is_reachable=is_reachable)
+    lag, lag_ns = _lag(name, known, sources, observer, is_reachable=is_reachable)
     latency = None if name == state.leader else sources.latency.get(name)
     return NodeState(
         id=name,
@@ -369,10 +369,10 @@ def _merge_reporting(
         leader=None if status is None else status.leader_id,
         reported_by=reported_by,
         reported_ns=reported_ns,
-        is_direct=reported_by == own.name,
+        is_direct=reported_by == observer.name,
         is_stale=is_stale,
         own_report_ns=own_report_ns,
-        is_own_report_stale=own.is_stale,
+        is_own_report_stale=observer.is_stale,
         lag=lag,
         lag_ns=lag_ns,
         latency=latency,
@@ -389,14 +389,14 @@ def _find_follower(leader: str, sources: Sources) -> ObserverState | None:
     """Return the latest report that names this leader, preferably one that is not stale."""
     followers = [
         observer
-        for observer in sources.own.values()
+        for observer in sources.observers.values()
         if observer.report.status is not None and observer.report.status.value.leader_id == leader
     ]
     return max(followers, key=lambda observer: (not observer.is_stale, observer.last_status_ns or 0), default=None)
 
 
 def _lag(
-    name: str, known: NodeState | None, sources: Sources, own: ObserverState | None, *, is_reachable: bool | None
+    name: str, known: NodeState | None, sources: Sources, observer: ObserverState | None, *, is_reachable: bool | None
 ) -> tuple[int | None, int | None]:
     """Return how many committed entries the node is missing, and when that was reported.
 
@@ -404,7 +404,7 @@ def _lag(
     missing what the leader had committed by then. Otherwise the known lag stays.
     """
     leader = sources.leader
-    if leader is None or leader.report.status is None or leader is own:
+    if leader is None or leader.report.status is None or leader is observer:
         return None, None
     committed, leader_ns = leader.report.status.value.commit_index, leader.report.status.at_ns
     detail = sources.details.get(name)
@@ -412,7 +412,7 @@ def _lag(
         return max(0, committed - detail.match_index), leader_ns
     if is_reachable is False:
         return None, None  # the lag grows, and there is no report of it
-    status = None if own is None else own.report.status
+    status = None if observer is None else observer.report.status
     index = None if status is None or leader_ns - status.at_ns > SAME_PERIOD_NS else status.value.commit_index
     if committed is not None and status is not None and index is not None:
         return max(0, committed - index), max(status.at_ns, leader_ns)
@@ -427,28 +427,28 @@ RPC_SENDERS: Final = frozenset({Role.LEADER, Role.CANDIDATE})
 
 
 def find_unreachable(
-    state: ClusterState, own: Mapping[str, ObserverState], reports: Reports, observation: Observation
+    state: ClusterState, observers: Mapping[str, ObserverState], reports: Reports, observation: Observation
 ) -> Mapping[str, Sourced[str]]:
     """Return the reason for each unreachable member, as a phrase; the same object if these are the same members.
 
-    own: the gateway that reports for a node, by node
+    observers: by node
     """
     found: dict[str, Sourced[str]] = {}
     for node in sorted(state.members):
         known = state.unreachable.get(node)
-        reason = _why_unreachable(node, state, own, reports.get(node))
+        reason = _why_unreachable(node, state, observers, reports.get(node))
         if reason:
             found[node] = known if known is not None else Sourced(reason, observation)
-        elif known is not None and not _is_reachable_again(node, known, state, own.get(node), reports.get(node)):
+        elif known is not None and not _is_reachable_again(node, known, state, observers.get(node), reports.get(node)):
             found[node] = known
     return state.unreachable if found.keys() == state.unreachable.keys() else found
 
 
 def _why_unreachable(
-    node: str, state: ClusterState, own: Mapping[str, ObserverState], report: PeerLatency | None
+    node: str, state: ClusterState, observers: Mapping[str, ObserverState], report: PeerLatency | None
 ) -> str:
     """Return the reason as a phrase; "" if the node is not reported as unreachable."""
-    observer, leader = own.get(node), None if state.leader is None else own.get(state.leader)
+    observer, leader = observers.get(node), None if state.leader is None else observers.get(state.leader)
     if observer is not None and report is not None and report.reachable and leader is not None:
         peer_latency = leader.report.peer_latency
         silent_ns = 0 if peer_latency is None else peer_latency.at_ns - observer.last_report_ns
@@ -469,7 +469,7 @@ def _is_reachable_again(
 ) -> bool:
     """Return whether the source that reported the node as unreachable now reports it as reachable, or cannot know.
 
-    observer: the node's own gateway
+    observer: that of the node
     """
     if report is not None and report.reachable is not None:
         return report.reachable

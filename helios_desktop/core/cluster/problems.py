@@ -9,7 +9,7 @@ from typing import Final
 from msgspec import Struct
 
 from helios_desktop.core.cluster.data_comparison import confirmed_difference
-from helios_desktop.core.cluster.state import ClusterState, NodeReport, ObserverState, Role, find_reporters
+from helios_desktop.core.cluster.state import ClusterState, NodeReport, ObserverState, Role, observers_by_node
 from helios_desktop.core.model.event import Incident, IncidentCause
 from helios_desktop.core.model.messages import DiskWrites
 from helios_desktop.core.model.observation import Observation
@@ -72,7 +72,7 @@ class Problem(Struct, frozen=True, gc=False, kw_only=True):
         return (self.cause, self.node) == (incident.cause, incident.node)
 
 
-Reporters = Mapping[str, ObserverState]
+Observers = Mapping[str, ObserverState]
 """The observer of each member that the monitor connects to."""
 
 
@@ -80,8 +80,8 @@ def find_problems(state: ClusterState, now_ns: int) -> tuple[Problem, ...]:
     """Return the present problems, most important first."""
     if not any(observer.is_member for observer in state.observers.values()):
         return ()  # a gateway beside the member reports none of this
-    own = find_reporters(state.observers.values(), connected_only=True)
-    members = {node: own[node] for node in sorted(own.keys() & state.members)}
+    observers = observers_by_node(state.observers.values(), connected_only=True)
+    members = {node: observers[node] for node in sorted(observers.keys() & state.members)}
     return tuple(problem for find in _FINDERS for problem in find(members, state, now_ns))
 
 
@@ -110,16 +110,16 @@ def _are_slow(writes: DiskWrites) -> bool:
     return writes.slow >= MIN_SLOW_WRITES
 
 
-def _find_slow_disks(members: Reporters, state: ClusterState, now_ns: int) -> Iterator[Problem]:
-    for node, own in members.items():
-        if has_valid_storage(own, now_ns):
-            names = dict.fromkeys(writes.name for report in own.report.storage for writes in report.value.writes)
-            yield from list(filter(None, (_slow_disk(node, own, name, state) for name in names)))[:1]
+def _find_slow_disks(members: Observers, state: ClusterState, now_ns: int) -> Iterator[Problem]:
+    for node, observer in members.items():
+        if has_valid_storage(observer, now_ns):
+            names = dict.fromkeys(writes.name for report in observer.report.storage for writes in report.value.writes)
+            yield from list(filter(None, (_slow_disk(node, observer, name, state) for name in names)))[:1]
 
 
-def _slow_disk(node: str, own: ObserverState, name: str, state: ClusterState) -> Problem | None:
+def _slow_disk(node: str, observer: ObserverState, name: str, state: ClusterState) -> Problem | None:
     """Return the problem if writes of this kind are slow."""
-    reports = own.report.storage
+    reports = observer.report.storage
     found = [(report, writes) for report in reports for writes in report.value.writes if writes.name == name]
     slow = [(report, writes) for report, writes in found if writes.slow]
     count = sum(writes.slow for _report, writes in slow)
@@ -198,12 +198,12 @@ def size_text(size_bytes: int, of_bytes: int | None = None) -> str:
     return f"{size} {units[power]}" if of_bytes is None else f"{size} of {limit} {units[power]}"
 
 
-def _find_alarms(members: Reporters, state: ClusterState, now_ns: int) -> Iterator[Problem]:
+def _find_alarms(members: Observers, state: ClusterState, now_ns: int) -> Iterator[Problem]:
     """Find the alarms in the latest valid status. All members report the same ones."""
     statuses = [
-        own.report.status
-        for own in members.values()
-        if own.report.status is not None and now_ns - own.report.status.at_ns <= own.valid_ns
+        observer.report.status
+        for observer in members.values()
+        if observer.report.status is not None and now_ns - observer.report.status.at_ns <= observer.valid_ns
     ]
     latest = max(statuses, key=lambda status: status.at_ns, default=None)
     alarms = {} if latest is None else {alarm.kind: alarm for alarm in reversed(latest.value.alarms)}
@@ -235,14 +235,14 @@ def _find_alarms(members: Reporters, state: ClusterState, now_ns: int) -> Iterat
         )
 
 
-def _find_low_space(members: Reporters, state: ClusterState, now_ns: int) -> Iterator[Problem]:
+def _find_low_space(members: Observers, state: ClusterState, now_ns: int) -> Iterator[Problem]:
     """Find the fullest database. The databases of all members are about as large."""
     if any(_find_alarms(members, state, now_ns)):
         return  # it is full
     shares = []
-    for node, own in members.items():
-        if has_valid_storage(own, now_ns):
-            storage = own.report.storage[-1].value
+    for node, observer in members.items():
+        if has_valid_storage(observer, now_ns):
+            storage = observer.report.storage[-1].value
             if storage.size_bytes is not None and storage.quota_bytes:
                 shares.append((storage.size_bytes / storage.quota_bytes, node))
     share, node = max(shares, default=(0.0, ""))
@@ -270,16 +270,16 @@ def _find_low_space(members: Reporters, state: ClusterState, now_ns: int) -> Ite
     )
 
 
-def is_defragmenting(own: ObserverState | None, now_ns: int) -> bool:
+def is_defragmenting(observer: ObserverState | None, now_ns: int) -> bool:
     """Return whether the member is being defragmented, so that it responds to nothing else."""
-    reports = () if own is None else own.report.storage
+    reports = () if observer is None else observer.report.storage
     return bool(reports) and reports[-1].value.is_defragmenting and now_ns - reports[-1].at_ns <= DEFRAGMENTING_VALID_NS
 
 
-def _find_defragmentations(members: Reporters, state: ClusterState, now_ns: int) -> Iterator[Problem]:
-    for node, own in members.items():
-        if is_defragmenting(own, now_ns):
-            latest = own.report.storage[-1]
+def _find_defragmentations(members: Observers, state: ClusterState, now_ns: int) -> Iterator[Problem]:
+    for node, observer in members.items():
+        if is_defragmenting(observer, now_ns):
+            latest = observer.report.storage[-1]
             consequence = "It does not respond to clients until that is finished."
             if node == state.leader:
                 consequence = "It is the leader, so writes wait until that is finished."
@@ -291,7 +291,7 @@ def _find_defragmentations(members: Reporters, state: ClusterState, now_ns: int)
                 text=f"{node} is being defragmented, and responds to nothing else.",
                 consequence=consequence,
                 evidence=latest.observation,
-                since_ns=own.last_report_ns,
+                since_ns=observer.last_report_ns,
                 detail=size_text(latest.value.size_bytes or 0),
             )
 
@@ -299,10 +299,10 @@ def _find_defragmentations(members: Reporters, state: ClusterState, now_ns: int)
 # --- Members ----------------------------------------------------------------------------------------------------------
 
 
-def _find_learners_to_promote(members: Reporters, state: ClusterState, now_ns: int) -> Iterator[Problem]:
+def _find_learners_to_promote(members: Observers, state: ClusterState, now_ns: int) -> Iterator[Problem]:
     for node in sorted(members.keys() & state.learners):
-        own, merged = members[node], state.nodes.get(node)
-        role = own.report.role
+        observer, merged = members[node], state.nodes.get(node)
+        role = observer.report.role
         if merged is None or merged.is_stale or merged.lag is None or merged.lag > IN_FLIGHT_LAG:
             continue
         if role is None or role.value is not Role.LEARNER or now_ns - role.at_ns < CAUGHT_UP_NS:
@@ -319,12 +319,12 @@ def _find_learners_to_promote(members: Reporters, state: ClusterState, now_ns: i
         )
 
 
-def _find_certificates(members: Reporters, state: ClusterState, now_ns: int) -> Iterator[Problem]:
+def _find_certificates(members: Observers, state: ClusterState, now_ns: int) -> Iterator[Problem]:
     """Find the certificate that expires first. Often all members have certificates of the same day."""
     known = [
-        (own.report.certificate.value.expires_s * NS // _DAY_NS, node, own.report.certificate)
-        for node, own in members.items()
-        if own.report.certificate is not None
+        (observer.report.certificate.value.expires_s * NS // _DAY_NS, node, observer.report.certificate)
+        for node, observer in members.items()
+        if observer.report.certificate is not None
     ]
     _day, node, certificate = min(known, key=lambda one: one[:2], default=(0, "", None))
     if certificate is None:
@@ -353,11 +353,11 @@ def _find_certificates(members: Reporters, state: ClusterState, now_ns: int) -> 
     )
 
 
-def _find_other_clusters(_members: Reporters, state: ClusterState, _now_ns: int) -> Iterator[Problem]:
-    others = [own for own in state.observers.values() if own.other_cluster is not None]
+def _find_other_clusters(_members: Observers, state: ClusterState, _now_ns: int) -> Iterator[Problem]:
+    others = [observer for observer in state.observers.values() if observer.other_cluster is not None]
     if not others or others[0].other_cluster is None:
         return
-    names = ", ".join(own.name for own in others[:3])
+    names = ", ".join(observer.name for observer in others[:3])
     yield Problem(
         cause=IncidentCause.OTHER_CLUSTER,
         headline=f"{others[0].name} belongs to another cluster",
@@ -369,7 +369,7 @@ def _find_other_clusters(_members: Reporters, state: ClusterState, _now_ns: int)
     )
 
 
-def _find_different_data(_members: Reporters, state: ClusterState, _now_ns: int) -> Iterator[Problem]:
+def _find_different_data(_members: Observers, state: ClusterState, _now_ns: int) -> Iterator[Problem]:
     compared = confirmed_difference(state)
     if compared is not None:
         groups = " / ".join(", ".join(group) for group in compared.groups)
@@ -386,7 +386,7 @@ def _find_different_data(_members: Reporters, state: ClusterState, _now_ns: int)
         )
 
 
-_Find = Callable[[Reporters, ClusterState, int], Iterator[Problem]]
+_Find = Callable[[Observers, ClusterState, int], Iterator[Problem]]
 _FINDERS: Final[tuple[_Find, ...]] = (
     _find_different_data,
     _find_alarms,

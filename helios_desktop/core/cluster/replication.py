@@ -14,7 +14,7 @@ from helios_desktop.core.cluster.state import (
     NodeState,
     ObserverState,
     Role,
-    find_reporters,
+    observers_by_node,
 )
 from helios_desktop.core.model.messages import PeerLatency, Stats
 from helios_desktop.core.model.sentences import plural
@@ -79,18 +79,24 @@ def find_links(state: ClusterState) -> tuple[Link, ...]:
     Without a leader, return those of the candidates that report their RPCs. There are two leaders in a split brain, and
     while a deposed leader is cut off from the others.
     """
-    own = find_reporters(state.observers.values(), connected_only=True)
-    leaders = {node for node, gateway in own.items() if _has_role(gateway, Role.LEADER) and node in state.members}
+    observers = observers_by_node(state.observers.values(), connected_only=True)
+    leaders = {
+        node for node, observer in observers.items() if _has_role(observer, Role.LEADER) and node in state.members
+    }
     if state.leader is not None and state.leader in state.members:
         leaders.add(state.leader)
     if leaders:
-        return tuple(link for leader in sorted(leaders) for link in _replication_links(leader, state, own))
-    candidates = [node for node, gateway in own.items() if _has_role(gateway, Role.CANDIDATE) and node in state.members]
-    return tuple(link for candidate in sorted(candidates) for link in _vote_links(candidate, state, own[candidate]))
+        return tuple(link for leader in sorted(leaders) for link in _replication_links(leader, state, observers))
+    candidates = [
+        node for node, observer in observers.items() if _has_role(observer, Role.CANDIDATE) and node in state.members
+    ]
+    return tuple(
+        link for candidate in sorted(candidates) for link in _vote_links(candidate, state, observers[candidate])
+    )
 
 
-def _has_role(gateway: ObserverState, role: Role) -> bool:
-    return not gateway.is_stale and gateway.report.has_role(role)
+def _has_role(observer: ObserverState, role: Role) -> bool:
+    return not observer.is_stale and observer.report.has_role(role)
 
 
 def commit_latency_ms(state: ClusterState) -> float | None:
@@ -106,21 +112,21 @@ def commit_latency_ms(state: ClusterState) -> float | None:
     return latencies[needed - 1] if 0 < needed <= len(latencies) else None
 
 
-def _replication_links(leader: str, state: ClusterState, own: Mapping[str, ObserverState]) -> Iterator[Link]:
+def _replication_links(leader: str, state: ClusterState, observers: Mapping[str, ObserverState]) -> Iterator[Link]:
     """Yield the links of one leader."""
     # Another node that claims leadership is merged as if it were the leader.
     is_accepted = leader == state.leader
     view = state if is_accepted else replace(state, leader=leader)
-    sources = find_sources(view, own)
-    gateway = own.get(leader)
+    sources = find_sources(view, observers)
+    observer = observers.get(leader)
     for target in sorted(state.members - {leader}):
         node = state.nodes[target] if is_accepted else merge_node(target, None, view, sources)
         detail = sources.details.get(target)
         index, index_ns = node.commit_index, node.own_report_ns
-        status = None if gateway is None else gateway.report.status
+        status = None if observer is None else observer.report.status
         if detail is not None and detail.match_index is not None and status is not None:
             index, index_ns = detail.match_index, status.at_ns
-        peer_latency = None if gateway is None else gateway.report.peer_latency
+        peer_latency = None if observer is None else observer.report.peer_latency
         link = Link(
             leader,
             target,
@@ -133,11 +139,11 @@ def _replication_links(leader: str, state: ClusterState, own: Mapping[str, Obser
             index_ns=index_ns,
             reachability_ns=None if peer_latency is None else peer_latency.at_ns,
         )
-        yield _with_health(link, node, state, gateway, sources.reports.get(target))
+        yield _with_health(link, node, state, observer, sources.reports.get(target))
 
 
 def _with_health(
-    link: Link, node: NodeState, state: ClusterState, gateway: ObserverState | None, report: PeerLatency | None
+    link: Link, node: NodeState, state: ClusterState, observer: ObserverState | None, report: PeerLatency | None
 ) -> Link:
     """Return the link with its health. `gateway` is the source's, and `report` says how its RPCs went."""
     lost = state.unreachable.get(link.target)
@@ -147,9 +153,9 @@ def _with_health(
     if lost is not None and link.source == state.leader:
         return replace(link, health=LinkHealth.BROKEN, reason=lost.value, since_ns=lost.at_ns)
     reason = ""
-    if gateway is None:
+    if observer is None:
         reason = "no gateway connected for {node}"
-    elif gateway.is_stale:
+    elif observer.is_stale:
         reason = "no status from the gateway of {node}"
     elif report is None and node.lag is None:
         reason = "not reported by {node}"
@@ -164,14 +170,14 @@ def _with_health(
     return replace(link, health=LinkHealth.LATE, reason=reason) if reason else link
 
 
-def _vote_links(candidate: str, state: ClusterState, gateway: ObserverState) -> Iterator[Link]:
-    results = rpc_results(gateway, Role.CANDIDATE)
+def _vote_links(candidate: str, state: ClusterState, observer: ObserverState) -> Iterator[Link]:
+    results = rpc_results(observer, Role.CANDIDATE)
     for target in sorted(state.members - {candidate}):
         report = results.get(target)
-        if report is None or report.reachable is None or gateway.report.peer_latency is None:
+        if report is None or report.reachable is None or observer.report.peer_latency is None:
             continue  # it is unknown whether the candidate sends RPCs to this node
         link = Link(
-            candidate, target, LinkHealth.SUCCESS, is_vote=True, reachability_ns=gateway.report.peer_latency.at_ns
+            candidate, target, LinkHealth.SUCCESS, is_vote=True, reachability_ns=observer.report.peer_latency.at_ns
         )
         if not report.reachable:
             link = replace(link, health=LinkHealth.BROKEN, reason=_errors_text(report))

@@ -54,20 +54,20 @@ def update_role_spans(
         updated[node.id] = _begin_span(spans.get(node.id, ()), present_role(node), present_term(node), now_ns)
     for name in removed:
         updated[name] = _begin_span(spans.get(name, ()), None, None, now_ns)
-    gone = [name for name, own in updated.items() if own[-1].role is None]
+    gone = [name for name, node_spans in updated.items() if node_spans[-1].role is None]
     gone.sort(key=lambda name: updated[name][-1].since_ns)
     for name in gone[:-MAX_REMOVED]:
         del updated[name]
     return updated
 
 
-def _begin_span(own: Spans, role: Role | None, term: int | None, now_ns: int) -> Spans:
+def _begin_span(spans: Spans, role: Role | None, term: int | None, now_ns: int) -> Spans:
     # A later change at the same time replaces the earlier one, so that no span is empty.
-    if own and own[-1].since_ns >= now_ns:
-        now_ns, own = own[-1].since_ns, own[:-1]
-    if own and own[-1].role is role and own[-1].term == term:
-        return own
-    return (*own, RoleSpan(role, term, now_ns))[-MAX_ROLE_SPANS:]
+    if spans and spans[-1].since_ns >= now_ns:
+        now_ns, spans = spans[-1].since_ns, spans[:-1]
+    if spans and spans[-1].role is role and spans[-1].term == term:
+        return spans
+    return (*spans, RoleSpan(role, term, now_ns))[-MAX_ROLE_SPANS:]
 
 
 def present_role(node: NodeState) -> Role:
@@ -80,21 +80,21 @@ def present_term(node: NodeState) -> int | None:
     return None if node.is_stale or node.role is Role.UNREACHABLE else node.term
 
 
-def stretches(own: Spans, now_ns: int) -> tuple[RoleStretch, ...]:
+def stretches(spans: Spans, now_ns: int) -> tuple[RoleStretch, ...]:
     """Return the roles of one node until `now_ns`, oldest first, without the times when it was not a member."""
-    ends_ns = [*(span.since_ns for span in own[1:]), now_ns]
+    ends_ns = [*(span.since_ns for span in spans[1:]), now_ns]
     return tuple(
         RoleStretch(span.role, span.term, span.since_ns, until_ns)
-        for span, until_ns in zip(own, ends_ns, strict=False)
+        for span, until_ns in zip(spans, ends_ns, strict=False)
         if span.role is not None and until_ns > span.since_ns
     )
 
 
 def known_since_ns(state: ClusterState, node: str) -> int | None:
     """Return the start of the known history of `node`: its membership and its roles. None if nothing is known."""
-    own = state.role_spans.get(node, ())
-    if len(own) >= MAX_ROLE_SPANS:
-        return own[0].since_ns  # older spans were dropped
+    node_spans = state.role_spans.get(node, ())
+    if len(node_spans) >= MAX_ROLE_SPANS:
+        return node_spans[0].since_ns  # older spans were dropped
     return min((spans[0].since_ns for spans in state.role_spans.values() if spans), default=None)
 
 

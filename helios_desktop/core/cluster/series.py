@@ -70,14 +70,14 @@ class SeriesKey(Struct, frozen=True, order=True):
 class SeriesTail(Struct, frozen=True, gc=False):
     """The latest samples of a series as little-endian floats.
 
-    period_s, teller: of the last sample; they decide whether the next one is connected to it
+    period_s, origin: of the last sample; they decide whether the next one is connected to it
     """
 
     times: bytes
     values: bytes
     breaks_s: list[float]
     period_s: float
-    teller: str
+    origin: str
 
     def split(self, time_s: float, known: "SeriesTail | None") -> "tuple[SeriesTail, SeriesTail]":
         """Return the samples before `time_s`, and those after it. Those at `time_s` are before it if `known` has them.
@@ -92,15 +92,15 @@ class SeriesTail(Struct, frozen=True, gc=False):
         earlier = [break_s for break_s in self.breaks_s if break_s < first_s]
         later = self.breaks_s[len(earlier) :]
         return (
-            SeriesTail(times[:begin].tobytes(), values[:begin].tobytes(), earlier, self.period_s, self.teller),
-            SeriesTail(times[begin:].tobytes(), values[begin:].tobytes(), later, self.period_s, self.teller),
+            SeriesTail(times[:begin].tobytes(), values[:begin].tobytes(), earlier, self.period_s, self.origin),
+            SeriesTail(times[begin:].tobytes(), values[begin:].tobytes(), later, self.period_s, self.origin),
         )
 
     def broken_off(self) -> "SeriesTail":
         """Return a copy with a gap before the first sample. Raises ValueError if the bytes are not floats."""
         first_s = float(np.frombuffer(self.times, _STORED)[0])
         breaks = sorted({first_s, *self.breaks_s})
-        return SeriesTail(self.times, self.values, breaks, self.period_s, self.teller)
+        return SeriesTail(self.times, self.values, breaks, self.period_s, self.origin)
 
 
 class Series:
@@ -113,9 +113,9 @@ class Series:
         "_breaks_s",
         "_capacity",
         "_count",
+        "_origin",
         "_period_s",
         "_start",
-        "_teller",
         "_times",
         "_values",
         "last_s",
@@ -136,7 +136,7 @@ class Series:
         self._count = 0
         self._breaks_s: list[float] = []
         self._period_s = STATUS_PERIOD_S
-        self._teller = ""
+        self._origin = ""
 
     def __len__(self) -> int:
         return self._count
@@ -163,7 +163,7 @@ class Series:
         breaks = [break_s for break_s in self._breaks_s if count and break_s >= times[0]]
         values = self.values[self._count - count :]
         return SeriesTail(
-            times.astype(_STORED).tobytes(), values.astype(_STORED).tobytes(), breaks, self._period_s, self._teller
+            times.astype(_STORED).tobytes(), values.astype(_STORED).tobytes(), breaks, self._period_s, self._origin
         )
 
     @classmethod
@@ -184,26 +184,26 @@ class Series:
         series._count = series.version = len(times)
         series._breaks_s = [break_s for tail in tails for break_s in tail.breaks_s if break_s > times[0]]
         series.last_s = float(times[-1])
-        series._period_s, series._teller = tails[-1].period_s, tails[-1].teller
+        series._period_s, series._origin = tails[-1].period_s, tails[-1].origin
         return series
 
-    def append(self, time_s: float, value: float, *, teller: str, is_after_gap: bool) -> None:
-        """Add a sample. It begins a new segment after a gap, after three missed periods, or if `teller` changes.
+    def append(self, time_s: float, value: float, *, origin: str, is_after_gap: bool) -> None:
+        """Add a sample. It begins a new segment after a gap, after three missed periods, or if `origin` changes.
 
-        teller: what reported the value
+        origin: what reported the value
         """
         passed_s = time_s - self.last_s
         # Not `passed_s < 0`, because every comparison with NaN is false.
         if not (passed_s >= 0 and math.isfinite(time_s) and abs(value) < _MAX_VALUE):
             return
         if self._count:
-            if is_after_gap or teller != self._teller or passed_s > _MISSED_PERIODS * self._period_s:
+            if is_after_gap or origin != self._origin or passed_s > _MISSED_PERIODS * self._period_s:
                 self._breaks_s.append(time_s)
             elif passed_s > 0:
                 # A moving average, so that one late sample does not hide the next gap.
                 self._period_s += (passed_s - self._period_s) / 8
         self.last_s = time_s
-        self._teller = teller
+        self._origin = origin
         if self._count == self._capacity:
             if self._capacity < CAPACITY:
                 self._grow()
@@ -428,7 +428,7 @@ class SeriesBook:
                 gap.observer == observer.name and (gap.until_ns is None or gap.until_ns >= int(series.last_s * NS))
                 for gap in state.gaps[-_MAX_CHECKED_GAPS:]
             )
-        series.append(at_ns / NS, value, teller=source, is_after_gap=is_after_gap)
+        series.append(at_ns / NS, value, origin=source, is_after_gap=is_after_gap)
 
 
 def _view_without_leader(state: ClusterState, observer: ObserverState) -> str | None:

@@ -170,9 +170,9 @@ class NodeReport(Struct, frozen=True, gc=False):
 
 
 class ObserverState(Struct, frozen=True, gc=False):
-    """One gateway: its connection, and what it has reported.
+    """One observer: the connection to a gateway or an etcd member, and what that server has reported.
 
-    node:           the node whose gateway it is; None before the first status
+    node:           the node that it observes; None before the first status
     since_ns:       when the phase began
     opened_ns:      when the connection became live; None without one
     last_ns:        when the last message of any type arrived; last_status_ns: the last status
@@ -462,12 +462,12 @@ class ClusterState(Struct, frozen=True, gc=False):
         return any(observer.is_simulated for observer in self.observers.values())
 
 
-def find_reporters(observers: Iterable[ObserverState], *, connected_only: bool = False) -> dict[str, ObserverState]:
-    """Return the gateway that reports for each node, by node.
+def observers_by_node(observers: Iterable[ObserverState], *, connected_only: bool = False) -> dict[str, ObserverState]:
+    """Return the observer of each node.
 
-    If a node has several gateways, the one with the latest report is used, preferably one that is not stale.
+    If a node has several observers, the one with the latest report is used, preferably one that is not stale.
 
-    connected_only: leave out the gateways that the monitor does not try to connect to
+    connected_only: leave out those that do not try to connect
     """
     found: dict[str, ObserverState] = {}
     for observer in observers:

@@ -28,7 +28,7 @@ from helios_desktop.core.cluster.checkpoint import CheckpointError, restore
 from helios_desktop.core.cluster.event_log import EventLog
 from helios_desktop.core.cluster.projection import ClusterProjection, Listener, blank_projection
 from helios_desktop.core.cluster.series import SamplesError, SeriesBook, book_of
-from helios_desktop.core.cluster.state import ClusterState, ObserverState, find_reporters
+from helios_desktop.core.cluster.state import ClusterState, ObserverState, observers_by_node
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.errors import FAILURES
 from helios_desktop.core.journal.notes import Note
@@ -266,8 +266,8 @@ class Monitor:
         """
         sessions = {
             node: session
-            for node, own in sorted(find_reporters(self.state.observers.values()).items())
-            if node in self.state.members and isinstance(session := self._sessions.get(own.name), ComparingSession)
+            for node, observer in sorted(observers_by_node(self.state.observers.values()).items())
+            if node in self.state.members and isinstance(session := self._sessions.get(observer.name), ComparingSession)
         }
         return await compare_data(sessions, lambda: self.state)
 

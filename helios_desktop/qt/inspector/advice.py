@@ -6,7 +6,7 @@ from typing import Final
 
 from helios_desktop.core.cluster.advice import ADVICE
 from helios_desktop.core.cluster.health import LAG_WORTH_A_WORD, LOST, ClusterHealth, Health, side_text
-from helios_desktop.core.cluster.state import ClusterState, ObserverState, find_reporters
+from helios_desktop.core.cluster.state import ClusterState, ObserverState, observers_by_node
 from helios_desktop.core.model.event import Incident, IncidentCause
 from helios_desktop.core.model.event_types import explanation
 from helios_desktop.core.model.observation import RECEIVING, Cause
@@ -78,7 +78,7 @@ def _connection_steps(state: ClusterState, health: ClusterHealth) -> Iterator[St
             gateways.setdefault(step, []).append(observer.name)
     for step, names in gateways.items():
         yield step, ", ".join(names)
-    missing = sorted(state.members - find_reporters(state.observers.values(), connected_only=True).keys())
+    missing = sorted(state.members - observers_by_node(state.observers.values(), connected_only=True).keys())
     if missing and health.leader is None:
         what = f"Add the gateways of {', '.join(missing[:3])} to this connection."
         yield what, "Only the leader's gateway reports who the leader is."
@@ -95,7 +95,7 @@ def incident_steps(incident: Incident, state: ClusterState, times: TimeStyle) ->
     node = incident.node
     for what, why in ADVICE.get(incident.cause, ()):
         yield what.format(node=node), why.format(node=node)
-    own = find_reporters(state.observers.values()).get(node)
+    own = observers_by_node(state.observers.values()).get(node)
     hosts = _find_hosts(state)
     host = hosts.get(node, node)
     at = short_time(incident.since_ns, state.now_ns, clock_style(times))

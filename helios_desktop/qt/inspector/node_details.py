@@ -11,7 +11,14 @@ from PySide6.QtGui import QGuiApplication
 from helios_desktop.core.cluster.health import MemberHealth, age_text, disagreement_text, loss_cause
 from helios_desktop.core.cluster.problems import forecast_text, size_text
 from helios_desktop.core.cluster.replication import LinkHealth, find_links
-from helios_desktop.core.cluster.state import ClusterState, NodeReport, NodeState, ObserverState, Role, find_reporters
+from helios_desktop.core.cluster.state import (
+    ClusterState,
+    NodeReport,
+    NodeState,
+    ObserverState,
+    Role,
+    observers_by_node,
+)
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.export.meta import is_numbered
 from helios_desktop.core.model.event import Disagreement
@@ -99,7 +106,7 @@ class NodeDetails(DetailsPage):
     def _reports(self, node: NodeState) -> Iterator[DetailLine]:
         """Yield what each node reports about this one."""
         view, state, now_ns = self._view, self._view.state, self._view.now_ns
-        gateways = find_reporters(state.observers.values(), connected_only=True)
+        gateways = observers_by_node(state.observers.values(), connected_only=True)
         links = {link.source: link for link in find_links(state) if link.target == node.id}
         for name, gateway in sorted(gateways.items(), key=lambda item: (item[0] != node.id, item[0])):
             if name == node.id:
@@ -122,14 +129,14 @@ class NodeDetails(DetailsPage):
     def _connection(self, node: NodeState) -> str:
         """Return the node's addresses, and the quality of this program's connection to it."""
         view = self._view
-        own = find_reporters(view.state.observers.values(), connected_only=True).get(node.id)
+        own = observers_by_node(view.state.observers.values(), connected_only=True).get(node.id)
         found = [] if own is None else [("State", phase_words(own, view.now_ns)[1]), *_quality(own)]
         missing = paragraph("", f"This connection has no gateway for {node.id}.") if own is None else ""
         return missing + lines([DetailLine(name, "", text) for name, text in (*found, *self._addresses(node))], 120)
 
     def _status(self, state: ClusterState) -> str | None:
         """Return the text of the last status that the node's own gateway sent."""
-        own = find_reporters(state.observers.values()).get(self.title)
+        own = observers_by_node(state.observers.values()).get(self.title)
         return None if own is None or own.report.status is None else own.report.status.observation.text
 
     def _raw_status(self) -> str:
@@ -147,7 +154,7 @@ class NodeDetails(DetailsPage):
     def _address(self) -> Address | None:
         """Return the address of the node's own gateway."""
         source = self._view.source
-        own = find_reporters(self._view.state.observers.values()).get(self.title)
+        own = observers_by_node(self._view.state.observers.values()).get(self.title)
         if source is None or own is None:
             return None
         addresses = source.target.addresses
@@ -216,7 +223,7 @@ class NodeDetails(DetailsPage):
 
     def _storage_values(self) -> Iterator[tuple[str, Callable[[NodeState], str]]]:
         """Yield what members report about their disks, databases and certificates, if they do."""
-        own = find_reporters(self._view.state.observers.values())
+        own = observers_by_node(self._view.state.observers.values())
         reports = {node: one.report for node, one in own.items()}
 
         def writes_text(name: str, node: NodeState) -> str:

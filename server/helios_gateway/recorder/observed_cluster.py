@@ -16,7 +16,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.health import is_state_old
 from helios_desktop.core.cluster.series import split_samples
-from helios_desktop.core.cluster.state import ObserverState, find_reporters
+from helios_desktop.core.cluster.state import ObserverState, observers_by_node
 from helios_desktop.core.config.cluster_config import ClusterConfig, limits_of
 from helios_desktop.core.config.resolve import MissingLoginError, ResolveError, SourceOptions, resolve_target
 from helios_desktop.core.config.saved_clusters import Profiles
@@ -293,7 +293,7 @@ class ObservedCluster:
     def _reporter(self, node: str) -> ObserverState | None:
         if self._monitor is None:
             return None
-        return find_reporters(self._monitor.state.observers.values()).get(node)
+        return observers_by_node(self._monitor.state.observers.values()).get(node)
 
     def _limits(self) -> RetentionLimits:
         settings, mistakes = self._settings.read()
@@ -347,7 +347,7 @@ class ObservedCluster:
         was_running = self._running
         self._running = frozenset(
             node
-            for node, reporter in find_reporters(state.observers.values()).items()
+            for node, reporter in observers_by_node(state.observers.values()).items()
             if node in state.nodes and not reporter.is_stale and not reporter.is_down
         )
         for node in before:

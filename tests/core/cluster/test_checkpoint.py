@@ -111,12 +111,12 @@ def test_series_restored_from_tails_continues_unchanged(steps: list[tuple[float,
     kept: Versions = {}
     part.put(key, Series())
     time_s = 1_000.0
-    for number, (passed_s, is_after_gap, teller) in enumerate(steps):
+    for number, (passed_s, is_after_gap, origin) in enumerate(steps):
         time_s += passed_s
         growing = part.get(key)
         assert growing is not None
         for series in (whole, growing):
-            series.append(time_s, passed_s, teller=teller, is_after_gap=is_after_gap)
+            series.append(time_s, passed_s, origin=origin, is_after_gap=is_after_gap)
         if number in cuts:
             parts.append(new_samples(part, kept))
             part = book_of(parts)
@@ -133,7 +133,7 @@ def test_broken_off_samples_begin_a_new_segment() -> None:
     book.put(key, series)
     parts, kept = [], versions(book)
     for time_s in range(1_000, 1_012):
-        series.append(float(time_s), 1.0, teller="a", is_after_gap=time_s == 1_010)
+        series.append(float(time_s), 1.0, origin="a", is_after_gap=time_s == 1_010)
         if time_s % 4 == 3:
             parts.append(new_samples(book, kept))
             kept = versions(book)

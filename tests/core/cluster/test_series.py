@@ -29,7 +29,7 @@ RATE = SeriesKey("commit_rate", "", "value")
 def filled(count: int) -> Series:
     series = Series()
     for number in range(count):
-        series.append(float(number), number * 2.0, teller="node1", is_after_gap=False)
+        series.append(float(number), number * 2.0, origin="node1", is_after_gap=False)
     return series
 
 
@@ -48,7 +48,7 @@ def test_samples_are_split_at_any_nanosecond() -> None:
     book, key = SeriesBook(), SeriesKey("lag", "node1", "value")
     book.put(key, series := Series())
     for at_ns in times_ns:
-        series.append(at_ns / NS, 1.0, teller="node1", is_after_gap=False)
+        series.append(at_ns / NS, 1.0, origin="node1", is_after_gap=False)
     samples = new_samples(book, {})
     for count, at_ns in enumerate(times_ns, 1):
         known, _after = split_samples(samples, at_ns + 1_000)
@@ -69,20 +69,20 @@ def test_latest_samples_are_contiguous(count: int) -> None:
 def test_invalid_or_older_value_is_not_added() -> None:
     series = filled(3)
     for value in (math.nan, math.inf, 1.7e308, 10**400):
-        series.append(3.0, value, teller="node1", is_after_gap=False)
+        series.append(3.0, value, origin="node1", is_after_gap=False)
     for time_s in (1.0, math.nan):
-        series.append(time_s, 5.0, teller="node1", is_after_gap=False)
+        series.append(time_s, 5.0, origin="node1", is_after_gap=False)
     assert series.version == 3
 
 
 def test_gaps_and_other_sources_begin_a_segment() -> None:
     series = filled(60)
-    series.append(61.5, 1, teller="node1", is_after_gap=False)
+    series.append(61.5, 1, origin="node1", is_after_gap=False)
     assert series.breaks_s.tolist() == []
-    series.append(68, 1, teller="node1", is_after_gap=False)
-    series.append(69, 1, teller="node1", is_after_gap=True)
-    series.append(70, 1, teller="node2", is_after_gap=False)
-    series.append(71, 1, teller="node2", is_after_gap=False)
+    series.append(68, 1, origin="node1", is_after_gap=False)
+    series.append(69, 1, origin="node1", is_after_gap=True)
+    series.append(70, 1, origin="node2", is_after_gap=False)
+    series.append(71, 1, origin="node2", is_after_gap=False)
     assert series.breaks_s.tolist() == [68, 69, 70]
 
 
@@ -90,7 +90,7 @@ def test_breaks_are_dropped_with_their_samples() -> None:
     series = Series()
     rng = random.Random(3)
     for number in range(3 * CAPACITY):
-        series.append(float(number), 1.0, teller=rng.choice("ab"), is_after_gap=False)
+        series.append(float(number), 1.0, origin=rng.choice("ab"), is_after_gap=False)
     assert (series.breaks_s > series.times_s[0]).all()
 
 

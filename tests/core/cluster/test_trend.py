@@ -8,7 +8,7 @@ from helios_desktop.core.cluster.series import Series, catch_up_s
 def series(*values: float, every_s: float = 5.0, gap_before: int | None = None) -> Series:
     made = Series()
     for number, value in enumerate(values):
-        made.append(number * every_s, value, teller="node1", is_after_gap=number == gap_before)
+        made.append(number * every_s, value, origin="node1", is_after_gap=number == gap_before)
     return made
 
 

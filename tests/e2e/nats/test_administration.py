@@ -115,7 +115,7 @@ async def test_checkpoint_is_stored_however_long_the_graphs_are(
         for number in range(10):
             series = Series()
             for second in range(CAPACITY):
-                series.append(second + rng.random(), rng.random(), teller="", is_after_gap=False)
+                series.append(second + rng.random(), rng.random(), origin="", is_after_gap=False)
             monitor.series.put(SeriesKey("gauge", f"{number}", "value"), series)
     await stream.delete_stream(f"KV_{NAME}")
     await until(partial(have_data, stream, [f"KV_{NAME}"]))

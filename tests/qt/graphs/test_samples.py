@@ -31,7 +31,7 @@ NBSP = "\N{NO-BREAK SPACE}"
 def series(values: list[float], *, start_s: float = 1000.0, gap_before: frozenset[int] = frozenset()) -> Series:
     made = Series()
     for number, value in enumerate(values):
-        made.append(start_s + number, value, teller="node1", is_after_gap=number in gap_before)
+        made.append(start_s + number, value, origin="node1", is_after_gap=number in gap_before)
     return made
 
 
@@ -221,6 +221,6 @@ def test_series_start_no_later_than_the_observation_of_their_first_sample() -> N
     # Otherwise the graphs ask for the same session again instead of the one before it.
     for at_ns in range(1_700_000_000 * NS, 1_700_000_000 * NS + 1_000, 50):
         book, series = SeriesBook(), Series()
-        series.append(at_ns / NS, 1.0, teller="", is_after_gap=False)
+        series.append(at_ns / NS, 1.0, origin="", is_after_gap=False)
         book.put(SeriesKey("term", "", "value"), series)
         assert at_ns - 1_000 < start_of(book, 0) <= at_ns
