@@ -226,7 +226,7 @@ async def test_sighup_applies_access_rules_without_dropping_sockets(machine: Mac
         machine.write("[acess]\n")
         process.child.send_signal(signal.SIGHUP)
         result = await process.said(lambda line: "stays in use" in line)
-        assert result.endswith(f"{file}, line 1: [acess] is unknown; did you mean [access]?\n")
+        assert result.endswith(f"{file}, line 1: Unknown key “acess”; did you mean “access”?\n")
         assert await is_alive(opened)
         await opened.close()
         assert await process.end() == 0
