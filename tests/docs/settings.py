@@ -44,4 +44,4 @@ def _row(setting: Setting) -> str:
     unit = f", in {setting.unit}" if setting.unit else ""
     example = f", like `{setting.example}`" if setting.default == {} else ""
     about = f"{setting.title}. {setting.about}".strip() + (" Reloaded on SIGHUP." if setting.is_reloadable else "")
-    return f"| `{name}` | {default} | {setting.wanted}{unit}{example} | {about} |".replace("`` |", "any name |")
+    return f"| `{name}` | {default} | {setting.wanted}{unit}{example} | {about} |"

@@ -113,7 +113,7 @@ def _mistake(path: tuple[str, ...], text: str, root: type[Struct]) -> Mistake:
     else:
         for setting in section.settings:
             if setting.path == path[: len(setting.path)]:
-                return Mistake(line_of(text, path), f"“{'.'.join(path[1:]) or path[0]}” must be {setting.wanted}.")
+                return Mistake(line_of(text, path), f"“{'.'.join(path[1:])}” must be {setting.wanted}.")
         if len(path) == 1:
             return Mistake(line_of(text, path), f"“{path[0]}” must be a table, like [{path[0]}].")
         unknown, known = path[:2], keys[section.name]

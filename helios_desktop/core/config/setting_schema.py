@@ -87,7 +87,7 @@ class Setting(Struct, frozen=True):
     def as_lines(self) -> list[str]:
         """Return the lines of the file that set the default value, or the example if the setting is a table."""
         if isinstance(self.type, inspect.DictType):
-            return [*([f"[{'.'.join(self.path)}]"] if len(self.path) > 1 else []), self.example]
+            return [f"[{'.'.join(self.path)}]", self.example]
         if self.default is None:  # TOML has no null
             return [f"{self.path[-1]} = {self.example}"]
         return [f"{self.path[-1]} = {msgspec.json.encode(self.as_toml(self.default)).decode()}"]
@@ -116,7 +116,7 @@ class Section(Struct, frozen=True):
 
 
 def declared(root: type[Struct]) -> tuple[Section, ...]:
-    """Return the sections of `root`. Each of its fields is a Struct of settings, or a mapping that is one setting."""
+    """Return the sections of `root`. Each of its fields is a Struct of settings."""
     return tuple(_section(field) for field in _fields(inspect.type_info(root)))
 
 
@@ -162,16 +162,14 @@ def _range(of: inspect.IntType | inspect.FloatType) -> str:
 
 def _section(field: inspect.Field) -> Section:
     of, title, about, _extra = bare(field.type)
-    if isinstance(of, inspect.StructType):
-        return Section(field.name, title, about, tuple(_setting((field.name,), inner) for inner in _fields(of)))
-    return Section(field.name, title, "", (_setting((), field),))
+    return Section(field.name, title, about, tuple(_setting(field.name, inner) for inner in _fields(of)))
 
 
-def _setting(section: tuple[str, ...], field: inspect.Field) -> Setting:
+def _setting(section: str, field: inspect.Field) -> Setting:
     of, title, about, extra = bare(field.type)
     default = field.default if field.default_factory is NODEFAULT else field.default_factory()
     of = _in_order(of, tuple(extra.get("choices", ())))
-    return Setting((*section, field.name), of, default, title, about, **extra)
+    return Setting((section, field.name), of, default, title, about, **extra)
 
 
 def _in_order(of: inspect.Type, values: tuple[str, ...]) -> inspect.Type:

@@ -12,7 +12,7 @@ from msgspec import Meta, Struct, inspect
 
 from helios_desktop.core.config.setting_reader import example_text, read_settings
 from helios_desktop.core.config.setting_schema import Setting, declared, setting_info
-from helios_desktop.core.config.settings import AlertSettings, Settings
+from helios_desktop.core.config.settings import Settings
 from helios_desktop.core.config.settings_file import INTRODUCTION, SettingsError, SettingsFile, with_setting
 from helios_desktop.core.config.text_file import EditError
 from tests.examples import examples
@@ -28,13 +28,6 @@ keep_days = 90
 """
 ALL = [setting for section in declared(Settings) for setting in section.settings]
 _BAD_SIGNS = "[]{}='\"\\#.,\n\r\t é\x00\u2028"
-
-
-class _Everything(Struct, frozen=True, forbid_unknown_fields=True):
-    """With types of settings that `Settings` does not have yet."""
-
-    alerts: AlertSettings = AlertSettings()
-    names: Annotated[dict[str, str], setting_info("Names", example='a = "b"')] = {}
 
 
 def write(folder: Path, text: str) -> SettingsFile:
@@ -102,16 +95,15 @@ def test_the_first_change_writes_a_file_that_explains_all_settings(tmp_path: Pat
     assert file.path.read_text("utf-8") == example_text(Settings, INTRODUCTION)
 
 
-@pytest.mark.parametrize("root", [Settings, _Everything])
-def test_each_setting_of_a_new_file_can_be_uncommented(root: type[Struct]) -> None:
-    text = example_text(root, INTRODUCTION)
-    assert read_settings(text, root) == (root(), ())
-    for section in declared(root):
+def test_each_setting_of_a_new_file_can_be_uncommented() -> None:
+    text = example_text(Settings, INTRODUCTION)
+    assert read_settings(text, Settings) == (Settings(), ())
+    for section in declared(Settings):
         for setting in section.settings:
             lines = setting.as_lines()
             shown = "\n".join(f"# {line}" for line in lines)
             assert shown in text
-            settings, mistakes = read_settings(text.replace(shown, "\n".join(lines)), root)
+            settings, mistakes = read_settings(text.replace(shown, "\n".join(lines)), Settings)
             assert not mistakes
             assert (setting.of(settings) == setting.default) is not bool(setting.example and setting.default == {})
 
@@ -205,9 +197,8 @@ def test_limits_of_python_are_reported_with_their_line(text: str, line: int) -> 
     assert line in [at for at, _sentence in mistakes_in(text)]
 
 
-@pytest.mark.parametrize("root", [Settings, _Everything])
-def test_each_setting_has_a_title_and_an_example(root: type[Struct]) -> None:
-    for section in declared(root):
+def test_each_setting_has_a_title_and_an_example() -> None:
+    for section in declared(Settings):
         for setting in section.settings:
             assert setting.title
             assert setting.example or setting.default != {}
@@ -221,9 +212,12 @@ def test_search_finds_a_setting_by_title_help_key_choice_and_synonym() -> None:
 
 
 def test_choices_keep_their_order() -> None:
-    class Root(Struct):
+    class Section(Struct):
         one: Annotated[Literal["b", "a"], setting_info("One", choices={"b": "B", "a": "A"})] = "b"
         two: Annotated[int, Meta(gt=0), setting_info("Two")] = 1
+
+    class Root(Struct):
+        section: Section
 
     assert [setting.wanted for section in declared(Root) for setting in section.settings] == [
         'one of "b", "a"',

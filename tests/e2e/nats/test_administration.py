@@ -6,7 +6,6 @@ from functools import partial
 from pathlib import Path
 from random import Random
 from typing import Any
-from unittest.mock import AsyncMock
 
 import nats
 import pytest
@@ -29,6 +28,7 @@ from helios_gateway.demo.simulation.simulation import Simulation
 from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.recorder.nats import stream as shared_stream
 from helios_gateway.recorder.nats.access import NatsAccess
+from helios_gateway.recorder.nats.lease import Lease
 from helios_gateway.recorder.observed_cluster import ObservedCluster
 from tests.e2e.nats.gateways import NatsServer
 from tests.gateway.served import until
@@ -144,9 +144,12 @@ async def test_gateway_that_had_to_stop_observing_can_begin_again(
     (before,) = (stream for stream in streams if stream.is_holder)
     server.kill()  # too much waits for it then
     await until(lambda: not any(stream.is_holder for stream in streams))
-    for stream in streams:
-        if stream is not before:
-            monkeypatch.setattr(stream, "_take_lease", AsyncMock(return_value=0))
+    acquire = Lease.acquire
+
+    async def only_the_same_gateway(lease: Lease) -> bool:
+        return lease._config is before._lease_bucket and await acquire(lease)
+
+    monkeypatch.setattr(Lease, "acquire", only_the_same_gateway)
     server.start()
     await until(lambda: before.is_holder)
     await until(lambda: all(cluster.is_running(node) for cluster in clusters for node in cluster.members()))
