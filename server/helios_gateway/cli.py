@@ -14,10 +14,10 @@ from helios_desktop.core.system.terminal import escaped_output
 from helios_gateway.accounts.user_command import user
 
 if TYPE_CHECKING:
-    from helios_gateway.config import Config
+    from helios_gateway.config import Config, KeyPath
 
 PROGRAM: Final = "helios-gateway"
-_KEYS: Final = {
+_KEYS: Final[Mapping[str, "KeyPath"]] = {
     "host": ("server", "host"),
     "port": ("server", "port"),
     "node": ("server", "node"),

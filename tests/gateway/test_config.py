@@ -12,7 +12,7 @@ import pytest
 from helios_desktop.core.config.setting_schema import settings_of
 from helios_gateway.accounts.account_database import AccountFileError
 from helios_gateway.admission.certificates import CertificateError
-from helios_gateway.config import Config
+from helios_gateway.config import Config, KeyPath
 from helios_gateway.config_checks import check_config, check_exposure
 from helios_gateway.config_reading import (
     ConfigArgument,
@@ -68,7 +68,7 @@ def test_example_configuration_needs_no_docstrings() -> None:
 
 
 def test_each_key_can_be_set_in_the_file_and_by_a_variable(file: Path) -> None:
-    others: dict[tuple[str, str], Any] = {
+    others: dict[KeyPath, Any] = {
         ("server", "host"): "::1",
         ("server", "node"): "all",
         ("server", "allowed_origins"): ("https://a.example", "https://b.example"),
@@ -98,7 +98,7 @@ def test_command_line_overrides_variables_and_variables_override_the_file(file: 
     environment = {"HELIOS_GATEWAY_SERVER_PORT": "2222"}
     assert read_config(file, {}, {}).config.server.port == 1111
     assert read_config(file, environment, {}).config.server.port == 2222
-    arguments = {("server", "port"): ConfigArgument("--port", 3333)}
+    arguments: dict[KeyPath, ConfigArgument] = {("server", "port"): ConfigArgument("--port", 3333)}
     assert read_config(file, environment, arguments).config.server.port == 3333
 
 
@@ -248,7 +248,7 @@ def test_an_account_file_with_a_null_character_does_not_exist(file: Path) -> Non
 def exposed(
     host: str = "127.0.0.1", *, behind_proxy: bool = False, certificate: str = "", hosts: tuple[str, ...] = ()
 ) -> LoadedConfig:
-    arguments = {
+    arguments: dict[KeyPath, ConfigArgument] = {
         ("server", "host"): ConfigArgument("--host", host),
         ("server", "behind_proxy"): ConfigArgument("behind_proxy", behind_proxy),
         ("server", "allowed_hosts"): ConfigArgument("allowed_hosts", hosts),
