@@ -27,7 +27,9 @@ from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.journal.paths import SUFFIX
 from helios_desktop.core.journal.retention import GIB, free_bytes
+from helios_desktop.core.model.formatting import age_text, amount_text, size_text
 from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.check import Finding, Outcome, note, ok, skipped
 from helios_desktop.core.system.files import size_of
 from helios_desktop.core.system.system_libraries import install_command, missing_libraries
@@ -239,7 +241,7 @@ def _run_probe() -> QtFacts:
     try:
         done = subprocess.run(command, capture_output=True, timeout=PROBE_TIMEOUT_S, check=False)  # noqa: S603 - fixed
     except subprocess.TimeoutExpired:
-        return QtFacts(failure=f"no response within {PROBE_TIMEOUT_S:.0f} s")
+        return QtFacts(failure=f"no response within {age_text(PROBE_TIMEOUT_S * NS)}")
     except OSError as error:
         return QtFacts(failure=error.strerror or str(error))
     try:
@@ -366,12 +368,12 @@ def _existing(folder: Path) -> Path:
 
 def _check_disk(machine: Machine) -> Finding:
     min_free_gb = machine.settings.read()[0].recording.free_gb
-    free_gb = free_bytes(_existing(machine.journals)) / GIB
-    used_gb = sum(size_of(path) for path in _files_in(machine.journals, f"*{SUFFIX}")) / GIB
-    text = f"{free_gb:.1f} GB free; recordings use {used_gb:.1f} GB."
-    if free_gb < min_free_gb:
+    free = free_bytes(_existing(machine.journals))
+    used = sum(size_of(path) for path in _files_in(machine.journals, f"*{SUFFIX}"))
+    text = f"{size_text(free)} free; recordings use {size_text(used)}."
+    if free < min_free_gb * GIB:
         return _failed(
-            f"{text} Recording stops below {min_free_gb:g} GB.",
+            f"{text} Recording stops below {amount_text(min_free_gb, 'GB')}.",
             "Free some space.",
         )
     return ok(text)

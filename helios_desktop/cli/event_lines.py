@@ -2,7 +2,7 @@
 
 import difflib
 from collections.abc import Callable
-from datetime import UTC, datetime, tzinfo
+from datetime import tzinfo
 from typing import Final, TextIO
 
 from helios_desktop.cli.output import is_utf_8
@@ -10,8 +10,8 @@ from helios_desktop.core.export.event_json import event_record
 from helios_desktop.core.export.events_file import json_line
 from helios_desktop.core.model.event import Event, summary
 from helios_desktop.core.model.event_types import EVENT_TYPES, Severity
+from helios_desktop.core.model.formatting import log_time_text
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.system.terminal import escaped, printable, unescaped
 
 SEVERITY_SIGNS: Final = {Severity.INFO: " ", Severity.NOTICE: "•", Severity.WARNING: "!", Severity.CRITICAL: "✖"}
@@ -64,7 +64,7 @@ def line_formatter(out: TextIO, *, as_json: bool, colour: bool) -> Callable[[Eve
     if not as_json:
         return EventFormatter(None, is_coloured=colour).line
     is_ascii = not is_utf_8(out)
-    return lambda event: json_line(event_record(event), is_ascii=is_ascii).rstrip("\n")
+    return lambda event: _escape_number_signs(json_line(event_record(event), is_ascii=is_ascii).rstrip("\n"))
 
 
 def raw_line(frame: Observation, *, is_terminal: bool) -> str:
@@ -104,12 +104,15 @@ class EventFormatter:
 
 def line_start(at_ns: int, severity: Severity, zone: tzinfo | None, *, is_coloured: bool) -> str:
     """Return the time and the sign of the severity. If `zone` is None, the time is local."""
-    at = datetime.fromtimestamp(at_ns // NS, UTC).astimezone(zone)
-    # With the offset from UTC, because an hour occurs twice when daylight saving time ends.
-    time = f"{at:%Y-%m-%d %H:%M:%S}.{at_ns % NS // 1_000_000:03d}{at:%z}"
+    time = log_time_text(at_ns, zone, digits=3)
     sign = SEVERITY_SIGNS[severity]
     return f"{_coloured(time, _DIM)} {_coloured(sign, _COLOURS[severity])}" if is_coloured else f"{time} {sign}"
 
 
 def _coloured(text: str, colour: str) -> str:
     return f"{colour}{text}{_RESET}" if colour else text
+
+
+def _escape_number_signs(json_text: str) -> str:
+    """Escape the characters that the output would replace in numbers: the data of a server must keep them."""
+    return json_text.replace("\xa0", "\\u00a0").replace("\u2212", "\\u2212")

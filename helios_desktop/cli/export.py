@@ -25,6 +25,7 @@ from helios_desktop.core.export.events_file import Format, Wanted, write_export
 from helios_desktop.core.export.source import EventSource
 from helios_desktop.core.journal.recording import RecordingError
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
+from helios_desktop.core.model.formatting import amount_text
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.recordings.time_arguments import Instant
@@ -164,7 +165,7 @@ async def _export_live(
             journal,
             for_s=options.for_s,
             activity="recording",
-            connected=f"connected; recording for {options.for_s or 0.0:g} s, or until Ctrl-C",
+            connected=f"connected; recording for {amount_text(options.for_s or 0, 's')}, or until Ctrl-C",
             hint="Free some space there, or choose another folder with TMPDIR.",
             err=err,
         )

@@ -21,8 +21,9 @@ from helios_desktop.core.export.events_file import json_line
 from helios_desktop.core.export.source import EventSource
 from helios_desktop.core.journal.copying import Within
 from helios_desktop.core.journal.recording import opened
-from helios_desktop.core.model.event import Event, Incident, duration_text, summary
+from helios_desktop.core.model.event import Event, Incident, summary
 from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.formatting import duration_text
 from helios_desktop.core.model.incident_list import INCIDENT_TYPES, IncidentRow, incident_rows
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.timestamps import NS

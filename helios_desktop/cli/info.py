@@ -3,7 +3,7 @@
 import sys
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from datetime import UTC, datetime, tzinfo
+from datetime import tzinfo
 from pathlib import Path
 from typing import Final, TextIO
 
@@ -29,7 +29,7 @@ from helios_desktop.core.journal.recording import (
     unreadable,
 )
 from helios_desktop.core.model.event import Gap, timestamp_or_none
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.formatting import age_text, log_time_text, size_text
 from helios_desktop.core.system.atomic_file import Progress
 from helios_desktop.core.system.files import size_of
 from helios_desktop.core.system.terminal import printable
@@ -38,8 +38,6 @@ _MAX_LINES: Final = 20
 """How many sessions, gaps and notes are listed; `--json` has all."""
 
 _MAX_INTEGRITY_ERRORS: Final = 10
-
-_MB: Final = 1_000_000
 
 
 @dataclass(frozen=True)
@@ -161,7 +159,7 @@ def _info_lines(found: RecordingInfo, zone: tzinfo | None) -> Iterator[str]:
     """Yield the lines for a terminal, with times in `zone`, or in local time if it is None."""
     manifest = found.manifest
     rows = [
-        ("file", f"{found.path}, {found.size_bytes / _MB:.1f} MB"),
+        ("file", f"{found.path}, {size_text(found.size_bytes)}"),
         ("cluster", " ".join(part for part in (manifest.cluster, manifest.environment) if part) or "—"),
         ("gateways", ", ".join(manifest.sources) or "—"),
         ("sources", ", ".join(manifest.observers) or "—"),
@@ -202,35 +200,31 @@ def _range_text(manifest: Manifest, zone: tzinfo | None) -> str:
     if manifest.first_ns is None or manifest.last_ns is None:
         return "no data"
     return (
-        f"{_time_text(manifest.first_ns, zone)} to {_time_text(manifest.last_ns, zone)}, "
-        f"{(manifest.last_ns - manifest.first_ns) / NS:.0f} s"
+        f"{log_time_text(manifest.first_ns, zone)} to {log_time_text(manifest.last_ns, zone)}, "
+        f"{age_text(manifest.last_ns - manifest.first_ns)}"
     )
 
 
 def _session_text(session: RunRow, zone: tzinfo | None) -> str:
-    until = "still open" if session.ended_ns is None else _time_text(session.ended_ns, zone)
-    return f"  {_time_text(session.started_ns, zone)} to {until}, {printable(session.program)}"
+    until = "still open" if session.ended_ns is None else log_time_text(session.ended_ns, zone)
+    return f"  {log_time_text(session.started_ns, zone)} to {until}, {printable(session.program)}"
 
 
 def _span_text(span: MissingSpan, zone: tzinfo | None) -> str:
     text = printable(span.reason)
     if span.lost:  # zero means that the number is unknown
         text = f"{text}, at least {span.lost} lost"
-    return f"  {_time_text(span.since_ns, zone)} to {_time_text(span.until_ns, zone)}, {text}"
+    return f"  {log_time_text(span.since_ns, zone)} to {log_time_text(span.until_ns, zone)}, {text}"
 
 
 def _gap_text(gap: Gap, zone: tzinfo | None) -> str:
-    until = "now" if gap.until_ns is None else _time_text(gap.until_ns, zone)
+    until = "now" if gap.until_ns is None else log_time_text(gap.until_ns, zone)
     text = gap.cause if gap.topic is None else f"{gap.cause} ({gap.topic.value})"
     if gap.lost is not None:
         text = f"{text}, {gap.lost} lost"
-    return f"  {_time_text(gap.since_ns, zone)} to {until}, {printable(gap.observer)}, {text}"
+    return f"  {log_time_text(gap.since_ns, zone)} to {until}, {printable(gap.observer)}, {text}"
 
 
 def _note_text(note: Note, zone: tzinfo | None) -> str:
-    until = "" if note.until_ns is None else f" to {_time_text(note.until_ns, zone)}"
-    return f"  {_time_text(note.at_ns, zone)}{until}  {printable(note.text) or 'bookmark'}"
-
-
-def _time_text(at_ns: int, zone: tzinfo | None) -> str:
-    return f"{datetime.fromtimestamp(at_ns // NS, UTC).astimezone(zone):%Y-%m-%d %H:%M:%S%z}"
+    until = "" if note.until_ns is None else f" to {log_time_text(note.until_ns, zone)}"
+    return f"  {log_time_text(note.at_ns, zone)}{until}  {printable(note.text) or 'bookmark'}"

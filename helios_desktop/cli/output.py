@@ -9,6 +9,7 @@ from typing import Final, TextIO, TypeVar
 
 from helios_desktop.cli.exit_codes import CommandError, CommandResult, ExitCode, StopReason
 from helios_desktop.cli.signals import caught_signals
+from helios_desktop.core.model.formatting import plain_numbers, share_text
 from helios_desktop.core.system.atomic_file import IsCancelled, Progress, in_background
 from helios_desktop.core.system.terminal import escaped, unescaped
 
@@ -44,6 +45,8 @@ class Output:
             return
         text = "\n".join(self._lines) + "\n"
         self._lines.clear()
+        if not is_utf_8(self._stream):
+            text = plain_numbers(text).replace("µs", "us")
         try:
             # Characters that the encoding does not have become question marks.
             self._stream.write(text.encode(self._encoding, "replace").decode(self._encoding))
@@ -127,7 +130,7 @@ async def run_job(
     line = ProgressLine(err)
 
     def show(done: float) -> None:
-        line.show(f"helios-desktop: {activity} {int(done * 100)} %")
+        line.show(f"helios-desktop: {activity} {share_text(int(done * 100))}")
 
     try:
         with caught_signals(stopped.append):

@@ -1,7 +1,6 @@
 """`helios-desktop SOURCE` without a display: the headline, the members and the last incidents, kept up to date."""
 
 from collections import deque
-from datetime import datetime
 from typing import Final, TextIO
 
 from helios_desktop.cli.event_lines import line_start
@@ -11,8 +10,8 @@ from helios_desktop.core.cluster.health import LOST, ClusterHealth, Health, Memb
 from helios_desktop.core.cluster.problems import IN_FLIGHT_LAG
 from helios_desktop.core.cluster.state import ClusterState, Role
 from helios_desktop.core.model.event import Event, Incident, summary
+from helios_desktop.core.model.formatting import time_text
 from helios_desktop.core.model.observation import Kind, Observation
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.system.terminal import escaped, printable, unescaped
 
@@ -51,8 +50,8 @@ async def show_overview(monitor: Monitor, *, out: TextIO, err: TextIO, colour: b
             health = assess(state, state.now_ns)
             lines = [*_headline(health, is_coloured=colour), *_members(health, state), *incidents]
             if is_terminal:
-                now = datetime.fromtimestamp(state.now_ns // NS).astimezone()
-                output.write(f"{_CLEAR}{printable(monitor.target.name)}  {now:%H:%M:%S}\n\n" + "\n".join(lines))
+                now = time_text(state.now_ns, None)
+                output.write(f"{_CLEAR}{printable(monitor.target.name)}  {now}\n\n" + "\n".join(lines))
             elif lines != shown:
                 output.write("\n".join(lines) + "\n")
             shown = lines

@@ -32,9 +32,9 @@ from helios_desktop.core.journal.retention import RetentionLimits
 from helios_desktop.core.journal.writer import Writer
 from helios_desktop.core.journal.writer_thread import Opening
 from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.formatting import age_text, amount_text, size_text
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.sentences import plural
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.recorded import run_of
 from helios_desktop.core.system.files import has_put_back, move_existing, remove, remove_lock
 from helios_desktop.core.system.tasks import Tasks
@@ -42,7 +42,6 @@ from helios_desktop.core.system.tasks import Tasks
 PROGRESS_INTERVAL_S: Final = 1.0
 _NO_LIMITS: Final = RetentionLimits(age_s=float("inf"), size_bytes=2**62, free_bytes=0)
 """Nothing is deleted from a recording that the user has asked for, even if the disk gets full."""
-_MB: Final = 1_000_000
 
 
 @dataclass(frozen=True)
@@ -114,7 +113,7 @@ async def record(cluster: LiveCluster, options: RecordOptions, err: TextIO) -> i
     connected = (
         "connected; recording until Ctrl-C"
         if for_s is None
-        else f"connected; recording for {for_s:g} s, or until Ctrl-C"
+        else f"connected; recording for {amount_text(for_s, 's')}, or until Ctrl-C"
     )
     old = move_existing(path)
     try:
@@ -238,10 +237,10 @@ class _RecordingProgress:
                 self.print_message("recording again")
         observations, events = self._observations, self._events
         parts = [
-            f"{(self._now_ns() - self._since_ns) / NS:.0f} s",
+            age_text(self._now_ns() - self._since_ns),
             plural(observations, "record"),
             plural(events, "event"),
-            f"{status.size_bytes / _MB:.1f} MB",
+            size_text(status.size_bytes),
         ]
         self.line.show(f"helios-desktop: {self._activity}: {', '.join(parts)}")
 

@@ -3,6 +3,7 @@
 from typing import Final
 
 from helios_desktop.cli.diagnostics import DiagnosticResult
+from helios_desktop.core.model.formatting import latency_text
 from helios_desktop.core.monitor.notifications import TargetResult
 from helios_desktop.core.sources.check import CheckResult, Outcome
 from helios_desktop.core.system.terminal import printable
@@ -11,12 +12,12 @@ _SIGNS: Final = {Outcome.OK: "✓", Outcome.FAILED: "✗", Outcome.SKIPPED: "–
 
 _ASCII_SIGNS: Final = {Outcome.OK: "+", Outcome.FAILED: "x", Outcome.SKIPPED: "-", Outcome.NOTE: "!"}
 
-_DURATION_WIDTH: Final = len("15000 ms")
+_DURATION_WIDTH: Final = len(latency_text(1_250))
 
 
 def step_lines(name: str, result: CheckResult | DiagnosticResult | TargetResult, *, has_unicode: bool) -> str:
     """Return a line with the sign, the padded name, the duration and the text, and the advice in a line below."""
-    duration = "" if result.outcome is Outcome.SKIPPED else f"{result.took_s * 1000:.0f} ms"
+    duration = "" if result.outcome is Outcome.SKIPPED else latency_text(round(result.took_s * 1000))
     sign = (_SIGNS if has_unicode else _ASCII_SIGNS)[result.outcome]
     head = f"{sign} {name}  {duration.rjust(_DURATION_WIDTH)}  "
     line = head + printable(result.text)

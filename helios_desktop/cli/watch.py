@@ -21,9 +21,9 @@ from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.export.meta import quality_lines
 from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.formatting import duration_text
 from helios_desktop.core.model.observation import Cause, ClockChange, Kind, Observation, Phase
 from helios_desktop.core.model.sentences import plural
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.alerting import notifying
 from helios_desktop.core.monitor.clock import make_clock
@@ -232,7 +232,7 @@ class EventCounters:
         state = self._monitor.state
         messages, inferred, lost_connections = self._messages, self._inferred, self._lost_connections
         parts = [
-            f"{(now_ns - self._since_ns) / NS:.1f} s",
+            duration_text(now_ns - self._since_ns),
             plural(messages, "message"),
             plural(inferred, "inferred event"),
         ]
@@ -252,9 +252,9 @@ class EventCounters:
             )
             parts.append(words)
         if without_leader_ns := leaderless_ns(state, self._since_ns, state.now_ns):
-            parts.append(f"{without_leader_ns / NS:.1f} s without a leader")
+            parts.append(f"{duration_text(without_leader_ns)} without a leader")
         if without_data_ns := unknown_ns(state, self._since_ns, state.now_ns):
-            parts.append(f"{without_data_ns / NS:.1f} s without data")
+            parts.append(f"{duration_text(without_data_ns)} without data")
         lines = ["helios-desktop: " + ", ".join(parts), *("  " + line for line in quality_lines(state))]
         # A name with a line end must not create a line of its own.
         return "\n".join(map(escaped_line, lines))

@@ -6,11 +6,12 @@ from PySide6.QtCore import QObject, Signal
 
 from helios_desktop.core.cluster.health import ClusterHealth, Health, assess, health_since_ns
 from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.formatting import TimeStyle
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.wording.connection_text import standing
-from helios_desktop.qt.wording.times import NS, TimeStyle
 
 NOTHING = ClusterState()
 _CALM_AFTER_NS: Final = 60 * NS

@@ -88,12 +88,12 @@ async def test_check_prints_aligned_steps_with_hints_below(run: Run) -> None:
     assert await run(ScriptedCheck({ONE: results}), [ONE], out, err) == ExitCode.NO_STATUS
     assert out.getvalue().splitlines() == [
         "127.0.0.1:8443",
-        "✓ Address           12 ms  The step address passed.",
-        "– TLS                      Nothing is encrypted.",
-        "! Clock            500 ms  It is  [31mlate.",
-        "                           Set it.",
-        "✗ First status    1500 ms  It failed.",
-        "                           Fix it.",
+        "✓ Address         12\xa0ms  The step address passed.",
+        "– TLS                    Nothing is encrypted.",
+        "! Clock          500\xa0ms  It is  [31mlate.",
+        "                         Set it.",
+        "✗ First status    1.5\xa0s  It failed.",
+        "                         Fix it.",
     ]
     assert err.getvalue() == ""
 

@@ -89,7 +89,7 @@ async def test_full_disk_fails(machine: Machine, monkeypatch: pytest.MonkeyPatch
     monkeypatch.setattr(diagnostics, "free_bytes", lambda _folder: 5_000_000)
     result = (await results_by_step(machine))[DiagnosticStep.DISK]
     assert result.outcome is Outcome.FAILED
-    assert "stops below 1 GB" in result.text
+    assert "stops below 1\xa0GB" in result.text
 
 
 async def test_folder_without_write_permission_is_named(machine: Machine, monkeypatch: pytest.MonkeyPatch) -> None:

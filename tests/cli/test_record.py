@@ -133,7 +133,7 @@ async def test_terminal_shows_recording_progress(tmp_path: Path, monkeypatch: py
     await run(cluster_of(phase(Phase.LIVE), STATUS), tmp_path / "a.helios", err)
     output = err.getvalue()
     assert "recording: 0 s, 2 records, " in output
-    assert "MB" in output
+    assert " kB" in output
     assert output.split("\r")[-1].startswith("\x1b[K")  # the progress is removed before the summary
 
 

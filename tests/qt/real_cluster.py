@@ -8,10 +8,10 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
+from helios_desktop.core.model.formatting import TimeStyle, moment
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase
 from helios_desktop.core.sources.helios.rest import RestCall
 from helios_desktop.core.sources.helios.subscription import PING_FRAME
-from helios_desktop.qt.wording.times import TimeStyle, moment
 from tests.core.cluster.scene import START_S, captured
 from tests.qt.scene import NS, Story
 

@@ -12,6 +12,7 @@ from helios_desktop.core.config.saved_clusters import Profile, Profiles
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.journal.recorder import Recorder
+from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.observation import (
     Cause,
     ConnectionChange,
@@ -32,7 +33,6 @@ from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.wording.times import TimeStyle
 from helios_gateway.demo.client import DemoClient
 
 NS = 1_000_000_000

@@ -3,10 +3,10 @@
 from typing import Any
 
 from helios_desktop.core.journal.recorder import Recorder
+from helios_desktop.core.model.formatting import TimeStyle, moment
 from helios_desktop.core.model.json_codec import encode
 from helios_desktop.core.model.messages import PeerChange, Snapshot, StateChange
 from helios_desktop.core.model.observation import Kind, Observation, Phase
-from helios_desktop.qt.wording.times import TimeStyle, moment
 from helios_gateway.backend import NO_STATUS, NodeEvent, NodeStarted, NodeStopped, Notice
 from helios_gateway.demo.simulated import SimulatedCluster
 from helios_gateway.demo.simulation.faults import AdvanceTime, Fault

@@ -23,6 +23,7 @@ from helios_desktop.core.cluster.state import (
     Role,
 )
 from helios_desktop.core.model.event import PROBLEMS, ConflictKind, DataLost, Disagreement
+from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.observation import RECEIVING, Cause, Observation, Phase
 from helios_desktop.core.model.sentences import names_text, plural
 from helios_desktop.core.model.timestamps import NS
@@ -784,16 +785,6 @@ def _reason(evidence: Evidence, text: str, level: Health, about: str = "", *show
     at_ns = max((one.received_ns for one in observations), default=None)
     age = "" if at_ns is None else f"updated {age_text(evidence.now_ns - at_ns)} ago"
     return Reason(text, level, about, at_ns, age, observations)
-
-
-def age_text(duration_ns: int) -> str:
-    """Return a duration as text: `14 s`, `3 min 5 s`, `2 h 7 min`."""
-    seconds = max(0, duration_ns) // NS
-    if seconds < 60:
-        return f"{seconds} s"
-    if seconds < 3_600:
-        return f"{seconds // 60} min {seconds % 60} s"
-    return f"{seconds // 3600} h {seconds % 3600 // 60} min"
 
 
 def _last_status_text(state: ClusterState, now_ns: int) -> str:

@@ -27,7 +27,7 @@ from helios_desktop.core.cluster.health import (
     is_flapping,
 )
 from helios_desktop.core.cluster.inferred_events import inferred
-from helios_desktop.core.cluster.problems import has_valid_storage, last_slow_write_ns, size_text
+from helios_desktop.core.cluster.problems import has_valid_storage, last_slow_write_ns
 from helios_desktop.core.cluster.replication import SLOW_MS
 from helios_desktop.core.cluster.role_history import leaderless_since_ns, member_since_ns
 from helios_desktop.core.cluster.state import (
@@ -52,6 +52,7 @@ from helios_desktop.core.model.event import (
     LeaderChange,
     LeaderLost,
 )
+from helios_desktop.core.model.formatting import size_text
 from helios_desktop.core.model.messages import StateChange
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Cause, Kind, Observation, Phase
 from helios_desktop.core.model.timestamps import NS

@@ -31,6 +31,7 @@ from helios_desktop.core.model.event import (
     NodeRestarted,
     TermChange,
 )
+from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.messages import CustomMetrics, StateChange, Status
 from helios_desktop.core.model.observation import Kind, Observation, clock_change
 from helios_desktop.core.model.topics import Topic
@@ -97,7 +98,7 @@ def status_timeout(observer: ObserverState, observation: Observation) -> Event |
     if observer.report.has_role(Role.UNREACHABLE):
         return None
     last_ns = observer.last_status_ns or observer.opened_ns or observation.received_ns
-    body = NodeReach(observer.node, f"no status for {(observation.received_ns - last_ns) / 1e9:.0f} s", last_ns)
+    body = NodeReach(observer.node, f"no status for {age_text(observation.received_ns - last_ns)}", last_ns)
     status = observer.report.status
     return inferred("status_timeout", observer.node, body, observation, None if status is None else status.observation)
 

@@ -11,6 +11,7 @@ from msgspec import Struct
 from helios_desktop.core.cluster.data_comparison import confirmed_difference
 from helios_desktop.core.cluster.state import ClusterState, NodeReport, ObserverState, Role, observers_by_node
 from helios_desktop.core.model.event import Incident, IncidentCause
+from helios_desktop.core.model.formatting import age_text, latency_text, size_text, two_digits, with_unit
 from helios_desktop.core.model.messages import DiskWrites
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.timestamps import NS, format_timestamp
@@ -135,29 +136,25 @@ def _slow_disk(node: str, observer: ObserverState, name: str, state: ClusterStat
     late = sum(report.value.late_heartbeats for report in reports)
     if late:
         text += " " + (("It sent {n} heartbeat late.") if late == 1 else ("It sent {n} heartbeats late."))
-    recommended = milliseconds_text(slow[0][1].recommended_ms)
+    recommended = latency_text(slow[0][1].recommended_ms)
     return Problem(
         cause=IncidentCause.SLOW_DISK,
         node=node,
         headline=f"{node} has a slow disk",
         word="Slow disk",
-        text=text.format(node=node, kind=name, latency=milliseconds_text(p99_ms), recommended=recommended, n=late),
+        text=text.format(
+            node=node, kind=name, latency=latency_text(two_digits(p99_ms)), recommended=recommended, n=late
+        ),
         consequence="Writes work, but the disk of the leader slows them down." if node == state.leader else "",
         evidence=slow[-1][0].observation,
         since_ns=reports[max(0, reports.index(first) - 1)].at_ns,
-        detail=f"p99 {name} {milliseconds_text(p99_ms)}",
+        detail=f"p99 {name} {latency_text(two_digits(p99_ms))}",
         value=p99_ms,
     )
 
 
 def _p99_ms(writes: DiskWrites) -> float:
     return writes.stats.max_value_ms if writes.stats.p99_value_ms is None else writes.stats.p99_value_ms
-
-
-def milliseconds_text(value_ms: float) -> str:
-    """Return a latency with two digits: `480 ms`, `2.3 s`."""
-    rounded = float(f"{value_ms:.2g}")
-    return f"{rounded / 1000:g} s" if rounded >= 1000 else f"{rounded:g} ms"
 
 
 # --- The database -----------------------------------------------------------------------------------------------------
@@ -183,19 +180,9 @@ def forecast_text(report: NodeReport) -> str:
     left_ns = full_in_ns(report)
     if left_ns is None:
         return ""
-    hours = left_ns // (3_600 * NS)
-    if hours < 2:
-        return f"full in {left_ns // (60 * NS)} min"
-    return f"full in {hours} h" if hours < 48 else f"full in {hours // 24} days"
-
-
-def size_text(size_bytes: int, of_bytes: int | None = None) -> str:
-    """Return a size in decimal units, like the tools of databases: `118 MB`; with `of_bytes`, `1.7 of 2.15 GB`."""
-    units, power = ("B", "kB", "MB", "GB"), 0
-    while power < len(units) - 1 and max(size_bytes, of_bytes or 0) >= 1000 ** (power + 1):
-        power += 1
-    size, limit = (f"{float(f'{value / 1000**power:.3g}'):g}" for value in (size_bytes, of_bytes or 0))
-    return f"{size} {units[power]}" if of_bytes is None else f"{size} of {limit} {units[power]}"
+    # More digits would pretend that the forecast is exact.
+    unit_ns = 60 * NS if left_ns < 7_200 * NS else 3_600 * NS if left_ns < 2 * _DAY_NS else _DAY_NS
+    return f"full in {age_text(left_ns // unit_ns * unit_ns)}"
 
 
 def _find_alarms(members: Observers, state: ClusterState, now_ns: int) -> Iterator[Problem]:
@@ -254,14 +241,14 @@ def _find_low_space(members: Observers, state: ClusterState, now_ns: int) -> Ite
         return
     sizes = size_text(latest.value.size_bytes or 0, latest.value.quota_bytes)
     forecast = forecast_text(members[node].report)
-    text = "The database of {node} uses {percent} % of its quota ({sizes})."
+    text = "The database of {node} uses {percent} of its quota ({sizes})."
     if forecast:
-        text = "The database of {node} uses {percent} % of its quota ({sizes}). At its present growth, it is {when}."
+        text = "The database of {node} uses {percent} of its quota ({sizes}). At its present growth, it is {when}."
     yield Problem(
         cause=IncidentCause.LOW_SPACE,
         headline="The database is nearly full",
         word="Nearly full",
-        text=text.format(node=node, percent=round(100 * share), sizes=sizes, when=forecast),
+        text=text.format(node=node, percent=with_unit(round(100 * share), "%"), sizes=sizes, when=forecast),
         consequence="Writes work until it has reached its quota.",
         evidence=latest.observation,
         since_ns=latest.at_ns,
@@ -333,17 +320,13 @@ def _find_certificates(members: Observers, state: ClusterState, now_ns: int) -> 
     if days >= EXPIRES_DAYS:
         return
     date = format_timestamp(certificate.value.expires_s * NS)[:10]
-    headline = (
-        ("The certificate of {node} expires in {n} day")
-        if days == 1
-        else ("The certificate of {node} expires in {n} days")
-    )
+    headline = "The certificate of {node} expires in {n}"
     if days < 0:
         headline = "The certificate of {node} has expired"
     yield Problem(
         cause=IncidentCause.CERTIFICATE,
         node=node,
-        headline=headline.format(node=node, n=days),
+        headline=headline.format(node=node, n=age_text(days * _DAY_NS) if days else "less than a day"),
         word="Certificate expires",
         text=f"The certificate of {node} is valid until {date}.",
         evidence=certificate.observation,

@@ -186,7 +186,7 @@ class AlertSettings(Struct, frozen=True, forbid_unknown_fields=True):
     def is_quiet(self, now: datetime) -> bool:
         """Return whether this local time is within the quiet hours, which can span midnight."""
         since, _dash, until = self.quiet_hours.partition("-")
-        clock = f"{now:%H:%M}"
+        clock = now.time().isoformat("minutes")
         if since < until:
             return since <= clock < until and self._has_quiet_hours(now)
         if clock >= since:

@@ -17,9 +17,9 @@ from helios_desktop.core.cluster.diff import (
 )
 from helios_desktop.core.cluster.health import Health, assess, is_state_old
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.export.formatting import UNKNOWN, Clock, count_text, latency_text, rate_text, span_text
 from helios_desktop.core.model.event import ConflictKind, timestamp_or_none
 from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.formatting import UNKNOWN, Clock, count_text, duration_text, latency_text, rate_text
 from helios_desktop.core.model.messages import Stats
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.model.sentences import names_text, plural
@@ -191,7 +191,7 @@ def _value_text(aspect: FactKind, value: Value) -> str:
         case _, None:
             return "none"
         case _, ProcessRun(uptime_ns=uptime_ns):
-            return f"uptime {span_text(uptime_ns)}"
+            return f"uptime {duration_text(uptime_ns)}"
         case _, int():
             return count_text(value)
         case _, float():
@@ -243,7 +243,7 @@ def _leadership_text(leadership: LeadershipSummary) -> str:
             else f"{count_text(leadership.begun)} changes"
         )
     if leadership.leaderless_ns:
-        parts.append(f"no leader for {span_text(leadership.leaderless_ns)}")
+        parts.append(f"no leader for {duration_text(leadership.leaderless_ns)}")
     return ", ".join(parts)
 
 
@@ -264,7 +264,7 @@ def closing_sentences(found: Difference) -> tuple[str, ...]:
         sentences.append(f"Unchanged: {unchanged}.")
     sentences += _unknown_sentences(found.unknown)
     if found.reigns.unknown_ns:
-        no_data = f"No data for {span_text(found.reigns.unknown_ns)} in between: there may have been more changes."
+        no_data = f"No data for {duration_text(found.reigns.unknown_ns)} in between: there may have been more changes."
         sentences.append(no_data)
     elif not found.reigns.is_whole:
         sentences.append("Part of the time in between is missing: there may have been more changes.")

@@ -11,6 +11,7 @@ import msgspec
 
 from helios_desktop.core.export.event_json import event_data
 from helios_desktop.core.model.event import Event, summary
+from helios_desktop.core.model.formatting import plain_numbers
 from helios_desktop.core.model.timestamps import NS
 
 BYTE_ORDER_MARK: Final = "\ufeff"
@@ -43,7 +44,7 @@ CSV_COLUMNS: Final[dict[str, Callable[[_Row], str]]] = {
     "type": lambda row: _as_text(row.event.type),
     "severity": lambda row: row.event.severity.name.lower(),
     "derived": lambda row: _as_json(row.event.is_derived),
-    "summary": lambda row: _as_text(summary(row.event)),
+    "summary": lambda row: _as_text(plain_numbers(summary(row.event))),
     "data": lambda row: _as_json(row.data),
     "extra": lambda row: _as_json(row.extra) if row.extra else "",
 }

@@ -10,6 +10,7 @@ from typing import Any, Final
 import msgspec
 
 from helios_desktop.core.model.event import Event, summary, timestamp_or_none
+from helios_desktop.core.model.formatting import plain_numbers
 from helios_desktop.core.model.json_codec import UNREADABLE
 from helios_desktop.core.model.messages import CustomMetrics, StateChange
 from helios_desktop.core.model.observation import Kind, Observation, connection_change
@@ -38,7 +39,7 @@ def event_record(event: Event) -> dict[str, object]:
         "timestamp": event.timestamp or received_at,
         "received_at": received_at,
         "reported_by": event.observer,
-        "summary": summary(event),
+        "summary": plain_numbers(summary(event)),
         "data": data,
     }
     if extra:

@@ -16,7 +16,6 @@ from helios_desktop.core.cluster.evidence import CONTACT_NS
 from helios_desktop.core.cluster.health import CUT_OFF_NS, LOST, SETTLED_NS, ClusterHealth, Health, assess, loss_text
 from helios_desktop.core.cluster.role_history import leaderless_since_ns
 from helios_desktop.core.cluster.state import ClusterState, RoleSpan
-from helios_desktop.core.export.formatting import Clock, count_text, rate_text, span_text
 from helios_desktop.core.journal.recording import BETWEEN_RUNS, LET_GO, MissingSpan
 from helios_desktop.core.model.event import (
     LOSSES,
@@ -30,6 +29,7 @@ from helios_desktop.core.model.event import (
     summary,
 )
 from helios_desktop.core.model.event_types import explanation
+from helios_desktop.core.model.formatting import Clock, count_text, duration_range_text, duration_text, rate_text
 from helios_desktop.core.model.sentences import as_sentence, names_text, plural
 from helios_desktop.core.model.timestamps import NS
 
@@ -114,18 +114,16 @@ class LeaderlessTime:
     def text(self) -> str:
         """How long it lasted, such as `0.9 to 1.3 s`."""
         shortest_ns = max(0, self.until_ns[0] - self.since_ns[1])
-        longest = span_text(self.longest_ns)
+        longest = duration_text(self.longest_ns)
         if not self.is_over:
-            return f"at least {span_text(shortest_ns)}"
+            return f"at least {duration_text(shortest_ns)}"
         if shortest_ns < NS // 10:
             return f"up to {longest}"
         if self.longest_ns - shortest_ns <= self.longest_ns // 50:
             return longest
         if self.longest_ns - shortest_ns <= self.longest_ns // 10:
             return f"about {longest}"
-        is_short = NS <= self.longest_ns < 60 * NS
-        shortest = f"{shortest_ns / NS:.1f}" if is_short else span_text(shortest_ns)
-        return f"{shortest} to {longest}"
+        return duration_range_text(shortest_ns, self.longest_ns)
 
     def overlaps(self, since_ns: int, until_ns: int) -> bool:
         """Return whether a part of it can lie within that time."""
@@ -355,7 +353,7 @@ def headline(story: Story) -> tuple[str, str]:
         full_ns = sum(
             one.end_ns - one.since_ns for one in story.incidents if one.incident.cause is IncidentCause.NO_SPACE
         )
-        title = f"Writes were refused for {span_text(full_ns)}"
+        title = f"Writes were refused for {duration_text(full_ns)}"
     elif stop is not None:
         title = f"Writes were stopped for {stop.text}"
     elif stalled := [event for event in _events(story) if event.type == "commit_stalled"]:
@@ -489,12 +487,12 @@ def lines(story: Story) -> list[Line]:
             what, more = "Later incidents are left out.", "Select a shorter range to see them."
             found.append(Line(session.events[-1].at_ns, "critical", what, more))
     for gap in story.missing:
-        what = f"Nothing was recorded for {span_text(gap.until_ns - gap.since_ns)}."
+        what = f"Nothing was recorded for {duration_text(gap.until_ns - gap.since_ns)}."
         found.append(Line(gap.since_ns, "gap", what, as_sentence(gap_reason(gap))))
     for blind in chain.from_iterable(session.end.blind_spans for session in story.sessions):
         until_ns = story.sessions[-1].until_ns if blind.until_ns is None else blind.until_ns
         if until_ns > story.sessions[0].since_ns and blind.since_ns < story.sessions[-1].until_ns:
-            what = f"No gateway reported a status for {span_text(until_ns - blind.since_ns)}."
+            what = f"No gateway reported a status for {duration_text(until_ns - blind.since_ns)}."
             found.append(Line(blind.since_ns, "gap", what))
     # What happened to the old leader comes before its successor.
     return sorted(found, key=lambda line: line.at_ns)
@@ -530,7 +528,7 @@ f"{one.left} of {one.members} votes were left, and a leader needs {one.quorum}."
     if one.is_loss and incident.until_ns is not None:
         is_started = incident.cause is IncidentCause.STOPPED
         what = "{node} was started again" if is_started else "{node} was reachable again"
-        after = f"after {span_text(incident.until_ns - one.since_ns)}."
+        after = f"after {duration_text(incident.until_ns - one.since_ns)}."
         yield Line(incident.until_ns, "back", what.format(node=incident.node), after)
 
 

@@ -15,6 +15,7 @@ from helios_desktop.core.journal.reader import LAST, JournalReader
 from helios_desktop.core.journal.recording import MissingSpan, read_manifest
 from helios_desktop.core.model.event import Gap, timestamp_or_none
 from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.formatting import latency_text, signed_text
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import format_timestamp
 from helios_desktop.core.recordings.state_at import state_at
@@ -310,5 +311,5 @@ def _quality_line(observer: ObserverState, state: ClusterState) -> str:
     if counters.rest_responses:
         parts.append(plural(counters.rest_responses, "REST response"))
     if observer.clock_offset_ns is not None:
-        parts.append(f"clock skew {round(observer.clock_offset_ns / _NS_PER_MS):+d} ms")
+        parts.append(f"clock skew {signed_text(latency_text, round(observer.clock_offset_ns / _NS_PER_MS))}")
     return f"{name}: " + ", ".join(parts)

@@ -23,7 +23,6 @@ from helios_desktop.core.cluster.role_history import MAX_ROLE_SPANS
 from helios_desktop.core.cluster.series import SamplesError, book_of, broken_off
 from helios_desktop.core.cluster.state import ClusterState, RoleSpan
 from helios_desktop.core.export import incident_story
-from helios_desktop.core.export.formatting import UNKNOWN, Clock, count_text, latency_text, rate_text, span_text
 from helios_desktop.core.export.incident_story import STORY_TYPES, RecordedPart, Story
 from helios_desktop.core.export.meta import merged_quality
 from helios_desktop.core.export.report_graphs import (
@@ -47,6 +46,15 @@ from helios_desktop.core.journal.writer import Writer
 from helios_desktop.core.model.event import Event, summary
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.formatting import (
+    UNKNOWN,
+    Clock,
+    count_text,
+    duration_text,
+    latency_text,
+    rate_text,
+    signed_text,
+)
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS
@@ -60,7 +68,7 @@ from helios_desktop.core.system.atomic_file import (
     check_not_source,
     write_error,
 )
-from helios_desktop.core.system.terminal import escaped
+from helios_desktop.core.system.terminal import escaped_controls
 from helios_desktop.core.system.version import program_version
 
 MAX_EVENTS: Final = 500
@@ -440,7 +448,13 @@ def _gap_table(story: Story, clock: Clock) -> Table:
             if gap.since_ns < until_ns and end_ns >= since_ns:
                 found.append((gap.since_ns, end_ns, gap.observer, gap.cause.replace("_", " "), gap.lost))
     rows = [
-        (who, why, clock.time(since_ns, 1), span_text(end_ns - since_ns), UNKNOWN if lost is None else count_text(lost))
+        (
+            who,
+            why,
+            clock.time(since_ns, 1),
+            duration_text(end_ns - since_ns),
+            UNKNOWN if lost is None else count_text(lost),
+        )
         for since_ns, end_ns, who, why, lost in sorted(found, key=lambda gap: gap[:2])
     ]
     return _table(("From", "Reason", "Since", "Duration", "Messages lost"), rows)
@@ -453,7 +467,9 @@ def _quality_table(sessions: Sequence[RecordedPart]) -> Table:
         (
             name,
             *(UNKNOWN if record[key] is None else count_text(record[key]) for key in keys),
-            UNKNOWN if record["clock_offset_ms"] is None else f"{round(record['clock_offset_ms']):+d} ms",
+            UNKNOWN
+            if record["clock_offset_ms"] is None
+            else signed_text(latency_text, round(record["clock_offset_ms"])),
         )
         for name, record in records.items()
     ]
@@ -495,7 +511,7 @@ def _origin(source: Path, manifest: Manifest, clock: Clock) -> str:
 def visible(text: object) -> object:
     """Return text with its control and invalid characters written as JSON escapes; other values unchanged."""
     # The result of a template macro is markup, a subclass of `str`, and must not change.
-    return escaped(text) if type(text) is str else text
+    return escaped_controls(text) if type(text) is str else text
 
 
 def render(context: Mapping[str, object], clock: Clock) -> Iterator[str]:
@@ -519,7 +535,7 @@ def _template() -> Template:
     )
     environment.globals.update(
         count_text=count_text,
-        span_text=span_text,
+        duration_text=duration_text,
         summary=summary,
         signs=_SIGNS,
         graph_width=GRAPH_WIDTH,

@@ -15,8 +15,8 @@ import numpy.typing as npt
 from helios_desktop.core.cluster.role_history import stretches
 from helios_desktop.core.cluster.series import SeriesBook, SeriesKey
 from helios_desktop.core.cluster.state import Role
-from helios_desktop.core.export.formatting import NO_BREAK_SPACE, Clock, span_text
 from helios_desktop.core.export.incident_story import RecordedPart, ReportedIncident
+from helios_desktop.core.model.formatting import Clock, duration_text, split_unit
 from helios_desktop.core.model.observation import STATUS_PERIOD_S
 from helios_desktop.core.model.timestamps import NS
 
@@ -104,7 +104,7 @@ def add_bar(bars: list[Bar], kind: str, of: Range, span: Range, clock: Clock, na
         last.width = round(end - last.x, 2)
         return
     text = name if kind in ("leader", "lost") else ""
-    title = f"{name}, {clock.time(of[0])} to {clock.time(of[1])}, {span_text(of[1] - of[0])}"
+    title = f"{name}, {clock.time(of[0])} to {clock.time(of[1])}, {duration_text(of[1] - of[0])}"
     bars.append(Bar(kind, round(min(x, 100 - _MIN_WIDTH), 2), round(max(end - x, _MIN_WIDTH), 2), text, title))
 
 
@@ -224,7 +224,7 @@ def graph(name: str, notes: Sequence[str], curve: Curve, text: Callable[[float],
     """Draw a curve and its axis."""
     top = _round_up(1.2 * curve.highest)
     highest, middle = text(top), text(top / 2)
-    value, _space, unit = middle.rpartition(NO_BREAK_SPACE)
+    value, unit = split_unit(middle)
     return Graph(name, notes, curve.path(top), [highest, value if highest.endswith(unit) else middle, "0"])
 
 

@@ -18,6 +18,7 @@ import msgspec
 
 from helios_desktop.core.journal.age import Span, count_expired
 from helios_desktop.core.journal.errors import LowDiskSpaceError
+from helios_desktop.core.model.formatting import amount_text
 from helios_desktop.core.model.timestamps import NS
 
 _log = logging.getLogger(__name__)
@@ -115,7 +116,7 @@ class Retention:
                 # Check this here too: without writing there are no steps, and deleting may help by now.
                 self._is_short_of_disk(connection, read_segments(connection))
         if self._is_short and not self._can_help:
-            raise LowDiskSpaceError(f"less than {self._limits().free_bytes / GIB:g} GB free")
+            raise LowDiskSpaceError(f"less than {amount_text(self._limits().free_bytes / GIB, 'GB')} free")
 
     def step(self, connection: sqlite3.Connection) -> bool:
         """Delete a segment, or return some pages to the disk. Return whether there may be more to do."""

@@ -12,25 +12,17 @@ import msgspec
 from msgspec import Struct
 
 from helios_desktop.core.model.event_types import Severity, severity_of
+from helios_desktop.core.model.formatting import age_text, duration_range_text, duration_text, plain_numbers
 from helios_desktop.core.model.messages import Body
 from helios_desktop.core.model.observation import Cause, ClockChange, Observation, Phase
 from helios_desktop.core.model.sentences import as_sentence
-from helios_desktop.core.model.timestamps import NS, format_duration_in_days, format_timestamp
+from helios_desktop.core.model.timestamps import NS, format_timestamp
 from helios_desktop.core.model.topics import Topic
 
 
 def timestamp_or_none(at_ns: int | None) -> str | None:
     """Return the time as RFC 3339 in UTC; None for None."""
     return None if at_ns is None else format_timestamp(at_ns)
-
-
-def _seconds(duration_ns: int) -> str:
-    return f"{duration_ns / NS:.1f} s"
-
-
-def duration_text(duration_ns: int) -> str:
-    """Return a duration as `12.4 s` or `2m20s`."""
-    return _seconds(duration_ns) if duration_ns < 60 * NS else format_duration_in_days(duration_ns)
 
 
 def _with_term(text: str, term: int | None) -> str:
@@ -73,7 +65,7 @@ class ConnectionEvent(Struct, frozen=True, gc=False):
         return {
             "phase": self.phase.value,
             "cause": self.cause.value or None,
-            "detail": self.detail or None,
+            "detail": plain_numbers(self.detail) or None,
             "attempt": self.attempt,
             "retry_at": timestamp_or_none(self.retry_at_ns),
         }
@@ -97,7 +89,7 @@ class Gap(Struct, frozen=True, gc=False):
     lost: int | None = None
 
     def summary(self, _event_type: str) -> str:
-        duration = "" if self.until_ns is None else f" for {_seconds(self.until_ns - self.since_ns)}"
+        duration = "" if self.until_ns is None else f" for {duration_text(self.until_ns - self.since_ns)}"
         if self.cause == "disconnected":
             return f"no connection{duration}" + (", no messages missed" if self.lost == 0 else "")
         if self.cause == "lost":
@@ -179,7 +171,11 @@ class NodeReach(Struct, frozen=True, gc=False):
         return f"{self.node_id} {words.get(event_type, event_type)}" + (f": {self.reason}" if self.reason else "")
 
     def record(self) -> dict[str, object]:
-        return {"node_id": self.node_id, "reason": self.reason, "since": timestamp_or_none(self.since_ns)}
+        return {
+            "node_id": self.node_id,
+            "reason": plain_numbers(self.reason),
+            "since": timestamp_or_none(self.since_ns),
+        }
 
 
 class NodeRestarted(Struct, frozen=True, gc=False):
@@ -190,7 +186,7 @@ class NodeRestarted(Struct, frozen=True, gc=False):
     new_uptime_ns: int
 
     def summary(self, _event_type: str) -> str:
-        uptime, before = format_duration_in_days(self.new_uptime_ns), format_duration_in_days(self.old_uptime_ns)
+        uptime, before = age_text(self.new_uptime_ns), age_text(self.old_uptime_ns)
         return f"{self.node_id} restarted: up {uptime}, before {before}"
 
     def record(self) -> dict[str, object]:
@@ -392,12 +388,9 @@ class Incident(Struct, frozen=True, gc=False):
         text += f"; {self.new_leader} took over"
         if self.takeover_ns is None:
             return text
-        first, last = (f"{gap_ns / NS:.1f}" for gap_ns in self.takeover_ns)
-        if last == "0.0":  # the old leader was lost only after the takeover, as far as it is known
+        if self.takeover_ns[1] < NS // 20:  # the old leader was lost only after the takeover, as far as it is known
             return text
-        if first == last:
-            return f"{text} after {last} s"
-        return f"{text} after up to {last} s" if first == "0.0" else f"{text} after {first} to {last} s"
+        return f"{text} after {duration_range_text(*self.takeover_ns)}"
 
     def record(self) -> dict[str, object]:
         takeover_s = None if self.takeover_ns is None else [at_ns / NS for at_ns in self.takeover_ns]
@@ -410,7 +403,7 @@ class Incident(Struct, frozen=True, gc=False):
             "new_leader": self.new_leader,
             "takeover_s": takeover_s,
             "elections": self.elections or None,
-            "detail": self.detail or None,
+            "detail": plain_numbers(self.detail) or None,
             "value": self.value,
         }
 
@@ -423,7 +416,7 @@ class CommitProgress(Struct, frozen=True, gc=False):
 
     def summary(self, event_type: str) -> str:
         what = "stalled for" if event_type == "commit_stalled" else "moves again after"
-        return f"commit index {self.commit_index} {what} {_seconds(self.stalled_ns)}"
+        return f"commit index {self.commit_index} {what} {duration_text(self.stalled_ns)}"
 
     def record(self) -> dict[str, object]:
         return {"commit_index": self.commit_index, "stalled_s": self.stalled_ns / NS}
@@ -453,7 +446,7 @@ class MonitorSuspended(Struct, frozen=True, gc=False):
     until_ns: int
 
     def summary(self, _event_type: str) -> str:
-        return f"Helios Desktop was suspended for {_seconds(self.until_ns - self.since_ns)}"
+        return f"Helios Desktop was suspended for {duration_text(self.until_ns - self.since_ns)}"
 
     def record(self) -> dict[str, object]:
         return {"since": timestamp_or_none(self.since_ns), "until": timestamp_or_none(self.until_ns)}
@@ -505,7 +498,7 @@ class Disagreement(Struct, frozen=True, gc=False):
     def summary(self, _event_type: str) -> str:
         what = _CONFLICTS[self.kind]
         if self.until_ns is not None:
-            return f"resolved after {_seconds(self.until_ns - self.since_ns)}: {what}"
+            return f"resolved after {duration_text(self.until_ns - self.since_ns)}: {what}"
         return f"{what}: " + "; ".join(f"{claim.node or claim.observer} reports {claim.text}" for claim in self.claims)
 
     def record(self) -> dict[str, object]:
@@ -668,16 +661,13 @@ class Alert(Struct, frozen=True, gc=False):
 
 MAX_CHARACTERS: Final = 300
 _MAX_READ: Final = 10 * MAX_CHARACTERS  # a frame can have millions of characters
-# Only the space among them is printable.
-_NOT_ON_ONE_LINE: Final = re.compile(r"[\x00-\x20\x7f-\xa0\u2028\u2029\u200e\u200f\u202a-\u202e\u2066-\u2069]+")
+_NOT_ON_ONE_LINE: Final = re.compile(r"[\x00-\x20\x7f-\x9f\u2028\u2029\u200e\u200f\u202a-\u202e\u2066-\u2069]+")
 
 
 def summary(event: Event) -> str:
     """Return what happened, in at most `MAX_CHARACTERS`, without control characters and changes of direction."""
     text = event.body.summary(event.type)[:_MAX_READ]
-    if not text.isprintable() or "  " in text:
-        text = _NOT_ON_ONE_LINE.sub(" ", text)
-    text = text.strip()
+    text = _NOT_ON_ONE_LINE.sub(" ", text).strip()
     return text if len(text) <= MAX_CHARACTERS else text[: MAX_CHARACTERS - 1] + "…"
 
 

@@ -7,6 +7,7 @@ from msgspec import Struct
 
 from helios_desktop.core.model.event import Event, summary
 from helios_desktop.core.model.event_types import Severity, severity_of, types_by_synonym
+from helios_desktop.core.model.formatting import plain_numbers
 
 if TYPE_CHECKING:
     import regex
@@ -166,7 +167,7 @@ class Finder:
         if self._pattern is None:
             return True
         try:
-            return self._pattern.search(row, timeout=LONGEST_MATCH_S, concurrent=True) is not None
+            return self._pattern.search(plain_numbers(row), timeout=LONGEST_MATCH_S, concurrent=True) is not None
         except TimeoutError:
             sentence = f"“{self._pattern.pattern}” takes too long. Simplify it: avoid nested repeats such as (a+)+."
             raise PatternError(sentence) from None
@@ -177,7 +178,7 @@ def _compile(pattern: str) -> "regex.Pattern[str]":
     import regex  # noqa: PLC0415 - see above
 
     try:
-        return regex.compile(pattern, regex.IGNORECASE | regex.MULTILINE)
+        return regex.compile(plain_numbers(pattern), regex.IGNORECASE | regex.MULTILINE)
     except regex.error as error:
         raise PatternError(f"“{pattern}” is not a valid regular expression: {error}.") from None
 

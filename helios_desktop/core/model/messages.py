@@ -16,6 +16,7 @@ import msgspec
 from msgspec import Meta, Struct
 from msgspec.structs import replace
 
+from helios_desktop.core.model.formatting import latency_text, size_text
 from helios_desktop.core.model.timestamps import format_duration, parse_duration, parse_timestamp, parse_unix
 
 _NS_PER_MS: Final = 1_000_000
@@ -100,8 +101,8 @@ class Stats(Struct, frozen=True, gc=False, omit_defaults=True):
         """Return average, 99th percentile and maximum as text."""
         if not self.count:
             return "—"  # without samples, the zeros are not measurements
-        p99 = "" if self.p99_value_ms is None else f", p99 {self.p99_value_ms:.4g} ms"
-        return f"avg {self.avg_value_ms:.4g} ms{p99}, max {self.max_value_ms:.4g} ms"
+        p99 = "" if self.p99_value_ms is None else f", p99 {latency_text(self.p99_value_ms)}"
+        return f"avg {latency_text(self.avg_value_ms)}{p99}, max {latency_text(self.max_value_ms)}"
 
 
 class PeerLatency(Struct, frozen=True, gc=False, omit_defaults=True):
@@ -348,9 +349,9 @@ class Snapshot(Struct, frozen=True, gc=False, omit_defaults=True):
         if self.term is not None:
             parts.append(f"term {self.term}")
         if self.size_bytes is not None:
-            parts.append(f"{self.size_bytes} bytes")
+            parts.append(size_text(self.size_bytes))
         if self.duration_ms is not None:
-            parts.append(f"took {self.duration_ms:g} ms")
+            parts.append(f"took {latency_text(self.duration_ms)}")
         return ", ".join(parts)
 
     def record(self) -> dict[str, object]:

@@ -10,7 +10,8 @@ from typing import Annotated, Final
 import msgspec
 from msgspec import Meta, Struct
 
-from helios_desktop.core.model.timestamps import NS, format_duration_in_days
+from helios_desktop.core.model.formatting import age_text
+from helios_desktop.core.model.timestamps import NS
 
 STATUS_PERIOD_S: Final = 5.0
 """How often a Helios gateway sends a status (guide, "Status Update")."""
@@ -79,7 +80,7 @@ class Cause(StrEnum):
     TIMEOUT = "timeout"  # no response in time
     TLS = "tls"  # an untrusted certificate, or a port without TLS
     PROXY = "proxy"  # the configured proxy is unreachable, or refuses the connection
-    PLAIN_TEXT = "plain_text"  # a secret would be sent unencrypted, which is not allowed
+    PLAIN_TEXT = "plain_numbers"  # a secret would be sent unencrypted, which is not allowed
     BAD_CREDENTIALS = "bad_credentials"  # 401, after one fresh login
     NOT_ADMIN = "not_admin"  # 403
     NOT_FOUND = "not_found"  # 404: a wrong address, or a node that the gateway does not know
@@ -149,7 +150,7 @@ class ClockChange(Struct, frozen=True, gc=False):
         """Return a summary of one line, in English, like the bodies of events."""
         seconds = round(abs(self.by_ns) / NS)
         direction = "forward" if self.by_ns > 0 else "back"
-        return f"this machine's clock was set {direction} by {format_duration_in_days(seconds * NS)}"
+        return f"this machine's clock was set {direction} by {age_text(seconds * NS)}"
 
     def record(self) -> dict[str, object]:
         """Return the JSON object, like the bodies of events."""

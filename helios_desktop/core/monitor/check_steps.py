@@ -9,6 +9,7 @@ from typing import Final
 from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.problems import EXPIRES_DAYS, find_problems
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
+from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.observation import Cause, Observation, Phase
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.address import Address
@@ -96,7 +97,7 @@ async def try_tls(endpoint: Endpoint, now_ns: int) -> Finding:
         f"{_name(certificate.get('subject'))}, issued by {_name(certificate.get('issuer'))}"
     )
     days = int(ssl.cert_time_to_seconds(certificate["notAfter"]) - now_ns / NS) // DAY_S
-    text += f", valid for {days} day." if days == 1 else f", valid for {days} days."
+    text += f", valid for {age_text(days * DAY_S * NS) if days else 'less than a day'}."
     return ok(text) if days >= EXPIRES_DAYS else note(text, "Renew the certificate before it expires.")
 
 

@@ -25,9 +25,9 @@ import msgspec
 from msgspec import Struct
 from yarl import URL
 
-from helios_desktop.core.cluster.health import age_text
 from helios_desktop.core.config.settings import AlertSettings
 from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.formatting import TimeStyle, age_text, date_time_text, plain_numbers
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.model.timestamps import NS, format_timestamp
 from helios_desktop.core.sources.address import Address
@@ -226,14 +226,10 @@ def notification_record(notification: Notification) -> dict[str, str | None]:
     if notification.is_resolved:
         text = f"Resolved: {name}: {summary}"
         if until_ns is not None:
-            text = f"{text} It lasted {age_text(until_ns - since_ns)}."
+            text = f"{text} It lasted {plain_numbers(age_text(until_ns - since_ns))}."
     else:
-        text = "{severity}: {cluster}: {summary} Since {time} UTC.".format(
-            severity=notification.severity.name.capitalize(),
-            cluster=name,
-            summary=summary,
-            time=format_timestamp(since_ns, 0).replace("T", " ").removesuffix("Z"),
-        )
+        since = date_time_text(since_ns, TimeStyle.UTC, with_zone=True)
+        text = f"{notification.severity.name.capitalize()}: {name}: {summary} Since {since}."
     return {
         "text": text,
         "id": incident,
@@ -369,7 +365,7 @@ async def _run(command: str, record: Mapping[str, str | None]) -> str:
                 async with asyncio.timeout(_LAST_OUTPUT_S):
                     await process.is_output_closed.wait()
     except TimeoutError:
-        sentence = f"{program} did not exit within {COMMAND_TIMEOUT_S:.0f} s, and was stopped."
+        sentence = f"{program} did not exit within {age_text(COMMAND_TIMEOUT_S * NS)}, and was stopped."
         raise _DeliveryError(
             sentence,
             "Run it in a terminal to see what it waits for.",

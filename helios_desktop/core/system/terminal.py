@@ -9,12 +9,19 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any, Final, TextIO
 
+from helios_desktop.core.model.formatting import plain_numbers
+
 _CONTROL: Final = re.compile(
     "[\x00-\x08\x0b-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069\ud800-\udfff\ufeff\ufff0-\ufffb\ufffe\uffff]"
 )
 
 
 def escaped(text: str) -> str:
+    """Return the text for a terminal or a pipe: with `escaped_controls`, and with numbers that `grep` finds."""
+    return escaped_controls(plain_numbers(text))
+
+
+def escaped_controls(text: str) -> str:
     """Return the text with control characters, direction marks and invalid characters as JSON escapes.
 
     Line ends and tabs are not changed. JSON keeps its meaning.

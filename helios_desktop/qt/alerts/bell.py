@@ -26,6 +26,7 @@ from PySide6.QtWidgets import (
     QVBoxLayout,
 )
 
+from helios_desktop.core.model.formatting import row_time_text
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.qt.alerts.alerting import ClusterAlert
 from helios_desktop.qt.alerts.notifications import account, lasted_text, level_of, times_text, title_of
@@ -36,7 +37,6 @@ from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import FlatButton
 from helios_desktop.qt.widgets.labels import make_label, make_note, plain_tip, show_text, tint
 from helios_desktop.qt.widgets.painting import draw_ground, draw_paragraph, draw_text, draw_text_before
-from helios_desktop.qt.wording.times import row_text
 
 _LINE_PX: Final = 18
 _ROW_PAD_PX: Final = 7
@@ -97,7 +97,7 @@ class AlertsModel(QAbstractListModel):
     def parts(self, one: ClusterAlert) -> tuple[str, str, str]:
         """Return the title, the cluster with the time, and the duration."""
         title = "  ".join(filter(None, (title_of(one.alert), times_text(one.alert))))
-        since = row_text(one.alert.since_ns, self.now_ns, self._view.times).partition(".")[0]
+        since = row_time_text(one.alert.since_ns, self.now_ns, self._view.times)
         return title, f"{one.opened.target.name}  ·  {since}", lasted_text(one.alert, self.now_ns)
 
 

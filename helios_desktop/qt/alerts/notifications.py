@@ -11,12 +11,12 @@ from helios_desktop.core.cluster.alerts import BLIND_NS
 from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.model.event import Alert, AlertKind
 from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.formatting import TimeStyle, age_text, time_text
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.alerts.alerting import Alerting, ClusterAlert
 from helios_desktop.qt.live_settings import LiveSettings
-from helios_desktop.qt.wording.times import TimeStyle, clock_text, span_text
 
 LONGEST: Final = 400
 """Signs of a text that a server may have a part in."""
@@ -59,7 +59,7 @@ def level_of(alert: Alert) -> Health:
 def lasted_text(alert: Alert, now_ns: int) -> str:
     """Return the duration: `2 m 10 s`, or `up to 2 m 10 s` if the exact end is unknown."""
     until_ns = now_ns if alert.until_ns is None else alert.until_ns
-    span = span_text(max(0, until_ns - alert.since_ns))
+    span = age_text(until_ns - alert.since_ns)
     is_bound = alert.until_ns is not None and alert.until_ns - alert.after_ns > BLIND_NS
     return f"up to {span}" if is_bound else span
 
@@ -81,12 +81,12 @@ def headline(alert: Alert, cluster: str) -> str:
 def account(alert: Alert, style: TimeStyle) -> str:
     """Return the text of the notification: the reason, the times, and how often it happened."""
     text = alert.text if len(alert.text) <= LONGEST else f"{alert.text[:LONGEST]}…"
-    since, times = clock_text(alert.since_ns, style), times_text(alert)
+    since, times = time_text(alert.since_ns, style, digits=3, with_zone=True), times_text(alert)
     if alert.until_ns is None:
         sentences = [text, f"Since {since}."]
     else:
         # What is over must not read as if it lasted.
-        until = clock_text(alert.until_ns, style)
+        until = time_text(alert.until_ns, style, digits=3, with_zone=True)
         sentences = [f"From {since} to {until}: “{text}”"]
     if times:
         sentences.append(f"It happened {times}.")

@@ -8,11 +8,13 @@ from msgspec import Struct
 from PySide6.QtCore import QPointF, QRectF, QSettings, Qt
 from PySide6.QtGui import QPainter, QPaintEvent
 
-from helios_desktop.core.cluster.health import Health, age_text, assess
+from helios_desktop.core.cluster.health import Health, assess
 from helios_desktop.core.config.saved_clusters import Profile
 from helios_desktop.core.journal.paths import SUFFIX
 from helios_desktop.core.journal.recording import RecordingError, opened, read_manifest
+from helios_desktop.core.model.formatting import TimeStyle, age_text, date_text, minute_text, size_text
 from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.state_at import state_at
 from helios_desktop.core.system.files import size_of
 from helios_desktop.qt.style.icons import draw_symbol
@@ -30,10 +32,7 @@ from helios_desktop.qt.widgets.painting import (
     enlarge,
 )
 from helios_desktop.qt.wording.connection_text import gateways_text
-from helios_desktop.qt.wording.quantities import bytes_text
-from helios_desktop.qt.wording.times import NS, TimeStyle, moment
 
-_DAY_NS: Final = 86_400 * NS
 _CLUSTER_PX: Final = 62
 _RECORDING_PX: Final = 26
 _STATE_AT: Final = 0.354
@@ -156,11 +155,11 @@ class SavedClusterRow(RowButton):
         else:
             symbol = _SYMBOLS.get(history.level, "warning")
             headline = "Was healthy" if history.level is Health.HEALTHY else history.headline
-            state = headline, f"{long_age(now_ns - history.seen_ns)} ago"
-            days = 1 + (history.seen_ns - history.first_ns) // _DAY_NS
+            state = headline, f"{age_text(now_ns - history.seen_ns)} ago"
+            days = 1 + (history.seen_ns - history.first_ns) // (86_400 * NS)
             recorded = f"{plural(days, 'day')} recorded"
             opened = f"Opened {day_text(history.opened_ns, now_ns, self._view.times)}"
-            self._opened = opened, f"{recorded}, {bytes_text(history.size_bytes)}"
+            self._opened = opened, f"{recorded}, {size_text(history.size_bytes)}"
         if not self.needs_login:
             self._symbol, self._state = symbol, state
         self._name()
@@ -238,7 +237,7 @@ class RecordingRow(RowButton):
         draw_text(painter, QPointF(MARGIN, middle), self._used, theme.text_secondary)
         draw_symbol(painter, "document", QPointF(152, middle), theme.text_secondary)
         right = draw_text(painter, QPointF(168, middle), self._name, theme.text, weight=MEDIUM)
-        size = bytes_text(self.recording.size_bytes)
+        size = size_text(self.recording.size_bytes)
         left = draw_text_before(painter, QPointF(width - MARGIN, middle), size, theme.text_secondary)
         at = QPointF(right + 7, middle)
         draw_text(painter, at, self._about, theme.text_secondary, width=max(0.0, left - right - 20))
@@ -246,21 +245,14 @@ class RecordingRow(RowButton):
 
 
 def day_text(at_ns: int, now_ns: int, times: TimeStyle) -> str:
-    """Return `today, 03:04` or `18 Dec, 16:20`."""
-    at = moment(at_ns, times)
-    is_today = at.date() == moment(now_ns, times).date()
-    return f"{'today'}, {at:%H:%M}" if is_today else f"{at.day} {at:%b}, {at:%H:%M}"
-
-
-def long_age(age_ns: int) -> str:
-    """Return `9 h 4 min` or `5 days`."""
-    days = age_ns // _DAY_NS
-    return plural(days, "day") if days else age_text(max(0, age_ns))
+    """Return `today, 03:04` or `18 Dec 16:20`."""
+    is_today = date_text(at_ns, times) == date_text(now_ns, times)
+    return f"today, {minute_text(at_ns, times)}" if is_today else minute_text(at_ns, times, with_day=True)
 
 
 def _period(recording: RecentRecording, times: TimeStyle) -> str:
     if recording.first_ns is None or recording.last_ns is None:
         return ""
-    first, last = moment(recording.first_ns, times), moment(recording.last_ns, times)
-    day = "" if first.date() == last.date() else f"{last.day} {last:%b}, "
-    return f"{first.day} {first:%b}, {first:%H:%M} {'to'} {day}{last:%H:%M}"
+    first_ns, last_ns = recording.first_ns, recording.last_ns
+    last = minute_text(last_ns, times, with_day=date_text(first_ns, times) != date_text(last_ns, times))
+    return f"{minute_text(first_ns, times, with_day=True)} to {last}"

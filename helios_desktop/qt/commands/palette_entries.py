@@ -9,13 +9,13 @@ from typing import Final, NamedTuple
 
 from helios_desktop.core.config.saved_clusters import Profile
 from helios_desktop.core.journal.notes import Note
+from helios_desktop.core.model.formatting import TimeStyle, date_time_text
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.qt.commands.commands import Commands, group_names, menu_names
 from helios_desktop.qt.style.icons import ROLE_SYMBOLS
 from helios_desktop.qt.style.theme import role_word
 from helios_desktop.qt.wording.connection_text import gateways_text, is_head_old
-from helios_desktop.qt.wording.times import TimeStyle, instant_text
 
 _MAX_LETTERS: Final = 100
 """The maximum length of a query. The rest is ignored."""
@@ -194,6 +194,6 @@ def cluster_entries(
 def note_entries(notes: Iterable[Note], go_to: Callable[[Note], None], style: TimeStyle) -> Iterator[PaletteEntry]:
     """Each bookmark, by its first line, latest first."""
     for note in sorted(notes, key=lambda note: note.at_ns, reverse=True):
-        at = instant_text(note.at_ns, style)
+        at = date_time_text(note.at_ns, style, with_zone=True)
         title, detail = note.text.partition("\n")[0] or at, at if note.text else ""
         yield PaletteEntry(f"note.{note.id}", title, "Bookmarks", partial(go_to, note), detail, symbol="bookmark")

@@ -9,6 +9,7 @@ from PySide6.QtGui import QGuiApplication, QPainter, QPaintEvent
 from PySide6.QtWidgets import QFrame, QPushButton, QSizePolicy, QVBoxLayout, QWidget
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.model.formatting import latency_text, plain_numbers
 from helios_desktop.core.monitor.check import check
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.sources.address import Address
@@ -18,7 +19,6 @@ from helios_desktop.qt.style.icons import draw_symbol
 from helios_desktop.qt.style.theme import theme_of
 from helios_desktop.qt.widgets.labels import ElidedLabel, make_note, plain_tip, show_text
 from helios_desktop.qt.widgets.painting import draw_text, draw_text_before
-from helios_desktop.qt.wording.quantities import tick_latency_text
 
 Check = Callable[[ClusterConfig, Address], AsyncIterator[CheckResult]]
 """Tries one gateway of a target, a result a step."""
@@ -66,7 +66,7 @@ class ConnectionTest(QWidget):
         for row in self.rows.values():
             self._column.addWidget(row)
         self._column.addWidget(self.failure)
-        self.failure.copy.clicked.connect(lambda: QGuiApplication.clipboard().setText(self.details))
+        self.failure.copy.clicked.connect(lambda: QGuiApplication.clipboard().setText(plain_numbers(self.details)))
         self.button.setAutoDefault(False)
         self.button.clicked.connect(self._pressed)
         self.setAccessibleName("Steps of the connection test")
@@ -212,7 +212,7 @@ class StepRow(QWidget):
         result = self.result
         if result is None or result.outcome is Outcome.SKIPPED:
             return "", "testing…" if self._is_next else "not tested"
-        return result.text, tick_latency_text(round(result.took_s * 1000))
+        return result.text, latency_text(round(result.took_s * 1000))
 
     def sizeHint(self) -> QSize:
         """One line."""

@@ -9,6 +9,16 @@ from PySide6.QtGui import QCursor, QGuiApplication, QKeySequence, QPainter, QPix
 from PySide6.QtWidgets import QHeaderView, QMenu, QPushButton, QWidget
 
 from helios_desktop.core.export.csv_columns import table_line
+from helios_desktop.core.model.formatting import (
+    TimeStyle,
+    clock_style,
+    date_text,
+    date_time_text,
+    plain_numbers,
+    time_text,
+    zone_label,
+)
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.qt.commands.actions import Action, MenuSection, something_shown
 from helios_desktop.qt.graphs.definitions import LATENCY, METRIC, LatencySource, latency_sources
 from helios_desktop.qt.graphs.graph import GraphRow
@@ -17,7 +27,6 @@ from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.time_range import RangeDialog
 from helios_desktop.qt.style.style_sheet import BODY
 from helios_desktop.qt.widgets.dialogs import DialogTable, FramedDialog, Index
-from helios_desktop.qt.wording.times import NS, TimeStyle, clock_style, date_text, second_text, time_text, zone_label
 
 MAX_ROWS: Final = 2_000
 Cell = tuple[float, str, str]
@@ -76,7 +85,7 @@ class ValuesModel(QAbstractTableModel):
         if role != Qt.ItemDataRole.DisplayRole:
             return None
         at_s, texts = self._rows[index.row()]
-        return texts[index.column() - 1] if index.column() else second_text(round(at_s * NS), self._times)
+        return texts[index.column() - 1] if index.column() else date_time_text(round(at_s * NS), self._times)
 
 
 class ValuesDialog(FramedDialog):
@@ -251,8 +260,8 @@ class GraphActions:
         lines = [table_line((f"Time ({zone})", *table.columns), "\t")]
         for at_s, texts in table.rows:
             at_ns = round(at_s * NS)
-            lines.append(table_line((f"{date_text(at_ns, times)} {time_text(at_ns, times)}", *texts), "\t"))
-        QGuiApplication.clipboard().setText("".join(lines))
+            lines.append(table_line((f"{date_text(at_ns, times)} {time_text(at_ns, times, digits=3)}", *texts), "\t"))
+        QGuiApplication.clipboard().setText(plain_numbers("".join(lines)))
 
     def copy_picture(self, graph: GraphRow) -> None:
         """Copy the graph with its time axis, and a caption with the cluster and the time range."""
@@ -272,7 +281,7 @@ class GraphActions:
         painter.drawPixmap(0, 0, parts[0])
         painter.drawPixmap(0, round(whole.height()), parts[1])
         times = clock_style(view.times)
-        first, last = (second_text(at_ns, times) for at_ns in panel.visible_ns())
+        first, last = (date_time_text(at_ns, times) for at_ns in panel.visible_ns())
         name = "" if view.source is None else view.source.target.name
         caption = f"{name}   {first} \N{EN DASH} {last} {zone_label(times, panel.visible_ns()[1])}"
         draw_text(painter, 0, height - _CAPTION_PX / 2, caption, view.theme.text_secondary, BODY)

@@ -13,6 +13,8 @@ from PySide6.QtWidgets import QWidget
 from helios_desktop.core.cluster.series import SeriesKey
 from helios_desktop.core.cluster.state import Role
 from helios_desktop.core.model.event import PROBLEMS, IncidentCause
+from helios_desktop.core.model.formatting import time_text, zone_label
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.qt.graphs.definitions import (
     COMMIT_RATE,
@@ -39,7 +41,6 @@ from helios_desktop.qt.graphs.time_range import VisibleRange
 from helios_desktop.qt.style.measures import measures_for
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.wording.times import NS, clock_style, moment, zone_label
 
 _SETTING: Final = "graphs"
 _DEFAULT: Final = (COMMIT_RATE, LAG, TERM)
@@ -441,7 +442,7 @@ class GraphCanvas(QWidget):
         return flag
 
     def _clock(self, at_ns: int) -> str:
-        return f"{moment(at_ns, clock_style(self.view.times)):%H:%M:%S}"
+        return time_text(at_ns, self.view.times)
 
     def resizeEvent(self, event: QResizeEvent) -> None:
         """Draw for the new size."""

@@ -18,6 +18,15 @@ from helios_desktop.core.cluster.series import (
     catch_up_s,
 )
 from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.formatting import (
+    age_text,
+    amount_text,
+    latency_text,
+    rate_text,
+    share_text,
+    short_count_text,
+)
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.qt.graphs.samples import FRESH_S, value_at
 from helios_desktop.qt.wording.absences import (
@@ -28,16 +37,6 @@ from helios_desktop.qt.wording.absences import (
     metric_absence,
 )
 from helios_desktop.qt.wording.connection_text import teller
-from helios_desktop.qt.wording.quantities import (
-    amount_text,
-    latency_text,
-    rate_text,
-    share_text,
-    short_count_text,
-    tick_latency_text,
-    tick_rate_text,
-)
-from helios_desktop.qt.wording.times import NS, span_text
 
 LATENCY: Final = "latency"
 COMMIT_RATE: Final = "commit_rate"
@@ -73,18 +72,13 @@ class Quantity:
     tick: Callable[[float], str]
 
 
-def _short_tick(amount: float) -> str:
-    number, space, unit = short_count_text(amount).partition("\N{NO-BREAK SPACE}")
-    return f"{number.rstrip('0').rstrip('.') if '.' in number else number}{space}{unit}"
+LATENCIES: Final = Quantity("ms", latency_text, latency_text)
 
 
-LATENCIES: Final = Quantity("ms", latency_text, tick_latency_text)
+RATES: Final = Quantity("/s", rate_text, rate_text)
 
 
-RATES: Final = Quantity("/s", rate_text, tick_rate_text)
-
-
-COUNTS: Final = Quantity("", amount_text, _short_tick)
+COUNTS: Final = Quantity("", amount_text, short_count_text)
 
 
 SHARES: Final = Quantity("%", share_text, share_text)
@@ -233,7 +227,8 @@ def _lag() -> GraphDefinition:
 
     explanation = (
         "Entries that the leader has committed and the follower has not. "
-        "≈ estimates when the follower will have caught up, from how fast the lag shrank in the last 30 s."
+        "≈ estimates when the follower will have caught up, from how fast the lag shrank "
+        "in the last 30\N{NO-BREAK SPACE}s."
     )
     return GraphDefinition(LAG, "Entries behind", COUNTS, lines, lag_absence, explanation, note=_catch_up_text)
 
@@ -241,8 +236,7 @@ def _lag() -> GraphDefinition:
 def _catch_up_text(lag: Sampled, at_s: float) -> str:
     found = value_at(lag, at_s, 0)
     left_s = None if found is None or found[1] <= IN_FLIGHT_LAG else catch_up_s(lag, at_s)
-    # A second unit would pretend that the estimate is exact.
-    return "" if left_s is None else "≈ " + span_text(math.ceil(left_s) * NS).partition(" 0")[0]
+    return "" if left_s is None else "≈ " + age_text(math.ceil(left_s) * NS)
 
 
 def _term() -> GraphDefinition:
@@ -280,7 +274,7 @@ def disk_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
         found.append(GraphDefinition(DISK + "heartbeats", "Late heartbeats", RATES, lines, beat_absence, explanation))
     if "quota" in kinds:
         lines = partial(_by_gateway, "quota", "")
-        explanation = "How much of its quota the database of each member uses. At 100 %, writes are refused."
+        explanation = "How much of its quota the database of each member uses. At the quota, writes are refused."
         graph = GraphDefinition(DISK + "quota", "Database", SHARES, lines, beat_absence, explanation)
         found.append(replace(graph, high=100 * NEARLY_FULL))
     return found

@@ -8,9 +8,10 @@ import numpy as np
 from PySide6.QtCore import QRectF
 from PySide6.QtGui import QColor, QFont, QPainter
 
-from helios_desktop.core.cluster.health import age_text
 from helios_desktop.core.cluster.series import Sampled
 from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.formatting import age_text, duration_range_text, split_unit
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.qt.graphs.definitions import COMMIT_RATE, GraphDefinition, GraphLine
 from helios_desktop.qt.graphs.history import Outage, Period
 from helios_desktop.qt.graphs.painting import (
@@ -36,7 +37,6 @@ from helios_desktop.qt.graphs.samples import (
 from helios_desktop.qt.graphs.time_axis import AxisRange, TimeScale, axis_range
 from helios_desktop.qt.style.measures import Measures
 from helios_desktop.qt.style.theme import Theme
-from helios_desktop.qt.wording.times import NS
 
 if TYPE_CHECKING:
     from helios_desktop.qt.graphs.plot import Plot
@@ -290,7 +290,7 @@ class GraphRow:
         if reading.value:
             number, unit = reading.value, ""
             if self.definition.quantity.unit:
-                number, _space, unit = reading.value.rpartition("\N{NO-BREAK SPACE}")
+                number, unit = split_unit(reading.value)
             strong = theme.text_tertiary if reading.is_old else theme.warning if reading.is_high else theme.text
             strong = theme.critical_text if reading.is_critical else strong
             weak = theme.text_tertiary if reading.is_old else theme.text_secondary
@@ -374,18 +374,13 @@ def _only(points: Polyline, wanted: "np.ndarray[tuple[int], np.dtype[np.bool_]]"
 
 def _without_unit(text: str, other: str) -> str:
     """Return a value without its unit if `other` has the same one."""
-    number, _space, unit = text.rpartition("\N{NO-BREAK SPACE}")
-    return number if number and other.endswith(f"\N{NO-BREAK SPACE}{unit}") and not unit.isdigit() else text
+    number, unit = split_unit(text)
+    return number if unit == split_unit(other)[1] else text
 
 
 def _length_text(outage: Outage) -> str:
     """Return `1 min 29 s`, `0.9 s`, or `0.9 to 1.3 s` or `up to 1.3 s` if the length is uncertain."""
-    least_s, most_s = (outage.last_ns - outage.first_ns) / NS, (outage.until_ns - outage.since_ns) / NS
-    if most_s >= 10:
-        return age_text(outage.until_ns - outage.since_ns)
-    least, most = f"{least_s:.1f}", f"{most_s:.1f}"
-    if least == most:
-        return f"{most} s"
-    if least == "0.0":
-        return f"up to {most} s"
-    return f"{least} to {most} s"
+    longest_ns = outage.until_ns - outage.since_ns
+    if longest_ns >= 10 * NS:
+        return age_text(longest_ns)
+    return duration_range_text(outage.last_ns - outage.first_ns, longest_ns)

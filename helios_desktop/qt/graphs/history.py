@@ -13,13 +13,13 @@ from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import latest_events
 from helios_desktop.core.model.event import Event, Incident, IncidentCause
 from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.recordings.state_at import place_at
 from helios_desktop.qt.event_rows import JournalWorker, Priority
 from helios_desktop.qt.graphs.samples import Samples, polyline
 from helios_desktop.qt.graphs.time_axis import TimeScale
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.wording.times import NS
 
 COLUMNS: Final = 4_000
 """The resolution of a loaded time range, which is twice as long as the one on the screen."""

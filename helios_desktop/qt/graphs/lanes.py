@@ -15,6 +15,7 @@ from helios_desktop.core.cluster.health import LOST, ClusterHealth
 from helios_desktop.core.cluster.role_history import LeadershipInterval, RoleStretch, leads, stretches
 from helios_desktop.core.cluster.state import ClusterState, Role
 from helios_desktop.core.model.event import LOSSES
+from helios_desktop.core.model.formatting import TimeStyle, count_text, date_time_text, duration_text
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS
 from helios_desktop.qt.graphs.history import Period
 from helios_desktop.qt.graphs.painting import draw_dashes, draw_hatch, draw_level, draw_text, text_width
@@ -23,8 +24,6 @@ from helios_desktop.qt.style.icons import ROLE_SYMBOLS, draw_symbol
 from helios_desktop.qt.style.measures import Measures
 from helios_desktop.qt.style.theme import Theme, role_word
 from helios_desktop.qt.wording.leaders import lead_words
-from helios_desktop.qt.wording.quantities import count_text
-from helios_desktop.qt.wording.times import TimeStyle, full_text, length_text
 
 _SEVEREST: Final = (Role.UNREACHABLE, Role.CANDIDATE, Role.LEADER, Role.UNKNOWN, Role.LEARNER, Role.FOLLOWER)
 """If several roles share one pixel, the first one in this order is drawn."""
@@ -278,8 +277,11 @@ def _with_term(text: str, term: int | None) -> str:
 
 
 def _range_text(since_ns: int, until_ns: int, times: TimeStyle) -> str:
-    since, until = full_text(since_ns, times), full_text(until_ns, times)
-    return f"{since} to {until}, {length_text(until_ns - since_ns)}"
+    since, until = (
+        date_time_text(since_ns, times, digits=9, with_zone=True),
+        date_time_text(until_ns, times, digits=9, with_zone=True),
+    )
+    return f"{since} to {until}, {duration_text(until_ns - since_ns)}"
 
 
 def _write(painter: QPainter, theme: Theme, measures: Measures, text: str, left: float, width: float) -> float:

@@ -16,6 +16,7 @@ from PySide6.QtGui import (
 )
 from PySide6.QtWidgets import QWidget
 
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.qt.graphs.canvas import GraphCanvas
 from helios_desktop.qt.graphs.graph import GraphRow
 from helios_desktop.qt.graphs.history import IncidentMark
@@ -25,7 +26,6 @@ from helios_desktop.qt.graphs.samples import Span
 from helios_desktop.qt.graphs.time_range import range_after_key
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.labels import plain_tip
-from helios_desktop.qt.wording.times import NS
 
 _DRAG_PX: Final = 4
 _REACH_PX: Final = 4

@@ -7,7 +7,16 @@ from typing import Final, NamedTuple
 import numpy as np
 import numpy.typing as npt
 
-from helios_desktop.qt.wording.times import NS, TimeStyle, moment, span_text
+from helios_desktop.core.model.formatting import (
+    NO_BREAK_SPACE,
+    TimeStyle,
+    age_text,
+    moment,
+    signed_text,
+    split_unit,
+    tick_time_text,
+)
+from helios_desktop.core.model.timestamps import NS
 
 LEAST_SPAN_NS: Final = 1_000_000_000
 """The shortest visible range: messages have no finer times."""
@@ -19,7 +28,6 @@ _LABEL_WIDTH_PX: Final = 150
 _MOST_TICKS: Final = 200
 _EXACT: Final = 2.0**52
 """From here on, a float has no exact neighbours."""
-_SPACE: Final = "\N{NO-BREAK SPACE}"
 Floats = npt.NDArray[np.float64]
 
 
@@ -98,17 +106,8 @@ def time_ticks(start_s: float, end_s: float, width_px: float, style: TimeStyle, 
 def tick_text(at_s: float, step_s: float, style: TimeStyle, now_s: float) -> str:
     """The label of one tick: as many parts as its step needs."""
     if style is TimeStyle.RELATIVE:
-        ago_ns = round((now_s - at_s) * NS)
-        sign = "+" if ago_ns < 0 else "\N{MINUS SIGN}" if ago_ns else ""
-        return sign + span_text(abs(ago_ns))
-    at = moment(round(at_s * 1000) * 1_000_000, style)
-    if step_s >= 86_400:
-        return f"{at:%m-%d}"
-    if step_s >= 60:
-        return f"{at:%H:%M}"
-    if step_s >= 1:
-        return f"{at:%H:%M:%S}"
-    return f"{at:%H:%M:%S}.{at.microsecond // 1000:03d}"
+        return signed_text(age_text, round((at_s - now_s) * NS))
+    return tick_time_text(round(at_s * 1000) * 1_000_000, step_s, style)
 
 
 class AxisRange(NamedTuple):
@@ -137,8 +136,8 @@ class AxisRange(NamedTuple):
     def figures(self, text: Callable[[float], str]) -> tuple[str, str, str]:
         """Return the labels of the top, the middle and the bottom. The first one has the unit."""
         top, *others = (text(self.value(share)) for share in (1.0, 0.5, 0.0))
-        _number, _space, unit = top.rpartition(_SPACE)
-        middle, bottom = (label.removesuffix(_SPACE + unit) for label in others)
+        _number, unit = split_unit(top)
+        middle, bottom = (label.removesuffix(NO_BREAK_SPACE + unit) for label in others)
         return top, middle, "0" if self.value(0.0) == 0 else bottom
 
 

@@ -8,14 +8,23 @@ from typing import Final
 from PySide6.QtCore import QObject, QSettings, Qt, Signal
 from PySide6.QtWidgets import QLineEdit, QMenu, QPushButton, QWidget
 
-from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.model.formatting import (
+    TimeStyle,
+    age_text,
+    clock_style,
+    date_time_text,
+    moment,
+    time_text,
+    zone_label,
+    zone_of,
+)
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.time_arguments import InstantError, parse_instant, resolve
 from helios_desktop.qt.commands.actions import Action, MenuSection, something_shown
 from helios_desktop.qt.graphs.samples import Span
 from helios_desktop.qt.widgets.dialogs import ModalDialog, add_row, make_form
 from helios_desktop.qt.widgets.flat_button import FlatButton
 from helios_desktop.qt.widgets.labels import make_note, show_text
-from helios_desktop.qt.wording.times import NS, TimeStyle, clock_style, moment, second_text, zone_label, zone_of
 
 EVERYTHING: Final = 0
 LENGTHS_S: Final = (300, 900, 3_600, 21_600, EVERYTHING)
@@ -81,8 +90,8 @@ class VisibleRange(QObject):
         """Return the current range as text: `5 min`, or `03:12:00 – 03:14:30`."""
         if self.selected is None:
             return length_text(self.length_s)
-        start, end = (moment(round(at_s * NS), clock_style(times)) for at_s in self.selected)
-        return f"{start:%H:%M:%S} \N{EN DASH} {end:%H:%M:%S}"
+        start, end = (time_text(round(at_s * NS), times) for at_s in self.selected)
+        return f"{start} \N{EN DASH} {end}"
 
     def offers(self) -> Iterator[Action]:
         """Return the actions of the window."""
@@ -102,11 +111,8 @@ class VisibleRange(QObject):
 
 
 def length_text(length_s: int) -> str:
-    """Return `5 min`, `1 hour`, or `Everything`."""
-    if length_s == EVERYTHING:
-        return "Everything"
-    hours, minutes = length_s // 3_600, length_s // 60
-    return plural(hours, "hour") if hours else f"{minutes} min"
+    """Return `5 min`, `1 h`, or `Everything`."""
+    return "Everything" if length_s == EVERYTHING else age_text(length_s * NS)
 
 
 def range_after_key(key: int, view: Span) -> Span | None:
@@ -163,7 +169,7 @@ class RangeDialog(ModalDialog):
         super().__init__("Time range", parent, _WIDTH_PX)
         self.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
         self._range, self._known, self._times = time_range, known, clock_style(times)
-        self.start, self.end = (QLineEdit(second_text(round(at_s * NS), self._times)) for at_s in view)
+        self.start, self.end = (QLineEdit(date_time_text(round(at_s * NS), self._times)) for at_s in view)
         self.problem = make_note(kind="problem")
         self.problem.hide()
         form = make_form()

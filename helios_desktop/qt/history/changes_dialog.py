@@ -16,8 +16,8 @@ from helios_desktop.core.export.changes import (
     closing_sentences,
     missing_data_warning,
 )
-from helios_desktop.core.export.formatting import Clock
 from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.formatting import Clock, TimeStyle, plain_numbers, zone_of
 from helios_desktop.core.recordings.state_at import Comparison
 from helios_desktop.qt.style.style_sheet import PAD, SPACE
 from helios_desktop.qt.style.theme import LEVEL_GLYPHS, Theme
@@ -25,7 +25,6 @@ from helios_desktop.qt.widgets.dialogs import DialogTable, FramedDialog, Index
 from helios_desktop.qt.widgets.fields import InstantField
 from helios_desktop.qt.widgets.labels import make_label, make_note, plain_tip, show_text
 from helios_desktop.qt.wording.event_text import severity_colour, severity_mark, severity_name
-from helios_desktop.qt.wording.times import TimeStyle, zone_of
 
 
 class Column(IntEnum):
@@ -181,7 +180,7 @@ class ChangesDialog(FramedDialog):
         found = self._shown
         if found is not None:
             lines = change_lines(found.difference, found.before, found.after, self._clock(found), severity_mark)
-            QGuiApplication.clipboard().setText("\n".join(lines))
+            QGuiApplication.clipboard().setText(plain_numbers("\n".join(lines)))
 
     def _ask_evidence(self) -> None:
         row = self.table.currentIndex().row()

@@ -16,6 +16,7 @@ from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.recording import unreadable
 from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.formatting import TimeStyle, date_time_text, time_text, zone_of
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.monitor.cluster_source import ClusterSource, opened_recording
 from helios_desktop.core.recordings.replay import Replay
@@ -27,7 +28,6 @@ from helios_desktop.qt.history.changes_dialog import ChangesDialog
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.widgets.dialogs import bring_up
 from helios_desktop.qt.widgets.fields import Choice
-from helios_desktop.qt.wording.times import TimeStyle, second_text, watch_text, zone_of
 
 AGAIN_MS: Final = 5_000
 """How often a comparison with the present is repeated: once per status period."""
@@ -151,20 +151,20 @@ class ComparisonController(QObject):
             yield Choice(self._note_text(note), note.at_ns)
 
     def _event_texts(self, event: Event) -> tuple[str, str]:
-        at = watch_text(event.at_ns, self._style)
+        at = time_text(event.at_ns, self._style, with_zone=True)
         return (
             f"Before {event.type}, {at}",
             f"After {event.type}, {at}",
         )
 
     def _span_texts(self, span_ns: tuple[int, int]) -> tuple[str, str]:
-        first, last = (watch_text(at_ns, self._style) for at_ns in span_ns)
+        first, last = (time_text(at_ns, self._style, with_zone=True) for at_ns in span_ns)
         return f"Earlier cursor, {first}", f"Later cursor, {last}"
 
     def _note_text(self, note: Note) -> str:
         words = " ".join(note.text.split()) or "bookmark"
         words = words if len(words) <= _LONGEST else words[: _LONGEST - 1] + "…"
-        return f"{second_text(note.at_ns, self._style)}  {words}"
+        return f"{date_time_text(note.at_ns, self._style)}  {words}"
 
     # Comparing
 

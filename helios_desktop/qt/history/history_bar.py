@@ -18,6 +18,8 @@ from PySide6.QtGui import (
 from PySide6.QtWidgets import QMenu, QToolTip, QWidget
 
 from helios_desktop.core.journal.notes import Note
+from helios_desktop.core.model.formatting import age_text
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.recordings.overview import Survey
 from helios_desktop.core.recordings.replay import Replay
@@ -31,7 +33,6 @@ from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.dialogs import bring_up
 from helios_desktop.qt.widgets.labels import plain_tip
-from helios_desktop.qt.wording.times import NS, span_text
 
 LEAST_VIEW_NS: Final = 60 * NS
 """The range that is shown of a new recording."""
@@ -350,7 +351,7 @@ class HistoryBar(QWidget):
         painter.setPen(theme.text_secondary)
         if not view.is_replay:
             length = QRectF(MARGIN, 0, left - MARGIN, HISTORY - 2)
-            painter.drawText(length, Qt.AlignmentFlag.AlignVCenter, span_text(scale.span_ns))
+            painter.drawText(length, Qt.AlignmentFlag.AlignVCenter, age_text(scale.span_ns))
         survey = self.survey
         painter.translate(left, 0)
         if survey is None:

@@ -9,13 +9,13 @@ from PySide6.QtGui import QBrush, QColor, QFontMetricsF, QPainter, QPen
 
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.overview import Survey
 from helios_desktop.qt.graphs.time_axis import TimeScale, tick_text, time_ticks
 from helios_desktop.qt.history.history_table import critical_in_view
 from helios_desktop.qt.style.measures import measures_for
 from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.wording.times import NS
 
 _TOP: Final = 10.0
 _BASELINE: Final = 30.0

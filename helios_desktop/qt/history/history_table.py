@@ -9,21 +9,20 @@ from PySide6.QtCore import QAbstractTableModel, QModelIndex, Qt, Signal
 from PySide6.QtWidgets import QHeaderView, QPushButton, QWidget
 
 from helios_desktop.core.journal.notes import Note
+from helios_desktop.core.model.formatting import (
+    UNKNOWN,
+    TimeStyle,
+    clock_style,
+    count_text,
+    date_time_text,
+    duration_text,
+    zone_label,
+)
 from helios_desktop.core.recordings.overview import Blind, Missing, Survey
 from helios_desktop.qt.graphs.time_axis import TimeScale
 from helios_desktop.qt.widgets.dialogs import DialogTable, FramedDialog, Index
 from helios_desktop.qt.widgets.labels import make_label, plain_tip
 from helios_desktop.qt.wording.leaders import lead_words
-from helios_desktop.qt.wording.quantities import UNKNOWN, count_text
-from helios_desktop.qt.wording.times import (
-    TimeStyle,
-    clock_style,
-    full_text,
-    instant_text,
-    length_text,
-    second_text,
-    zone_label,
-)
 
 _REACH_PX: Final = 4
 
@@ -51,7 +50,7 @@ def history_rows(survey: Survey) -> list[HistoryRow]:
 
 def time_words(at_ns: int, survey: Survey | None, notes: Sequence[Note], scale: TimeScale, style: TimeStyle) -> str:
     """Return what happened then: the time, the leader, what is missing, and critical events and notes nearby."""
-    lines = [instant_text(at_ns, style)]
+    lines = [date_time_text(at_ns, style, with_zone=True)]
     if survey is None:
         return lines[0]
     blind = next((one for one in survey.blinds if one.since_ns <= at_ns < one.until_ns), None)
@@ -178,7 +177,7 @@ class HistoryModel(QAbstractTableModel):
             case Qt.ItemDataRole.ToolTipRole if index.column() in {HistoryColumn.SINCE, HistoryColumn.UNTIL}:
                 row = self.rows[index.row()]
                 at_ns = row.since_ns if index.column() == HistoryColumn.SINCE else row.until_ns
-                return full_text(at_ns, self._style)
+                return date_time_text(at_ns, self._style, digits=9, with_zone=True)
             case Qt.ItemDataRole.ToolTipRole:
                 return plain_tip(self._text(self.rows[index.row()], HistoryColumn(index.column())))
             case _:
@@ -201,11 +200,11 @@ class HistoryModel(QAbstractTableModel):
     def _text(self, row: HistoryRow, column: HistoryColumn) -> str:
         match column:
             case HistoryColumn.SINCE:
-                return second_text(row.since_ns, self._style)
+                return date_time_text(row.since_ns, self._style)
             case HistoryColumn.UNTIL:
-                return second_text(row.until_ns, self._style)
+                return date_time_text(row.until_ns, self._style)
             case HistoryColumn.LENGTH:
-                return length_text(max(0, row.until_ns - row.since_ns))
+                return duration_text(max(0, row.until_ns - row.since_ns))
             case HistoryColumn.WHAT:
                 return row.what
             case HistoryColumn.PROBLEMS:

@@ -18,6 +18,7 @@ from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.recorder import add_note, remove_note
 from helios_desktop.core.journal.recording import RecordingError, unreadable
 from helios_desktop.core.model.event import summary
+from helios_desktop.core.model.formatting import TimeStyle, count_text, date_time_text
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.system.tasks import Tasks
@@ -26,8 +27,6 @@ from helios_desktop.qt.history.notes_dialog import NotesDialog, note_about
 from helios_desktop.qt.style.style_sheet import PAD
 from helios_desktop.qt.widgets.dialogs import ModalDialog, bring_up, show_dialog
 from helios_desktop.qt.widgets.labels import make_label, make_note
-from helios_desktop.qt.wording.quantities import count_text
-from helios_desktop.qt.wording.times import TimeStyle, full_text, instant_text
 
 _WIDTH_PX = 560
 _TEXT_PX = 96
@@ -81,11 +80,11 @@ class NoteDialog(ModalDialog):
 
 def instant_about(at_ns: int, until_ns: int | None, summary: str, style: TimeStyle) -> str:
     """Return what a new bookmark refers to, as a line for its dialog."""
-    at = instant_text(at_ns, style)
+    at = date_time_text(at_ns, style, with_zone=True)
     if summary:
         return f"Event at {at}: {summary}"
     if until_ns is not None:
-        until = instant_text(until_ns, style)
+        until = date_time_text(until_ns, style, with_zone=True)
         return f"From {at} to {until}"
     return f"At {at}"
 
@@ -200,7 +199,8 @@ class NotesController:
         path = None if self._watched is None else self._watched.history
         if path is None:
             return
-        about = f"{full_text(note.at_ns, self._style)}  {note_about(note, self.list.summaries, self._style)}"
+        at = date_time_text(note.at_ns, self._style, digits=9, with_zone=True)
+        about = f"{at}  {note_about(note, self.list.summaries, self._style)}"
 
         async def keep(text: str) -> None:
             await self._put(path, replace(note, text=tidy_text(text), written_ns=time.time_ns()))

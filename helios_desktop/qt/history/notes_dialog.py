@@ -9,10 +9,10 @@ from PySide6.QtGui import QKeySequence, QShortcut
 from PySide6.QtWidgets import QHeaderView, QPushButton, QWidget
 
 from helios_desktop.core.journal.notes import Note
+from helios_desktop.core.model.formatting import TimeStyle, age_text, clock_style, date_time_text, zone_label
 from helios_desktop.qt.style.style_sheet import PAD
 from helios_desktop.qt.widgets.dialogs import DialogTable, FramedDialog, Index
 from helios_desktop.qt.widgets.labels import make_note, plain_tip, show_text
-from helios_desktop.qt.wording.times import TimeStyle, clock_style, full_text, second_text, span_text, zone_label
 
 _HEIGHT_PX: Final = 480
 
@@ -69,7 +69,7 @@ class NotesModel(QAbstractTableModel):
             case Qt.ItemDataRole.DisplayRole:
                 return self._text(note, NoteColumn(index.column()))
             case Qt.ItemDataRole.ToolTipRole if index.column() == NoteColumn.TIME:
-                return full_text(note.at_ns, self._style)
+                return date_time_text(note.at_ns, self._style, digits=9, with_zone=True)
             case Qt.ItemDataRole.ToolTipRole:
                 return plain_tip(self._text(note, NoteColumn(index.column())))
             case Qt.ItemDataRole.AccessibleDescriptionRole:
@@ -80,7 +80,7 @@ class NotesModel(QAbstractTableModel):
     def _text(self, note: Note, column: NoteColumn) -> str:
         match column:
             case NoteColumn.TIME:
-                return second_text(note.at_ns, self._style)
+                return date_time_text(note.at_ns, self._style)
             case NoteColumn.TEXT:
                 return note.text.replace("\n", " ⏎ ") or "(bookmark)"
             case NoteColumn.WHAT:
@@ -134,7 +134,9 @@ class NotesDialog(FramedDialog):
         for button in (self.go, self.edit, self.remove):
             button.setEnabled(note is not None)
         if note is not None:
-            show_text(self.whole, f"{full_text(note.at_ns, self._style)}\n{note.text}".strip())
+            show_text(
+                self.whole, f"{date_time_text(note.at_ns, self._style, digits=9, with_zone=True)}\n{note.text}".strip()
+            )
         elif self.model.notes:
             show_text(self.whole, "Press Enter to show the selected one on the timeline.")
         else:
@@ -172,6 +174,6 @@ def note_about(note: Note, summaries: Mapping[int, str], style: TimeStyle) -> st
     if note.event is not None:
         return summaries.get(note.event) or "an event deleted by retention"
     if note.until_ns is not None:
-        until = second_text(note.until_ns, clock_style(style))
-        return f"{span_text(note.until_ns - note.at_ns)}, until {until}"
+        until = date_time_text(note.until_ns, clock_style(style))
+        return f"{age_text(note.until_ns - note.at_ns)}, until {until}"
     return "this time"

@@ -13,13 +13,13 @@ from helios_desktop.core.journal.errors import FAILURES
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX, SUFFIX
 from helios_desktop.core.journal.recording import unreadable
 from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.recordings.replay import ALL, Replay, open_replay
 from helios_desktop.core.recordings.state_at import EmptyError
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.host import AppInterface
 from helios_desktop.qt.widgets.dialogs import file_to_open, show_dialog
-from helios_desktop.qt.wording.times import NS
 
 _AT_END_NS: Final = NS
 """Whoever seeks so near to the present of what is live means the present."""

@@ -13,7 +13,17 @@ from PySide6.QtWidgets import QButtonGroup, QCheckBox, QRadioButton, QWidget
 
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX
 from helios_desktop.core.journal.recording import CancelledError, Manifest, RecordingError
+from helios_desktop.core.model.formatting import (
+    TimeStyle,
+    clock_style,
+    count_text,
+    date_time_text,
+    size_text,
+    zone_label,
+    zone_of,
+)
 from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource, opened_recording
 from helios_desktop.core.recordings.saving import Maker, save
 from helios_desktop.core.system.atomic_file import (
@@ -29,16 +39,6 @@ from helios_desktop.core.system.version import program_version
 from helios_desktop.qt.widgets.dialogs import add_row, make_form
 from helios_desktop.qt.widgets.labels import make_label, make_note
 from helios_desktop.qt.widgets.writing_dialog import Write, WritingDialog, WritingError, first_path, radio_rows
-from helios_desktop.qt.wording.quantities import bytes_text, count_text
-from helios_desktop.qt.wording.times import (
-    NS,
-    TimeStyle,
-    clock_style,
-    instant_text,
-    second_text,
-    zone_label,
-    zone_of,
-)
 
 Span = tuple[int | None, int | None]
 """The start (inclusive) and the end (exclusive) in ns; None for no limit."""
@@ -210,7 +210,7 @@ def choices_of(
     for minutes in (5, 30):
         text = f"Last {plural(minutes, 'minute')}"
         since_ns = end_ns - minutes * _MINUTE_NS
-        detail = f"until {instant_text(end_ns, style)}"
+        detail = f"until {date_time_text(end_ns, style, with_zone=True)}"
         found.append(TimeSpanOption(text, (since_ns, end_ns + 1), detail, is_first=minutes == usual_minutes))
     if view is not None:
         found.append(TimeSpanOption("Visible range of the history bar", view, _span_words(view, style)))
@@ -243,9 +243,9 @@ async def _save(source: Path, order: Order, path: Path, progress: Progress, is_c
     except RecordingError as error:
         raise WritingError(str(error)) from error
     return (
-        f"Saved {count_text(manifest.events)} event to {path} ({bytes_text(size)})."
+        f"Saved {count_text(manifest.events)} event to {path} ({size_text(size)})."
         if manifest.events == 1
-        else f"Saved {count_text(manifest.events)} events to {path} ({bytes_text(size)})."
+        else f"Saved {count_text(manifest.events)} events to {path} ({size_text(size)})."
     )
 
 
@@ -277,5 +277,5 @@ async def _report(
 
 
 def _span_words(span: Range, style: TimeStyle) -> str:
-    since, until = (second_text(at_ns, style) for at_ns in span)
+    since, until = (date_time_text(at_ns, style) for at_ns in span)
     return f"{since} to {until} {zone_label(style, span[1])}"

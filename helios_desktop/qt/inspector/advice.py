@@ -9,11 +9,11 @@ from helios_desktop.core.cluster.health import LAG_WORTH_A_WORD, LOST, ClusterHe
 from helios_desktop.core.cluster.state import ClusterState, ObserverState, observers_by_node
 from helios_desktop.core.model.event import Incident, IncidentCause
 from helios_desktop.core.model.event_types import explanation
+from helios_desktop.core.model.formatting import TimeStyle, clock_style
 from helios_desktop.core.model.observation import RECEIVING, Cause
 from helios_desktop.core.model.sentences import names_text
 from helios_desktop.core.sources.failures import explain
 from helios_desktop.qt.inspector.details_page import short_time
-from helios_desktop.qt.wording.times import TimeStyle, clock_style
 
 MAX_STEPS: Final = 5
 Step = tuple[str, str]

@@ -24,13 +24,14 @@ from PySide6.QtGui import (
 )
 from PySide6.QtWidgets import QFrame, QHBoxLayout, QTextBrowser, QVBoxLayout, QWidget
 
-from helios_desktop.core.cluster.health import Health, age_text
+from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.formatting import TimeStyle, age_text, plain_numbers, row_time_text
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.qt.style.measures import MARGIN, measures_for
 from helios_desktop.qt.style.theme import Theme, page_style, ui_font
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import FlatButton
-from helios_desktop.qt.wording.times import NS, TimeStyle, moment, row_text
 
 MAX_CHARACTERS: Final = 20_000
 """More of a message would take too long to lay out. Copying takes all of it."""
@@ -140,7 +141,7 @@ class DetailsPage(QWidget):
 
     def copy_text(self) -> None:
         """Copy the page as plain text."""
-        QGuiApplication.clipboard().setText(f"{self.title}\n{self.text.plain_text}")
+        QGuiApplication.clipboard().setText(plain_numbers(f"{self.title}\n{self.text.plain_text}"))
 
     def resizeEvent(self, event: QResizeEvent) -> None:
         """Draw pictures for the new width."""
@@ -330,7 +331,4 @@ def short_time(at_ns: int | None, now_ns: int, times: TimeStyle, *, tenths: bool
         return ""
     if times is TimeStyle.RELATIVE:
         return f"{age_text(now_ns - at_ns)} ago"
-    at = moment(at_ns, times)
-    if at.date() != moment(now_ns, times).date():
-        return row_text(at_ns, now_ns, times).strip()
-    return f"{at:%H:%M:%S}.{at.microsecond // 100_000}" if tenths else f"{at:%H:%M:%S}"
+    return row_time_text(at_ns, now_ns, times, digits=1 if tenths else 0)

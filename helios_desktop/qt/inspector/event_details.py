@@ -16,6 +16,14 @@ from helios_desktop.core.journal.errors import FAILURES
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.event import Event, Incident
 from helios_desktop.core.model.event_types import explanation
+from helios_desktop.core.model.formatting import (
+    UNKNOWN,
+    TimeStyle,
+    date_time_text,
+    duration_text,
+    signed_text,
+    time_text,
+)
 from helios_desktop.core.model.sentences import as_sentence
 from helios_desktop.core.recordings.state_at import EventContext, event_context
 from helios_desktop.core.system.tasks import Tasks
@@ -36,8 +44,6 @@ from helios_desktop.qt.timeline.event_model import sentence_of
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.wording.connection_text import title_of
 from helios_desktop.qt.wording.event_text import evidence_text, happened_text, origin_text, severity_name
-from helios_desktop.qt.wording.quantities import UNKNOWN
-from helios_desktop.qt.wording.times import NS, TimeStyle, clock_text, exact_text, full_text, watch_text
 
 MAX_CHANGES: Final = 8
 MAX_EVIDENCE: Final = 12
@@ -131,10 +137,15 @@ class EventDetails(DetailsPage):
         name = next((one for one in view.state.members if rest.startswith(one)), "")
         return "".join(
             (
-                paragraph(as_sentence(rest, name) if rest else "", clock_text(event.at_ns, view.times)),
+                paragraph(
+                    as_sentence(rest, name) if rest else "",
+                    time_text(event.at_ns, view.times, digits=3, with_zone=True),
+                ),
                 section(
                     "What it means",
-                    paragraph("", explanation(event.type, event.node, watch_text(event.at_ns, view.times))),
+                    paragraph(
+                        "", explanation(event.type, event.node, time_text(event.at_ns, view.times, with_zone=True))
+                    ),
                 ),
                 section("What to do", steps(self._advice(event))),
                 section("Before and after", self._changes(event)),
@@ -173,7 +184,7 @@ class EventDetails(DetailsPage):
         if self._number is not None and self._kept() is not None and source is not None and not self._view.is_replay:
             found = near_in(source.log, self._number) if is_recent or not found else found
         if not found:
-            return paragraph("", "No other notable events within 10 s.")
+            return paragraph("", "No other notable events within 10\N{NO-BREAK SPACE}s.")
         return lines([_related_line(event, one) for one in found], 64)
 
     def _evidence(self, event: Event) -> list[str]:
@@ -187,7 +198,7 @@ class EventDetails(DetailsPage):
                 continue
             link, below = self.message(key, observation.text)
             who = reporter(observation.observer, view.state)
-            at = watch_text(observation.received_ns, view.times).partition(" ")[0]
+            at = time_text(observation.received_ns, view.times)
             found.append(DetailLine(who, evidence_text(observation, ""), "", at, link, below))
         link, below = self.message("json", msgspec.json.encode(event_record(event)).decode())
         found.append(DetailLine("JSON", "The event as in exports", "", "", link, below))
@@ -198,8 +209,8 @@ class EventDetails(DetailsPage):
         facts = (
             ("Type", event.type),
             ("Severity", severity_name(event.severity)),
-            ("Received", full_text(event.at_ns, TimeStyle.UTC)),
-            ("Local time", exact_text(event.at_ns, TimeStyle.LOCAL)),
+            ("Received", date_time_text(event.at_ns, TimeStyle.UTC, digits=9, with_zone=True)),
+            ("Local time", time_text(event.at_ns, TimeStyle.LOCAL, digits=9, with_zone=True)),
             ("Server time", event.timestamp),
             ("Node", event.node),
             ("Source", observer),
@@ -225,10 +236,9 @@ def _related_line(event: Event, one: Neighbour) -> DetailLine:
     """Return a line with the distance in time, such as `+2.1 s`."""
     other = one.event
     offset_ns = other.at_ns - event.at_ns
-    sign = "\N{MINUS SIGN}" if offset_ns < 0 else "+"
     strong, text = sentence_of(row_of(one.number, other), {})
     text = " ".join(filter(None, (text, RELATIONS[one.relation])))
-    return DetailLine(f"{sign}{abs(offset_ns) / NS:.1f} s", strong, text, link=f"{_EVENT}{one.number}")
+    return DetailLine(signed_text(duration_text, offset_ns), strong, text, link=f"{_EVENT}{one.number}")
 
 
 RELATIONS: Final = {

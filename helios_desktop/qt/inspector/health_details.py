@@ -20,6 +20,8 @@ from helios_desktop.core.export.incident_story import lines as story_lines
 from helios_desktop.core.journal.errors import FAILURES
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.formatting import amount_text, clock_style, latency_text
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.recordings.state_at import EmptyError, state_then
 from helios_desktop.core.system.tasks import Tasks
@@ -40,8 +42,6 @@ from helios_desktop.qt.style.icons import ICON_PX, ROLE_SYMBOLS, draw_symbol
 from helios_desktop.qt.style.measures import MARGIN
 from helios_desktop.qt.style.theme import Theme, ui_font
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.wording.quantities import amount_text, latency_text
-from helios_desktop.qt.wording.times import NS, clock_style
 
 MAX_NODES: Final = 7
 """With more nodes, the lines would cross the names."""

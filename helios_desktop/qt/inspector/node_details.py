@@ -8,8 +8,8 @@ from typing import Final
 
 from PySide6.QtGui import QGuiApplication
 
-from helios_desktop.core.cluster.health import MemberHealth, age_text, disagreement_text, loss_cause
-from helios_desktop.core.cluster.problems import forecast_text, size_text
+from helios_desktop.core.cluster.health import MemberHealth, disagreement_text, loss_cause
+from helios_desktop.core.cluster.problems import forecast_text
 from helios_desktop.core.cluster.replication import LinkHealth, find_links
 from helios_desktop.core.cluster.state import (
     ClusterState,
@@ -22,6 +22,17 @@ from helios_desktop.core.cluster.state import (
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.export.meta import is_numbered
 from helios_desktop.core.model.event import Disagreement
+from helios_desktop.core.model.formatting import (
+    UNKNOWN,
+    TimeStyle,
+    age_text,
+    amount_text,
+    date_time_text,
+    latency_text,
+    plain_numbers,
+    signed_text,
+    size_text,
+)
 from helios_desktop.core.model.messages import StorageReport
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS, format_timestamp
@@ -45,8 +56,6 @@ from helios_desktop.qt.inspector.details_page import (
 from helios_desktop.qt.style.theme import role_word
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.wording.connection_text import phase_words
-from helios_desktop.qt.wording.quantities import UNKNOWN, amount_text, bytes_text, latency_text, offset_text
-from helios_desktop.qt.wording.times import TimeStyle, instant_text, span_text
 
 MAX_HISTORY: Final = 5
 _TEST_S: Final = 1.0
@@ -171,7 +180,7 @@ class NodeDetails(DetailsPage):
     def _copy_addresses(self) -> None:
         gateway, node = self._address(), self._view.state.nodes.get(self.title)
         found = ("" if gateway is None else str(gateway), "" if node is None else node.address)
-        QGuiApplication.clipboard().setText("\n".join(filter(None, found)))
+        QGuiApplication.clipboard().setText(plain_numbers("\n".join(filter(None, found))))
 
     def _start_test(self) -> None:
         source, address = self._view.source, self._address()
@@ -216,7 +225,7 @@ class NodeDetails(DetailsPage):
             ("Entries behind", lambda node: amount_text(node.lag)),
             ("Round trip, median", lambda node: latency_text(_median(node))),
             ("Round trip, p99", lambda node: latency_text(node.latency.p99_value_ms if node.latency else None)),
-            ("Uptime", lambda node: UNKNOWN if node.uptime_ns is None else span_text(node.uptime_ns)),
+            ("Uptime", lambda node: UNKNOWN if node.uptime_ns is None else age_text(node.uptime_ns)),
             ("Snapshot at", self._snapshot),
             *self._storage_values(),
         )
@@ -255,7 +264,7 @@ class NodeDetails(DetailsPage):
             return UNKNOWN if node.snapshot is None else "none"
         size = node.snapshot.value.size_bytes
         index = amount_text(node.snapshot.value.index)
-        return index if size is None else f"{index}, {bytes_text(size)}"
+        return index if size is None else f"{index}, {size_text(size)}"
 
 
 def _quality(gateway: ObserverState) -> Iterator[tuple[str, str]]:
@@ -263,7 +272,7 @@ def _quality(gateway: ObserverState) -> Iterator[tuple[str, str]]:
     if gateway.rtt_ns is not None:
         yield "Round trip", latency_text(gateway.rtt_ns / 1e6)
     if gateway.clock_offset_ns is not None:
-        yield "Clock skew", offset_text(gateway.clock_offset_ns)
+        yield "Clock skew", signed_text(latency_text, gateway.clock_offset_ns / 1e6)
     if is_numbered(gateway):
         yield "Dropped", plural(gateway.lost, "message")
     elif gateway.is_go_gateway:
@@ -313,7 +322,7 @@ def _history(node: NodeState, times: TimeStyle) -> Iterator[DetailLine]:
         crashes, restarts = history.stats.total_crashes, history.stats.total_restarts
         yield DetailLine("In total", f"{amount_text(restarts)} restarts, {amount_text(crashes)} crashes")
     for event in reversed(history.events[-MAX_HISTORY:]):
-        at = UNKNOWN if event.at_ns is None else instant_text(event.at_ns, times)
+        at = UNKNOWN if event.at_ns is None else date_time_text(event.at_ns, times, with_zone=True)
         term = f"term {event.term}" if event.term else ""
         yield DetailLine(at, event.type, ", ".join(filter(None, (term, event.reason))))
 

@@ -23,6 +23,7 @@ from PySide6.QtWidgets import (
 from helios_desktop.core.config.setting_schema import Section, Setting, declared
 from helios_desktop.core.config.settings import Settings
 from helios_desktop.core.config.settings_file import SettingsError
+from helios_desktop.core.model.formatting import with_unit
 from helios_desktop.core.monitor.notifications import Notifier, target_name
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.live_settings import LiveSettings
@@ -334,7 +335,7 @@ def _reset_text(setting: Setting) -> str:
     if isinstance(default, bool):
         return "Reset to on" if default else "Reset to off"
     if isinstance(default, int | float):
-        return "Reset to {value}".format(value=f"{default:g} {setting.unit}".rstrip())
+        return f"Reset to {with_unit(f'{default:g}', setting.unit)}"
     return "Reset to default"
 
 

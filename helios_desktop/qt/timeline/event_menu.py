@@ -16,11 +16,11 @@ from helios_desktop.core.export.events_file import json_line
 from helios_desktop.core.journal.reader import JournalRow
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.formatting import count_text, plain_numbers
 from helios_desktop.core.model.timestamps import format_timestamp
 from helios_desktop.qt.commands.actions import Action, MenuSection, a_history, something_shown
 from helios_desktop.qt.commands.commands import shown_keys
 from helios_desktop.qt.timeline.event_model import TimelineModel
-from helios_desktop.qt.wording.quantities import count_text
 
 MOST: Final = 2_000
 """Events that can be read while the window waits."""
@@ -58,7 +58,7 @@ class Copying:
 
     def text(self) -> None:
         """Copy the rows as text."""
-        self._copy(map(self.model.line, self._rows()))
+        self._copy(plain_numbers(self.model.line(row)) for row in self._rows())
 
     def json(self) -> None:
         """Copy all details of each event, one JSON object per line."""

@@ -14,6 +14,7 @@ from helios_desktop.core.cluster.event_log import EventLog
 from helios_desktop.core.journal.reader import JournalRow
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.formatting import TimeStyle, count_text, date_time_text, row_time_text
 from helios_desktop.qt.event_rows import BLOCK, EventRowCache
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.timeline.row_delegate import PaintedRow
@@ -22,8 +23,6 @@ from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.dialogs import Index
 from helios_desktop.qt.widgets.labels import plain_tip
 from helios_desktop.qt.wording.event_text import happened_text, origin_text, severity_name
-from helios_desktop.qt.wording.quantities import count_text
-from helios_desktop.qt.wording.times import TimeStyle, full_text, row_text
 
 _ROLE_CHANGE: Final = re.compile(r"\w+ → (\w+)(.*)")
 _BREAK: Final = re.compile(r"[,:;](?= )| (?=after |from |to its )")
@@ -191,7 +190,11 @@ class TimelineModel(QAbstractListModel):
         event = self.row_at(row)
         if event is None:
             return ""
-        parts = (full_text(event.at_ns, self._style), severity_name(event.severity), event.type)
+        parts = (
+            date_time_text(event.at_ns, self._style, digits=9, with_zone=True),
+            severity_name(event.severity),
+            event.type,
+        )
         summary = self._counted(event.summary, row)
         return "  ".join(part for part in (*parts, event.node, event.observer, summary) if part)
 
@@ -246,7 +249,7 @@ class TimelineModel(QAbstractListModel):
         is_current = self.trouble_since_ns is not None and event.at_ns >= self.trouble_since_ns
         symbol, colour = symbol_of(event, theme, is_current=is_current)
         is_faint = self._instant_ns is not None and (self._instant_row is None or row > self._instant_row)
-        time = row_text(event.at_ns, self._view.now_ns, self._style)
+        time = row_time_text(event.at_ns, self._view.now_ns, self._style, digits=3)
         # One digit of the second orders events, and leaves room for the date.
         time = time[:-2] if "." in time else time
         return PaintedRow(
@@ -274,7 +277,7 @@ class TimelineModel(QAbstractListModel):
                 return " ".join(filter(None, sentence_of(event, self.titles)))
             case Qt.ItemDataRole.AccessibleTextRole:
                 text = self._counted(self.data(index), index.row())
-                at = row_text(event.at_ns, self._view.now_ns, self._style)
+                at = row_time_text(event.at_ns, self._view.now_ns, self._style, digits=3)
                 return f"{at}, {severity_name(event.severity)}, {event.type}: {text}"
             case Qt.ItemDataRole.ToolTipRole:
                 return plain_tip(self._tip(event, index.row()))
@@ -287,19 +290,15 @@ class TimelineModel(QAbstractListModel):
 
     def _tip(self, event: JournalRow, row: int) -> str:
         source = self.titles.get(event.observer, event.observer)
-        lines = [full_text(event.at_ns, self._style), event.summary]
+        lines = [date_time_text(event.at_ns, self._style, digits=9, with_zone=True), event.summary]
         lines.append(f"{event.type}, from {source}" if source else event.type)
         count = self.count_at(row)
         if count > 1:
             first = int(self._rows.run_at(row)[0])
             began = self._cache.row(first, lambda: (first,))
             if began is not None:
-                sentence = (
-                    f"{count_text(count)} time since {full_text(began.at_ns, self._style)}"
-                    if count == 1
-                    else f"{count_text(count)} times since {full_text(began.at_ns, self._style)}"
-                )
-                lines.append(sentence)
+                since = date_time_text(began.at_ns, self._style, digits=9, with_zone=True)
+                lines.append(f"{count_text(count)} times since {since}")
         if (event.has_payload or event.is_derived) and (whole := self.event_at(row)) is not None:
             lines += (origin_text(whole), happened_text(whole, self._style))
         return "\n".join(line for line in lines if line)

@@ -12,6 +12,7 @@ from PySide6.QtWidgets import QAbstractItemView, QVBoxLayout, QWidget
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import Search, SearchPage, next_of
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
+from helios_desktop.core.model.formatting import TimeStyle, count_text
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.qt.event_rows import Priority
 from helios_desktop.qt.timeline.event_feed import AHEAD, FIRST, NEWEST, Feed
@@ -20,8 +21,6 @@ from helios_desktop.qt.timeline.event_table import EventTable
 from helios_desktop.qt.timeline.incidents import LEAD_NS
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.wording.connection_text import observer_title
-from helios_desktop.qt.wording.quantities import count_text
-from helios_desktop.qt.wording.times import TimeStyle
 
 BEFORE_ALL: Final = -1
 Found = Callable[[int], None]

@@ -32,6 +32,7 @@ from helios_desktop.core.export.events_file import (
 )
 from helios_desktop.core.export.source import EventSource, source_of
 from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.formatting import TimeStyle, count_text, size_text
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.system.atomic_file import (
     BREATH_S,
@@ -47,8 +48,6 @@ from helios_desktop.qt.widgets.dialogs import add_row, make_form
 from helios_desktop.qt.widgets.fields import Segments
 from helios_desktop.qt.widgets.labels import make_label
 from helios_desktop.qt.widgets.writing_dialog import Write, WritingDialog, WritingError, first_path, radio_rows, row_of
-from helios_desktop.qt.wording.quantities import bytes_text, count_text
-from helios_desktop.qt.wording.times import TimeStyle
 
 MAX_COPIED: Final = 2_000
 """Events that fit into the clipboard."""
@@ -194,9 +193,9 @@ class ExportDialog(WritingDialog):
             note = f"{note}, {len(_COLUMNS)} of {len(CSV_COLUMNS)} columns"
         self.preview_note.setText(note if self.format.is_of_events else "")
         text = (
-            f"{count_text(count)} event, about {bytes_text(round(count * self._row_size))}"
+            f"{count_text(count)} event, about {size_text(round(count * self._row_size))}"
             if count == 1
-            else f"{count_text(count)} events, about {bytes_text(round(count * self._row_size))}"
+            else f"{count_text(count)} events, about {size_text(round(count * self._row_size))}"
         )
         self.size_note.setText(text)
 

@@ -13,8 +13,9 @@ from PySide6.QtWidgets import QHBoxLayout, QMenu, QWidget
 from helios_desktop.core.cluster.state import ObserverState, Sourced
 from helios_desktop.core.model.event_filter import EventFilter, Finder
 from helios_desktop.core.model.event_types import EVENT_TYPES, Severity
+from helios_desktop.core.model.formatting import age_text, rate_text
 from helios_desktop.core.model.observation import Phase
-from helios_desktop.core.model.timestamps import format_timestamp, parse_timestamp
+from helios_desktop.core.model.timestamps import NS, format_timestamp, parse_timestamp
 from helios_desktop.core.model.topics import Topic, types_of
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.qt.style.icons import line_icon
@@ -22,7 +23,6 @@ from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import FlatButton
 from helios_desktop.qt.widgets.labels import show_tip
 from helios_desktop.qt.wording.connection_text import watched
-from helios_desktop.qt.wording.times import NS, span_text
 
 KEYS: Final = ("node", "type", "severity", "source", "topic", "since", "until")
 _SEVERITIES: Final = {severity.name.lower(): severity for severity in Severity}
@@ -327,8 +327,8 @@ def _state_text(traffic: TopicTraffic, now_ns: int, *, is_on: bool) -> str:
     if traffic.last_seen_ns is None:
         return "no messages yet"
     if traffic.arrives and traffic.rate_hz:
-        return f"{traffic.rate_hz:.1f} per second"
-    return f"last {span_text(max(0, now_ns - traffic.last_seen_ns))} ago"
+        return rate_text(traffic.rate_hz)
+    return f"last {age_text(now_ns - traffic.last_seen_ns)} ago"
 
 
 def topic_name(topic: Topic) -> str:

@@ -10,6 +10,7 @@ from PySide6.QtGui import QFocusEvent, QFont, QResizeEvent
 from PySide6.QtWidgets import QButtonGroup, QCompleter, QHBoxLayout, QMenu, QWidget
 
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
+from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.model.incident_list import INCIDENT_TYPES
 from helios_desktop.qt.style.measures import MARGIN, measures_for
 from helios_desktop.qt.timeline.filters import FilterTextError, TopicSwitches, completions, filter_text, parse_filter
@@ -18,7 +19,6 @@ from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.fields import SearchField
 from helios_desktop.qt.widgets.flat_button import PADDING, FlatButton
 from helios_desktop.qt.widgets.labels import ElidedLabel, show_kind
-from helios_desktop.qt.wording.quantities import count_text
 
 _TYPING_MS: Final = 120
 """The filter is applied when the user stops typing for this long."""

@@ -9,10 +9,11 @@ from PySide6.QtCore import QAbstractItemModel, QModelIndex, QObject, QPersistent
 from PySide6.QtGui import QColor
 
 from helios_desktop.core.cluster.event_log import EventLog
-from helios_desktop.core.cluster.health import age_text
 from helios_desktop.core.journal.reader import JournalRow
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter, Finder
+from helios_desktop.core.model.formatting import count_text, duration_text, row_time_text, signed_text
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.qt.event_rows import JournalWorker, Priority, row_of
 from helios_desktop.qt.timeline.event_model import sentence_of
@@ -34,8 +35,6 @@ from helios_desktop.qt.timeline.incidents import (
 )
 from helios_desktop.qt.timeline.row_delegate import PaintedRow
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.wording.quantities import count_text
-from helios_desktop.qt.wording.times import NS, row_text
 
 Index = QModelIndex | QPersistentModelIndex
 
@@ -276,17 +275,16 @@ class IncidentModel(QAbstractItemModel):
             return None
         event, count = entry.events[row]
         text = " ".join(filter(None, sentence_of(event, {}))) + (f" ×{count_text(count)}" if count > 1 else "")
-        time = row_text(event.at_ns, self._view.now_ns, self._view.times)
+        time = row_time_text(event.at_ns, self._view.now_ns, self._view.times, digits=1)
         after_ns = max(0, event.at_ns - entry.events[0][0].at_ns)
-        after = age_text(after_ns) if after_ns >= 10 * NS else f"{after_ns / NS:.1f} s"
         is_later = self._view.is_replay and event.at_ns > self._view.now_ns
         return PaintedRow(
-            time[:-2] if "." in time else time,
+            time,
             "",
             QColor(),
             "",
             text,
-            f"+{after}" if after_ns else "0 s",
+            signed_text(duration_text, after_ns),
             is_inside=True,
             is_faint=is_later,
         )

@@ -7,17 +7,16 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.health import age_text
 from helios_desktop.core.journal.reader import JournalReader, JournalRow
 from helios_desktop.core.journal.search import Search
 from helios_desktop.core.model.event import PROBLEMS, Event, Incident, IncidentCause, MonitorSuspended
 from helios_desktop.core.model.event_filter import EventFilter, Finder, PatternError, finds_event
 from helios_desktop.core.model.event_types import PERIODIC_TYPES, Severity
+from helios_desktop.core.model.formatting import age_text, count_text, duration_text, row_time_text
 from helios_desktop.core.model.incident_list import INCIDENT_TYPES, IncidentRow, incident_rows
 from helios_desktop.core.model.messages import PeerChange
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.wording.quantities import count_text
-from helios_desktop.qt.wording.times import NS, row_text
 
 CHANGES: Final = EventFilter(hidden_types=PERIODIC_TYPES | {"snapshot", "connection"})
 """Everything except what repeats and what a working connection does."""
@@ -241,10 +240,10 @@ def duration_of(entry: Entry, now_ns: int) -> str:
     if until_ns <= entry.since_ns:
         return ""
     duration_ns = until_ns - entry.since_ns
-    text = age_text(duration_ns) if duration_ns >= NS else f"{duration_ns / NS:.1f} s"
+    text = age_text(duration_ns) if duration_ns >= NS else duration_text(duration_ns)
     return f"> {text}" if entry.is_at_least else text
 
 
 def clock(at_ns: int, view: ViewContext) -> str:
     """Return the time of day to the second; on another day the date and the minute."""
-    return row_text(at_ns, view.now_ns, view.times).partition(".")[0].strip()
+    return row_time_text(at_ns, view.now_ns, view.times)

@@ -10,6 +10,7 @@ from PySide6.QtWidgets import QMenu, QStackedWidget, QVBoxLayout, QWidget
 from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.export.source import EVERYTHING
 from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.commands.actions import Action, MenuSection, something_shown
 from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for
@@ -22,7 +23,6 @@ from helios_desktop.qt.timeline.incident_list import IncidentList
 from helios_desktop.qt.timeline.incident_model import IncidentModel
 from helios_desktop.qt.timeline.incidents import clock
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.wording.quantities import count_text
 
 
 class TimelinePanel(QWidget):

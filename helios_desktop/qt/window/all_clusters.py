@@ -11,6 +11,8 @@ from helios_desktop.core.cluster.health import Health, assess
 from helios_desktop.core.cluster.series import SeriesKey
 from helios_desktop.core.model.event import Incident, IncidentCause
 from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.formatting import age_text, clock_style, rate_text, row_time_text, split_unit
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource, environment_of
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.qt.host import AppInterface
@@ -34,11 +36,9 @@ from helios_desktop.qt.widgets.painting import (
     round_top,
     scale_of,
 )
-from helios_desktop.qt.window.header import Headline, headline_of, lasting_text
+from helios_desktop.qt.window.header import Headline, headline_of
 from helios_desktop.qt.window.node_tiles import Tile, tiles_of
 from helios_desktop.qt.wording.connection_text import ProblemTracker, watched
-from helios_desktop.qt.wording.quantities import rate_text
-from helios_desktop.qt.wording.times import NS, clock_style, row_text
 
 if TYPE_CHECKING:
     import numpy as np
@@ -223,14 +223,14 @@ class IncidentButton(RowButton):
         now_ns = incident.since_ns if opened.monitor is None else opened.monitor.now_ns()
         until_ns = now_ns if incident.until_ns is None else incident.until_ns
         is_over = incident.until_ns is not None
-        when = row_text(incident.since_ns, now_ns, clock_style(self._view.times)).partition(".")[0].strip()
+        when = row_time_text(incident.since_ns, now_ns, clock_style(self._view.times))
         draw_text(painter, QPointF(MARGIN, middle), when, theme.text_secondary)
         is_planned, symbol = incident.cause is IncidentCause.TRANSFERRED, symbol_of(incident.cause)
         colour = theme.text_tertiary if is_over else theme.warning if symbol == "warning" else theme.critical
         draw_symbol(painter, symbol, QPointF(152, middle), colour)
         draw_text(painter, QPointF(168, middle), opened.target.name, theme.text_secondary, width=88)
         lasted = until_ns - incident.since_ns
-        duration = "" if is_planned or lasted < NS else lasting_text(lasted)
+        duration = "" if is_planned or lasted < NS else age_text(lasted)
         right = draw_text_before(painter, QPointF(width - MARGIN, middle), duration, theme.text_secondary)
         draw_text(painter, QPointF(264, middle), self.text(), theme.text, weight=MEDIUM, width=right - 280)
         draw_focus(painter, self, theme)
@@ -313,7 +313,7 @@ class ClusterCard(QAbstractButton):
         ink = theme.text if summary.level is Health.HEALTHY else band.text
         middle = room.top() + 14
         draw_text(painter, QPointF(room.left(), middle), "Commits", band.quiet)
-        number, _space, unit = rate_text(summary.commits).partition("\N{NO-BREAK SPACE}")
+        number, unit = split_unit(rate_text(summary.commits))
         before = draw_text_before(painter, QPointF(room.right(), middle), unit, band.quiet, 17)
         draw_text_before(painter, QPointF(before - 4, middle), number, ink, 17)
         graph = QRectF(room.left(), room.bottom() - _GRAPH_PX, room.width(), _GRAPH_PX)

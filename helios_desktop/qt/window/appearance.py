@@ -7,10 +7,12 @@ from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.config.settings import ThemeChoice
 from helios_desktop.core.config.settings_file import SettingsError
+from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.qt.commands.actions import Action, MenuSection
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK, LIGHT, Theme, apply_colours, system_theme
-from helios_desktop.qt.wording.times import TimeStyle, style_name
+
+_TIME_STYLE_NAMES = {TimeStyle.UTC: "UTC", TimeStyle.LOCAL: "Local time", TimeStyle.RELATIVE: "Relative"}
 
 
 class Appearance(QObject):
@@ -51,7 +53,7 @@ class Appearance(QObject):
         times = (
             Action(
                 f"times.{style}",
-                style_name(style),
+                _TIME_STYLE_NAMES[style],
                 partial(self.choose_times, style),
                 MenuSection.TIMES,
                 is_on=partial(self._writes, style),

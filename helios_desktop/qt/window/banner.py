@@ -9,6 +9,7 @@ from PySide6.QtGui import QFont, QGuiApplication, QPainter, QPaintEvent
 from PySide6.QtWidgets import QHBoxLayout, QLabel, QLineEdit, QSizePolicy, QWidget
 
 from helios_desktop.core.cluster.health import LOST, Health
+from helios_desktop.core.model.formatting import TimeStyle, date_time_text, plain_numbers
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.sentences import names_text
 from helios_desktop.core.monitor.monitor import Monitor
@@ -26,7 +27,6 @@ from helios_desktop.qt.wording.connection_text import (
     set_aside_words,
     watched,
 )
-from helios_desktop.qt.wording.times import TimeStyle, full_text
 
 _ADDRESSES_PX: Final = 320
 
@@ -190,7 +190,7 @@ class Banner(QWidget):
             entered.connect(lambda: self.gateways_added.emit(self.addresses.text()))
         self.addresses.setAccessibleName("Addresses of the other gateways")
         self.addresses.setMinimumWidth(_ADDRESSES_PX)
-        self.copy.clicked.connect(lambda: QGuiApplication.clipboard().setText(self._details))
+        self.copy.clicked.connect(lambda: QGuiApplication.clipboard().setText(plain_numbers(self._details)))
         self.dismiss.clicked.connect(self._dismiss)
         row = QHBoxLayout(self)
         row.setContentsMargins(MARGIN + ICON_PX + PADDING, 5, MARGIN, 5)
@@ -206,7 +206,9 @@ class Banner(QWidget):
 def _details(trouble: ConnectionProblem, now_ns: int) -> str:
     """Return what to paste into a message to somebody who can help."""
     observer = trouble.observer
-    since = "" if observer.since_ns is None else full_text(observer.since_ns, TimeStyle.UTC)
+    since = (
+        "" if observer.since_ns is None else date_time_text(observer.since_ns, TimeStyle.UTC, digits=9, with_zone=True)
+    )
     response = observer.raft_disabled.value.strip() if observer.raft_disabled is not None else ""
     detail = response or (observer.detail if observer.phase is Phase.POLLING else "")
     state = phase_words(observer, now_ns)[1]

@@ -10,12 +10,13 @@ from PySide6.QtWidgets import QAbstractButton, QFrame, QGridLayout, QScrollArea,
 
 from helios_desktop.core.cluster.state import Role
 from helios_desktop.core.config.cluster_config import DemoAccess
+from helios_desktop.core.model.formatting import age_text, latency_text, share_text
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.style.measures import MARGIN
 from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.labels import make_label, make_note, show_text, tint
-from helios_desktop.qt.window.header import lasting_text
 
 SLOW_MS: Final = 200
 LOSS: Final = 0.3
@@ -212,7 +213,7 @@ class DemoPanel(QWidget):
         self._add("add", "Add node", partial(self._command, {"fault": "add"}), half=2)
         self._head(2, "Time")
         self._add(_PAUSE, "Pause simulation", self._toggle_pause)
-        self._add("step", "Step 1 s", partial(self._command, {"fault": "step", "seconds": 1}), half=1)
+        self._add("step", f"Step {age_text(NS)}", partial(self._command, {"fault": "step", "seconds": 1}), half=1)
         self._add("speed", "", self._change_speed, "Speed of the simulated cluster's clock", half=2)
         row = self._grid.rowCount()
         self._grid.setRowMinimumHeight(row, 10)
@@ -324,7 +325,7 @@ class FaultButton(QAbstractButton):
 
 
 def _lasting(since_ns: int | None, now_ns: int) -> str:
-    return "" if since_ns is None else f"on, {lasting_text(max(0, now_ns - since_ns))}"
+    return "" if since_ns is None else f"on, {age_text(now_ns - since_ns)}"
 
 
 FAULTS: Final = (
@@ -347,14 +348,14 @@ FAULTS: Final = (
     ),
     NodeFault(
         "slow",
-        f"Add {SLOW_MS} ms latency",
+        f"Add {latency_text(SLOW_MS)} latency",
         "Delay all messages from and to this node",
         {"fault": "slow", "delay_ms": SLOW_MS},
         {"fault": "slow", "delay_ms": 0},
     ),
     NodeFault(
         "lose",
-        f"Drop {round(LOSS * 100)} % of packets",
+        f"Drop {share_text(LOSS * 100)} of packets",
         "Drop part of the messages from and to this node",
         {"fault": "lose", "loss": LOSS},
         {"fault": "lose", "loss": 0},

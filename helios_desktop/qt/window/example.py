@@ -12,6 +12,8 @@ from PySide6.QtCore import QPointF, QRectF
 from PySide6.QtGui import QPainter, QPaintEvent, QPen, QResizeEvent
 from PySide6.QtWidgets import QWidget
 
+from helios_desktop.core.model.formatting import age_text, duration_text, latency_text, rate_text, signed_text
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.qt.style.icons import draw_symbol
 from helios_desktop.qt.style.measures import MARGIN, measures_for
 from helios_desktop.qt.view import ViewContext
@@ -85,11 +87,11 @@ class Example(QWidget):
         height = (self.height() - top - _GAP - _AXIS) / 2
         upper = QRectF(left, round(top), width, round(height))
         lower = upper.translated(0, upper.height() + _GAP)
-        self._draw_plot(painter, upper, "Commits", (40, "40 /s"), COMMITS, (4,))
+        self._draw_plot(painter, upper, "Commits", (40, rate_text(40)), COMMITS, (4,))
         latency = tuple((SPAN_S[0] + second, value) for second, value in enumerate(LATENCY))
-        self._draw_plot(painter, lower, "p99 latency", (10, "10 ms"), latency, ())
+        self._draw_plot(painter, lower, "p99 latency", (10, latency_text(10)), latency, ())
         for second in range(-20, 30, 10):
-            text = "{s} s".format(s=f"{second:+d}".replace("-", "−") if second else "0")
+            text = signed_text(age_text, second * NS)
             x = self._x(lower, second)
             half = draw_text(None, QPointF(), text, theme.text_tertiary, measures.axis) / 2
             draw_text(painter, QPointF(x - half, lower.bottom() + 11), text, theme.text_tertiary, measures.axis)
@@ -140,6 +142,6 @@ class Example(QWidget):
             draw_text_before(painter, at, text, theme.text_tertiary, measures.axis)
         draw_graph(painter, room, samples, breaks, SPAN_S, top[0], QPen(theme.text, 0))
         if is_stopped:
-            text = f"no leader for up to {ELECTED_S} s"
+            text = f"no leader for up to {duration_text(ELECTED_S * NS)}"
             at = QPointF(gap.left() - 10, room.bottom() - 14)
             draw_text_before(painter, at, text, theme.critical_text, measures.axis)

@@ -10,8 +10,9 @@ from PySide6.QtWidgets import QHBoxLayout, QWidget
 from helios_desktop.core.cluster.health import ClusterHealth, Health, assess, health_since_ns
 from helios_desktop.core.cluster.replication import SLOW_MS, commit_latency_ms
 from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.formatting import age_text, date_text, latency_text, time_text
 from helios_desktop.core.model.observation import Phase
-from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import environment_of
 from helios_desktop.qt.alerts.bell import AlertBell
 from helios_desktop.qt.style.icons import LEVEL_SYMBOLS, draw_symbol
@@ -30,11 +31,8 @@ from helios_desktop.qt.wording.connection_text import (
     standing,
     watched,
 )
-from helios_desktop.qt.wording.quantities import latency_text
-from helios_desktop.qt.wording.times import NS, clock_text, date_text, span_text
 
 _MINUTE_NS: Final = 60 * NS
-_DAY_NS: Final = 86_400 * NS
 _BADGE_PX: Final = 18
 _DATE_FROM_PX: Final = 1_100
 _WORDS_FROM_PX: Final = 800
@@ -128,7 +126,7 @@ class Header(QWidget):
         is_wide = self.width() >= _WORDS_FROM_PX
         self.time.setVisible(view.is_replay)
         if view.is_replay:
-            at = clock_text(view.now_ns, view.times)
+            at = time_text(view.now_ns, view.times, digits=3, with_zone=True)
             # In a small window, the health of the live cluster needs the room of the date.
             has_date = self.width() >= _DATE_FROM_PX
             self.time.show_parts(f"{date_text(view.now_ns, view.times)} {at}" if has_date else at, "")
@@ -138,7 +136,7 @@ class Header(QWidget):
             self.pause.show_parts("Close recording" if live is None else "Go live", "")
             self.badge.show_text("REPLAY", view.theme.on_accent, view.theme.accent_fill)
         elif view.is_paused:
-            at = clock_text(view.now_ns, view.times)
+            at = time_text(view.now_ns, view.times, digits=3, with_zone=True)
             self.live.show_parts(f"Paused at {at}" if is_wide else at, "pause")
             self.pause.show_parts("Go live", "play")
         else:
@@ -337,7 +335,7 @@ def headline_of(health: ClusterHealth, state: ClusterState, trouble: ConnectionP
     lasted_ns = 0 if since_ns is None else now_ns - since_ns
     if health.level is Health.HEALTHY and lasted_ns >= _MINUTE_NS:
         lasted_ns -= lasted_ns % _MINUTE_NS  # seconds would be movement without information
-    lasted = "" if lasted_ns < NS else lasting_text(lasted_ns)
+    lasted = "" if lasted_ns < NS else age_text(lasted_ns)
     duration = f"for {lasted}" if lasted and health.level in _FOR else lasted
     sentence = health.detail
     if trouble is not None and health.level is Health.UNKNOWN:
@@ -351,15 +349,9 @@ def headline_of(health: ClusterHealth, state: ClusterState, trouble: ConnectionP
 _FOR: Final = (Health.HEALTHY, Health.UNKNOWN)
 
 
-def lasting_text(duration_ns: int) -> str:
-    """Return `48 s`, `2 min 20 s`, `3 h 5 min` or `6 days`."""
-    days = duration_ns // _DAY_NS
-    return plural(days, "day") if days else span_text(duration_ns)
-
-
 def _wait_text(trouble: ConnectionProblem, now_ns: int) -> str:
     observer = trouble.observer
     if observer.phase is not Phase.BACKOFF or observer.retry_at_ns is None:
         return ""
     wait_s = max(0, -(-(observer.retry_at_ns - now_ns) // NS))
-    return f"Attempt {observer.attempt + 1} in {wait_s} s"
+    return f"Attempt {observer.attempt + 1} in {age_text(wait_s * NS)}"

@@ -22,6 +22,7 @@ from PySide6.QtWidgets import (
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.saved_clusters import ProfileError
+from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.monitor.monitor import Monitor
@@ -57,7 +58,6 @@ from helios_desktop.qt.window.layout import MINIMUM, restore_geometry, save_geom
 from helios_desktop.qt.window.panels import Panels
 from helios_desktop.qt.window.start_page import StartPage
 from helios_desktop.qt.window.wall import WallDisplay
-from helios_desktop.qt.wording.times import TimeStyle
 
 ORGANISATION: Final = "helios-desktop"
 

@@ -12,20 +12,18 @@ from helios_desktop.core.cluster.health import (
     Health,
     MemberHealth,
     Reachability,
-    age_text,
     loss_cause,
     lost_since_ns,
 )
 from helios_desktop.core.cluster.replication import SLOW_MS
 from helios_desktop.core.cluster.state import ClusterState, NodeState, Role
+from helios_desktop.core.model.formatting import TimeStyle, age_text, count_text, latency_text, time_text
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.qt.style.icons import ROLE_SYMBOLS, draw_symbol
 from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for
 from helios_desktop.qt.style.theme import role_word, ui_font
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.labels import plain_tip
-from helios_desktop.qt.window.header import lasting_text
-from helios_desktop.qt.wording.quantities import count_text, latency_text
-from helios_desktop.qt.wording.times import NS, TimeStyle, moment
 
 _GAP: Final = 8
 _LEAST_PX: Final = 150
@@ -271,5 +269,5 @@ def _term(node: NodeState) -> str:
 
 def _since_text(at_ns: int, now_ns: int, times: TimeStyle) -> str:
     if now_ns - at_ns >= _DAY_NS or times is TimeStyle.RELATIVE:
-        return f"for {lasting_text(now_ns - at_ns)}"
-    return f"since {moment(at_ns, times):%H:%M:%S}"
+        return f"for {age_text(now_ns - at_ns)}"
+    return f"since {time_text(at_ns, times)}"

@@ -9,6 +9,17 @@ from PySide6.QtWidgets import QMainWindow, QWidget
 
 from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.cluster.role_history import leads
+from helios_desktop.core.model.formatting import (
+    TimeStyle,
+    age_text,
+    clock_style,
+    minute_text,
+    rate_text,
+    split_unit,
+    time_text,
+    zone_label,
+)
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import environment_of
 from helios_desktop.qt.graphs.time_axis import tick_text
 from helios_desktop.qt.style.icons import LEVEL_SYMBOLS, draw_symbol
@@ -24,11 +35,9 @@ from helios_desktop.qt.widgets.painting import (
     round_top,
 )
 from helios_desktop.qt.window.all_clusters import COMMITS, SPAN_S, current_commits, graph_begin
-from helios_desktop.qt.window.header import Headline, headline_of, lasting_text
+from helios_desktop.qt.window.header import Headline, headline_of
 from helios_desktop.qt.window.node_tiles import tiles_of
 from helios_desktop.qt.wording.connection_text import ProblemTracker, standing, watched
-from helios_desktop.qt.wording.quantities import rate_text
-from helios_desktop.qt.wording.times import NS, TimeStyle, clock_style, clock_text, moment, zone_label
 
 _DESIGN: Final = (1_920, 1_080)
 """All sizes are for a screen of this size, and grow and shrink with it."""
@@ -136,13 +145,13 @@ class WallDisplay(QWidget):
         fill = band.button if word.upper().startswith("PROD") else None
         draw_label(painter, QPointF(end + 18, 54), word, band.text, fill, 24)
         times = clock_style(view.times)
-        clock = f"{moment(view.now_ns, times):%H:%M} {zone_label(times, view.now_ns)}"
+        clock = f"{minute_text(view.now_ns, times)} {zone_label(times, view.now_ns)}"
         before = draw_text_before(painter, QPointF(width - _MARGIN, 54), clock, band.quiet, _TEXT)
         stands = standing(view.state, view.now_ns)
         text = "" if view.is_replay else stands.live_text or stands.text
         symbol = "dot" if stands.level is Health.HEALTHY else "dot_outline"
         if view.is_paused:
-            text, symbol = f"Paused at {clock_text(view.now_ns, view.times)}", "pause"
+            text, symbol = f"Paused at {time_text(view.now_ns, view.times, digits=3, with_zone=True)}", "pause"
         before = draw_text_before(painter, QPointF(before - 48, 54), text, band.quiet, _TEXT)
         if text:
             draw_symbol(painter, symbol, QPointF(before - 28, 54), band.text, 28)
@@ -186,7 +195,7 @@ class WallDisplay(QWidget):
         if source is None or room.height() < 100:
             return
         rate = current_commits(source, is_stopped=view.health.has_leader is False)
-        number, _space, unit = rate_text(rate).partition("\N{NO-BREAK SPACE}")
+        number, unit = split_unit(rate_text(rate))
         draw_text(painter, QPointF(_MARGIN, room.top() + 18), "Commits", theme.text_secondary, _TEXT)
         end = draw_text(painter, QPointF(_MARGIN, room.top() + 66), number, theme.text, _NAME, MEDIUM)
         draw_text(painter, QPointF(end + 12, room.top() + 66), unit, theme.text_secondary, _NAME)
@@ -208,7 +217,7 @@ class WallDisplay(QWidget):
                 if right - left < _LEAST_NAMED_PX:
                     right = left + _LEAST_NAMED_PX / 2
                 painter.fillRect(QRectF(left, room.top(), right - left, room.height()), theme.no_leader)
-                text = f"no leader, {lasting_text(one.until_ns - one.since_ns)}"
+                text = f"no leader, {age_text(one.until_ns - one.since_ns)}"
                 at = QPointF(left - 16, room.bottom() - 30)
                 if one.until_ns - one.since_ns >= 5 * NS and left - room.left() > 300:
                     draw_text_before(painter, at, text, theme.critical_text, _AXIS)

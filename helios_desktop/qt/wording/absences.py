@@ -1,6 +1,7 @@
 """Explains why a graph is empty, and what to do about it. Pure functions of the state."""
 
 from helios_desktop.core.cluster.state import ClusterState, ObserverState, Role
+from helios_desktop.core.model.formatting import amount_text
 from helios_desktop.core.model.observation import STATUS_PERIOD_S, Cause, Phase
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
@@ -47,7 +48,7 @@ def commit_absence(state: ClusterState | None, now_ns: int = 0) -> str:
     reason = _common_absence(state, Topic.STATUS, now_ns)
     if reason:
         return reason
-    return f"No commit rate yet: it needs two status messages (one every {STATUS_PERIOD_S:g} s)."
+    return f"No commit rate yet: it needs two status messages (one every {amount_text(STATUS_PERIOD_S, 's')})."
 
 
 def lag_absence(state: ClusterState | None, now_ns: int = 0) -> str:
@@ -60,7 +61,10 @@ def lag_absence(state: ClusterState | None, now_ns: int = 0) -> str:
 
 def beat_absence(state: ClusterState | None, now_ns: int = 0) -> str:
     """Return why there is no data of the kind that comes with each status."""
-    return _common_absence(state, Topic.STATUS, now_ns) or f"No data yet: polled every {STATUS_PERIOD_S:g} s."
+    return (
+        _common_absence(state, Topic.STATUS, now_ns)
+        or f"No data yet: polled every {amount_text(STATUS_PERIOD_S, 's')}."
+    )
 
 
 def metric_absence(state: ClusterState | None, now_ns: int = 0) -> str:
@@ -110,7 +114,7 @@ def _awaited_open(observer: ObserverState, gateway: str, now_ns: int) -> str:
         case _ if is_awaited(observer):
             return (
                 f"Connected to {gateway}. "
-                f"Waiting for the first status (one every {observer.status_period_ns / NS:g} s)."
+                f"Waiting for the first status (one every {amount_text(observer.status_period_ns / NS, 's')})."
             )
         case _:
             return ""

@@ -10,14 +10,14 @@ from helios_desktop.core.cluster.connection_stats import is_reported_down, silen
 from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.cluster.state import STALE_AFTER_S, ClusterState, NodeState, ObserverState, Role
 from helios_desktop.core.config.saved_clusters import Profile
+from helios_desktop.core.model.formatting import age_text, size_text
 from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.sources.address import AddressError, short_name
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.failures import explain
-from helios_desktop.qt.wording.quantities import bytes_text
-from helios_desktop.qt.wording.times import NS, span_text
 
 
 def observer_title(observer: ObserverState) -> str:
@@ -221,7 +221,7 @@ def _live_words(observer: ObserverState, now_ns: int) -> tuple[Health, str]:
 def _polling_words(observer: ObserverState, now_ns: int) -> str:
     if observer.last_status_ns is None:
         return "Polling over REST, no response yet"
-    age = span_text(max(0, now_ns - observer.last_status_ns))
+    age = age_text(now_ns - observer.last_status_ns)
     return f"Polling over REST, stale: {age} ago" if is_stale(observer, now_ns) else f"Polling over REST, {age} ago"
 
 
@@ -230,7 +230,7 @@ def _backoff_words(observer: ObserverState, now_ns: int) -> str:
         return f"Reconnecting (attempt {observer.attempt})"
     # Rounded up: at "0 s" one would wait for what should have happened.
     wait_s = max(0, -(-(observer.retry_at_ns - now_ns) // NS))
-    return f"Reconnecting in {wait_s} s (attempt {observer.attempt})"
+    return f"Reconnecting in {age_text(wait_s * NS)} (attempt {observer.attempt})"
 
 
 def _rejected_words(cause: Cause) -> str:
@@ -262,7 +262,7 @@ def recording_text(source: ClusterSource) -> str:
         return f"Not recording: {status.problem}"
     if not status.is_recording:
         return f"Opening {path}"
-    return f"{bytes_text(status.size_bytes)} recorded in {path}"
+    return f"{size_text(status.size_bytes)} recorded in {path}"
 
 
 def set_aside_words(aside: Path) -> str:

@@ -4,11 +4,11 @@ from PySide6.QtGui import QColor
 
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.formatting import TimeStyle, interval_text, time_text
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.sources.registry import STREAM
 from helios_desktop.qt.style.theme import Theme
-from helios_desktop.qt.wording.times import TimeStyle, clock_text, interval_text
 
 
 def severity_mark(severity: Severity) -> str:
@@ -52,7 +52,7 @@ def happened_text(event: Event, style: TimeStyle) -> str:
     if event.after_ns is not None:
         return f"It happened {interval_text(event.after_ns, event.at_ns, style)}."
     if event.is_derived:
-        at = clock_text(event.at_ns, style)
+        at = time_text(event.at_ns, style, digits=3, with_zone=True)
         return f"It happened before {at}; the exact time is unknown."
     return ""
 

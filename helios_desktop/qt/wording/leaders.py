@@ -6,10 +6,9 @@ from helios_desktop.core.cluster.health import assess, is_state_old
 from helios_desktop.core.cluster.role_history import LeadershipInterval, leaderless_since_ns
 from helios_desktop.core.cluster.state import ClusterState, ObserverState, Role
 from helios_desktop.core.model.event import ConflictKind
+from helios_desktop.core.model.formatting import UNKNOWN, age_text, count_text, duration_text
 from helios_desktop.qt.style.theme import GLYPHS
 from helios_desktop.qt.wording.connection_text import has_no_data
-from helios_desktop.qt.wording.quantities import UNKNOWN, count_text
-from helios_desktop.qt.wording.times import length_text, span_text
 
 MARK: Final = "≠"
 
@@ -54,7 +53,7 @@ def leader_words(state: ClusterState, now_ns: int) -> tuple[str, str, Role]:
         text = f"{state.leader} was leader at last report"
         return GLYPHS[Role.UNKNOWN], text, Role.UNKNOWN
     if state.leader is not None and since_ns is not None:
-        age = span_text(max(0, now_ns - since_ns))
+        age = age_text(now_ns - since_ns)
         has_seen_change = len(state.leaderships) > 1
         term = UNKNOWN if state.cluster_term is None else count_text(state.cluster_term)
         if has_seen_change:
@@ -66,7 +65,7 @@ def leader_words(state: ClusterState, now_ns: int) -> tuple[str, str, Role]:
     if leaderless_ns is not None and is_state_old(state, now_ns):
         return GLYPHS[Role.UNKNOWN], "No leader at last report", Role.UNKNOWN
     if leaderless_ns is not None and assess(state, now_ns).has_leader is False:
-        age = span_text(max(0, now_ns - leaderless_ns))
+        age = age_text(now_ns - leaderless_ns)
         return GLYPHS[Role.UNREACHABLE], f"No leader for {age}", Role.UNREACHABLE
     return GLYPHS[Role.UNKNOWN], "Leader unknown", Role.UNKNOWN
 
@@ -74,6 +73,6 @@ def leader_words(state: ClusterState, now_ns: int) -> tuple[str, str, Role]:
 def lead_words(lead: LeadershipInterval) -> str:
     """Return the leader and its term, or how long there was no leader."""
     if lead.leader is None:
-        return f"No leader for {length_text(lead.duration_ns)}"
+        return f"No leader for {duration_text(lead.duration_ns)}"
     term = UNKNOWN if lead.term is None else count_text(lead.term)
     return f"Leader {lead.leader} · term {term}"

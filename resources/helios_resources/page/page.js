@@ -160,7 +160,8 @@ function connect() {
     dataAt = aliveAt = Date.now();
     $("connection").textContent = "Live";
     // Showing the same again would remove the user's selection of text.
-    if (JSON.stringify(data) !== JSON.stringify(overview)) show(data);
+    if (withoutDurations(data) === withoutDurations(overview)) showDurations(data);
+    else show(data);
   };
   socket.onclose = (event) => event.target === socket && onLost();
 }
@@ -181,7 +182,7 @@ function onLost() {
     headline: "Unknown",
     detail: `No data from the gateway since ${new Date(dataAt).toLocaleString([], TIME)}. `
       + "Check that it is running, and the network path to it.",
-    since: new Date(dataAt).toISOString(),
+    age: "",
     members: (overview?.members ?? []).map(({ id }) => ({ id, role: "unknown", term: null })),
     incidents: overview?.incidents ?? [],
   });
@@ -226,14 +227,6 @@ function symbol(name) {
   return svg;
 }
 
-function duration(ms) {
-  const seconds = Math.max(0, Math.floor(ms / 1000));
-  const [minutes, hours, days] = [Math.floor(seconds / 60), Math.floor(seconds / 3600), Math.floor(seconds / 86_400)];
-  if (days) return `${days} day${days > 1 ? "s" : ""}`;
-  if (hours) return `${hours} h ${minutes % 60} min`;
-  return minutes ? `${minutes} min ${seconds % 60} s` : `${seconds} s`;
-}
-
 function member({ id, role, reachability, term, lag }) {
   const isLost = LOST.includes(reachability);
   const item = element("li", "", isLost ? "lost" : role);
@@ -250,40 +243,38 @@ function incident({ since, until, text }) {
   const item = element("li", "", until ? "" : "open");
   const time = element("time", new Date(since).toLocaleString([], TIME));
   time.dateTime = since;
-  const lasted = duration((until ? new Date(until) : Date.now()) - new Date(since));
-  item.append(time, element("p", text), element("span", lasted, "lasted"));
+  item.append(time, element("p", text), element("span", "", "lasted"));
   return item;
 }
 
 function show(data) {
   overview = data;
-  const { cluster, environment, health, headline, detail, since, members, incidents } = overview;
+  const { cluster, environment, health, headline, detail, members, incidents } = overview;
   document.title = `${headline} – ${cluster}`;
   $("cluster").className = health;
   $("environment").textContent = environment;
   $("headline").textContent = headline;
   $("detail").textContent = detail;
-  showAge();
   $("members").replaceChildren(...members.map(member));
   $("incidents").replaceChildren(...incidents.map(incident));
   $("no-incidents").hidden = incidents.length > 0;
+  showDurations(data);
 }
 
-function showAge() {
-  if (!overview) return;
-  const { health, since } = overview;
-  const age = since ? duration(Date.now() - new Date(since)) : "";
+function showDurations(data) {
+  overview = data;
+  const { health, age, incidents } = overview;
   $("since").textContent = age && health === "healthy" ? `for ${age}` : age;
+  $("incidents").querySelectorAll(".lasted").forEach((span, at) => (span.textContent = incidents[at].lasted));
 }
 
-function tick() {
-  checkSilence();
-  showAge();
+function withoutDurations(data) {
+  return JSON.stringify(data, (key, value) => (key === "age" || key === "lasted" ? undefined : value));
 }
 
-setInterval(tick, 1000);
+setInterval(checkSilence, 1000);
 // Timers of a hidden tab run rarely, or not at all.
-document.addEventListener("visibilitychange", tick);
+document.addEventListener("visibilitychange", checkSilence);
 
 try {
   if (await renew()) await start();

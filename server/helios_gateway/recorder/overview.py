@@ -9,6 +9,7 @@ from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.health import LAG_WORTH_A_WORD, LOST, assess, health_since_ns
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import Event, Incident, timestamp_or_none
+from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.incident_list import incident_rows
 from helios_desktop.core.model.messages import ServerError, StateChange
 from helios_desktop.core.model.observation import (
@@ -48,13 +49,15 @@ class Overview:
         health = assess(state, now_ns)
         members = sorted(health.members.values(), key=lambda one: (one.reachability not in LOST, one.id))
         rows = incident_rows(self._events, [now_ns])
+        since_ns = health_since_ns(health, state)
         return {
             "cluster": self._name,
             "environment": "DEMO" if state.is_simulated else self._environment,
             "health": health.level.value,
             "headline": health.headline,
             "detail": health.detail if health.members else _connection_problem(state) or health.detail,
-            "since": timestamp_or_none(health_since_ns(health, state)),
+            "since": timestamp_or_none(since_ns),
+            "age": "" if since_ns is None else age_text(now_ns - since_ns),
             "members": [
                 {
                     "id": member.id,
@@ -69,6 +72,7 @@ class Overview:
                 {
                     "since": timestamp_or_none(row.incident.since_ns),
                     "until": timestamp_or_none(row.incident.until_ns),
+                    "lasted": age_text((row.incident.until_ns or now_ns) - row.incident.since_ns),
                     "severity": row.severity.name.lower(),
                     "text": row.incident.sentence,
                 }

@@ -63,8 +63,8 @@ SCENARIOS = {
         [
             "ƒ leader_change node-2 is leader, term 3",
             "snapshot no snapshot yet",
-            "snapshot snapshot up to index 2063, term 3, 14316 bytes, took 1 ms",
-            "ƒ commit_stalled commit index 2063 stalled for 15.0 s",
+            "snapshot snapshot up to index 2063, term 3, 14.3\xa0kB, took 1\xa0ms",
+            "ƒ commit_stalled commit index 2063 stalled for 15.0\xa0s",
         ],
     ),
     "status_single_node": Scenario(

@@ -53,7 +53,7 @@ def test_resumed_connection_has_a_gap_without_lost_messages() -> None:
     message, gap = send(scene, 6, 5)
     assert (message.type, gap.type) == ("custom_metrics", "gap")
     assert gap.body == Gap("node1", "disconnected", since_ns, scene.now_ns, lost=0)
-    assert summary(gap) == "no connection for 4.0 s, no messages missed"
+    assert summary(gap) == "no connection for 4.0\xa0s, no messages missed"
     assert scene.state.gaps == (gap.body,)
     assert types(send(scene, 7, 6)) == ["custom_metrics"]
     assert scene.observer("node1").lost == 0

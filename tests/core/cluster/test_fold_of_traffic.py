@@ -326,7 +326,7 @@ def test_two_missing_statuses_are_a_status_timeout() -> None:
         scene.status(node, "Leader" if node == "node1" else "Follower")
     (silent,) = scene.wait(1)
     assert (silent.type, silent.node, silent.timestamp) == ("status_timeout", "node2", "")
-    assert silent.body == NodeReach("node2", "no status for 12 s", since_ns)
+    assert silent.body == NodeReach("node2", "no status for 12\xa0s", since_ns)
     assert [reported.kind for reported in silent.evidence] == [Kind.FRAME, Kind.TICK]
     assert scene.observer("node2").is_stale
     assert scene.node("node2").is_stale

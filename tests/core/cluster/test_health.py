@@ -209,7 +209,7 @@ def test_everything_is_unknown_after_the_reports_expire() -> None:
 def test_state_without_ticks_is_not_the_present() -> None:
     scene = watched(*THREE)
     health = assess(scene.state, scene.now_ns + 60 * NS)
-    assert (health.level, health.detail) == (Health.UNKNOWN, "No data: the last status is 1 min 0 s old.")
+    assert (health.level, health.detail) == (Health.UNKNOWN, "No data: the last status is 1\xa0min old.")
 
 
 def test_late_report_shows_when_the_peer_responded_by_the_clock_of_the_gateway() -> None:

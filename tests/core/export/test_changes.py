@@ -78,7 +78,7 @@ def test_leader_row_has_leader_changes_in_between() -> None:
             scene.wait(seconds)
         scene.beat(leader, term)
     row = rows_of(before, scene.state)["Leader", ""]
-    assert (row.before, row.after, row.how) == ("node1", "node1", "2 changes, no leader for 4.0 s")
+    assert (row.before, row.after, row.how) == ("node1", "node1", "2 changes, no leader for 4.0\xa0s")
 
 
 def test_each_field_has_a_name() -> None:

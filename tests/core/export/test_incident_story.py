@@ -6,9 +6,9 @@ from typing import Any
 import pytest
 
 from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan
-from helios_desktop.core.export.formatting import Clock
 from helios_desktop.core.export.incident_story import RecordedPart, Story, checks, figures, headline, lines, read_story
 from helios_desktop.core.model.event import DataLost, Event, Fact, Incident, IncidentCause, LeaderChange, LeaderLost
+from helios_desktop.core.model.formatting import Clock
 from helios_desktop.core.model.observation import tick
 
 NS = 1_000_000_000
@@ -71,7 +71,7 @@ def test_outage_without_a_quorum() -> None:
         event(560, "incident_resolved", incident(IncidentCause.STOPPED, "node2", 400, 550, new_leader="node3")),
     )
     assert headline(found) == (
-        "Writes were stopped for 1 min 29 s",
+        "Writes were stopped for 1\xa0min 29\xa0s",
         "node2, the leader, was stopped while node1 was partitioned, so no leader could be elected. It is resolved.",
     )
     assert printed(found) == [
@@ -79,17 +79,17 @@ def test_outage_without_a_quorum() -> None:
             "02:10.0 lost: node1, the leader, was partitioned. Its process ran, but it took no part in the cluster. "
             "From here on, the cluster tolerated no failure."
         ),
-        "02:11.4 leader: node2 became leader of term 8, after 0.9 to 1.4 s without a leader.",
+        "02:11.4 leader: node2 became leader of term 8, after 0.9 to 1.4\xa0s without a leader.",
         (
             "06:40.0 critical: node2, the leader, was stopped. Writes stopped with it. "
             "1 of 3 votes was left, and a leader needs 2."
         ),
-        "08:09.0 back: node1 was reachable again after 5 min 59 s.",
-        "08:09.4 leader: node3 became leader of term 103, after 1 min 29 s without a leader. Writes resumed.",
-        "09:10.0 back: node2 was started again after 2 min 30 s.",
+        "08:09.0 back: node1 was reachable again after 5\xa0min 59\xa0s.",
+        "08:09.4 leader: node3 became leader of term 103, after 1\xa0min 29\xa0s without a leader. Writes resumed.",
+        "09:10.0 back: node2 was started again after 2\xa0min 30\xa0s.",
     ]
     assert [figure[1:] for figure in figures(found, CLOCK)][:3] == [
-        ("1 min 29 s", "and 0.9 to 1.4 s before"),
+        ("1\xa0min 29\xa0s", "and 0.9 to 1.4\xa0s before"),
         ("None", "no commit index went down"),
         ("node1, node2", "partitioned; stopped"),
     ]
@@ -101,7 +101,7 @@ def test_quorum_lost_although_the_leader_still_reports() -> None:
     lost = [incident(IncidentCause.STOPPED, node, second) for node, second in (("node2", 100), ("node3", 200))]
     found = story(event(107, "incident", lost[0]), event(207, "outage", lost[1]))
     assert headline(found) == (
-        "Writes were stopped for at least 6 min 40 s",
+        "Writes were stopped for at least 6\xa0min 40\xa0s",
         (
             "node3 was stopped while node2 was stopped, so no leader could be elected. "
             "At the end of this report, it was not resolved."
@@ -126,7 +126,7 @@ def test_transfer_does_not_stop_writes() -> None:
     )
     text = "Leadership was probably transferred from node1 to node2."
     assert headline(found) == ("Writes continued", text)
-    assert printed(found) == [f"01:00.0 leader: {text} There was no leader for up to 2.0 s."]
+    assert printed(found) == [f"01:00.0 leader: {text} There was no leader for up to 2.0\xa0s."]
 
 
 def test_unstable_leadership_is_one_line() -> None:

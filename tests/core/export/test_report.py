@@ -76,8 +76,8 @@ def test_first_page_of_a_stopped_leader(stopped: Path) -> None:
 
 def test_timeline_has_lanes_and_graphs(stopped: Path) -> None:
     page = report(stopped)
-    assert "leader, 08:00:00.200 to 08:00:06.202, 6.0 s" in lanes(page)
-    assert "stopped, 08:00:06.202 to 08:00:27.000, 20.8 s" in lanes(page)
+    assert "leader, 08:00:00.200 to 08:00:06.202, 6.0\xa0s" in lanes(page)
+    assert "stopped, 08:00:06.202 to 08:00:27.000, 20.8\xa0s" in lanes(page)
     timeline = section(page, "Timeline")
     assert [bdi.text for bdi in timeline.all("bdi")] == ["node-1", "node-2", "node-3"]
     graphs = timeline.all("div", class_="graph")
@@ -136,7 +136,7 @@ def test_range_that_begins_within_an_incident(stopped: Path) -> None:
     assert page.one("header").classes() == {"degraded"}
     assert page.one("h1").text == "Writes continued"
     assert "At the end of this report, it was not resolved." in page.one("header").text
-    assert "stopped, 08:00:06.202 to 08:00:20.000, 13.8 s" in lanes(page)
+    assert "stopped, 08:00:06.202 to 08:00:20.000, 13.8\xa0s" in lanes(page)
 
 
 def test_quiet_range_has_the_same_form(tmp_path: Path) -> None:
@@ -175,7 +175,7 @@ def test_missing_data_is_part_of_the_story(tmp_path: Path) -> None:
     page = report(record(tmp_path / "runs.helios", scene.observations, second.observations))
     text = sentences(page)
     assert any("No gateway reported a status for 30 min" in line for line in text), text
-    assert text[-1] == "08:32:00.0 Nothing was recorded for 5 min 0 s. Helios Desktop was not running."
+    assert text[-1] == "08:32:00.0 Nothing was recorded for 5 min. Helios Desktop was not running."
     assert len(section(page, "Data quality").all("table")[0].all("tr")) == 5
     assert any(bar.startswith("leader, 08:37:00") for bar in lanes(page))
 

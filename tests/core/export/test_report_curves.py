@@ -5,8 +5,8 @@ from datetime import UTC
 import numpy as np
 import pytest
 
-from helios_desktop.core.export.formatting import Clock
 from helios_desktop.core.export.report_graphs import COLUMNS, Bar, Curve, add_bar, graph, time_ticks
+from helios_desktop.core.model.formatting import Clock
 
 NS = 1_000_000_000
 SPAN = (0, COLUMNS * NS)

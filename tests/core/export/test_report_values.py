@@ -8,9 +8,8 @@ from zoneinfo import ZoneInfo
 
 import pytest
 
-from helios_desktop.core.export.formatting import Clock, latency_text, rate_text, span_text
 from helios_desktop.core.export.report import write_report
-from helios_desktop.core.model.event import duration_text
+from helios_desktop.core.model.formatting import Clock
 from helios_desktop.core.model.sentences import names_text
 from tests.core.cluster.scene import THREE, latency, peer, three_live
 from tests.core.export.reported import record
@@ -75,19 +74,7 @@ def test_range_over_the_end_of_summer_time_has_both_offsets() -> None:
     assert clock.span() == "25 October 2026, 00:13 UTC+02:00 to 04:46 UTC+01:00"
 
 
-def test_durations_in_the_report_are_those_of_the_incidents() -> None:
-    for duration_ns in (999_400_000, 1_777_457_721, 2_453_745_312, 37_552_538_692):
-        assert span_text(duration_ns) == duration_text(duration_ns)
-
-
-def test_units_of_durations_latencies_and_rates() -> None:
-    spans = (0, 900, 421 * 10**6, 1_340 * 10**6, 125 * NS, 11_520 * NS, 270_000 * NS)
-    assert [span_text(span) for span in spans] == [
-        "0 ms", "<1 ms", "421 ms", "1.3 s", "2 min 5 s", "3 h 12 min", "3 d 3 h",
-    ]  # fmt: skip
-    latencies = [latency_text(value).replace("\N{NO-BREAK SPACE}", " ") for value in (0, 0.0004, 0.82, 1.25, 30, 1_200)]
-    assert latencies == ["0 ms", "0.4 µs", "820 µs", "1.25 ms", "30 ms", "1.2 s"]
-    assert rate_text(1_234.5).replace("\N{NO-BREAK SPACE}", " ") == "1 234 /s"
+def test_names_are_listed_as_in_a_sentence() -> None:
     assert [names_text(names) for names in ([], ["a"], ["a", "b"], ["a", "b", "c"])] == [
         "",
         "a",

@@ -21,6 +21,7 @@ from helios_desktop.core.journal.recording import BETWEEN_RUNS, find_manifest
 from helios_desktop.core.journal.retention import RetentionLimits
 from helios_desktop.core.journal.writer import RecordingGap, Writer
 from helios_desktop.core.journal.writer_thread import ITEM_BYTES, Opening
+from helios_desktop.core.model.formatting import amount_text
 from helios_desktop.core.recordings.overview import Missing, Surveyor
 from tests.core.journal.checks import check_whole
 from tests.core.journal.recording import (
@@ -287,7 +288,7 @@ async def test_nothing_is_written_if_disk_space_is_low(tmp_path: Path) -> None:
     async with recording(Recorder(tmp_path / "a.journal", a_run(), limits=lambda: limits)) as live:
         await until(lambda: "GB free" in live.problem)
         live.record(*live.stream.frames(5))
-        assert live.problem == f"less than {2**30:g} GB free"
+        assert live.problem == f"less than {amount_text(2**30, 'GB')} free"
 
 
 async def test_recording_begins_once_its_folder_can_be_created(tmp_path: Path) -> None:

@@ -414,7 +414,7 @@ def test_recording_pauses_if_deleting_would_not_free_enough(journal: JournalWith
     assert journal.seqs() == segments(0, 1, 2, 3, 4)
     with pytest.raises(LowDiskSpaceError) as caught:
         retention.check_free_space(journal.connection)
-    assert reason_of(caught.value) == "less than 1 GB free"
+    assert reason_of(caught.value) == "less than 1\xa0GB free"
     journal.free = PLENTY
     journal.now_ns += 6 * NS
     retention.check_free_space(journal.connection)

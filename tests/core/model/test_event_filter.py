@@ -59,6 +59,12 @@ def test_pattern_is_searched_only_in_the_visible_text() -> None:
     assert not Finder(EventFilter(pattern="größer")).finds(SEEN, RAW)
 
 
+@pytest.mark.parametrize("typed", ["2.0 s", "2.0\xa0s"])
+def test_number_with_a_unit_is_found_with_either_space(typed: str) -> None:
+    for condition in (EventFilter(pattern=typed), EventFilter(text=typed)):
+        assert Finder(condition).finds("no leader for 2.0\xa0s", "")
+
+
 def test_pattern_anchors_match_each_column() -> None:
     for pattern, is_found in ((r"term \d$", True), ("^leader_change$", True), ("^leads", False), ("7.leader", False)):
         assert Finder(EventFilter(pattern=pattern)).finds(SEEN, RAW) is is_found, pattern

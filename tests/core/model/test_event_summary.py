@@ -54,7 +54,7 @@ def line(event_type: str, body: Fact) -> str:
                 '{"type":"latency","data":{"aggregated":{"append_entries":{"count":1,"avg_value_ms":2.5,'
                 '"min_value_ms":1,"max_value_ms":10}}}}'
             ),
-            "append_entries avg 2.5 ms, max 10 ms",
+            "append_entries avg 2.5\xa0ms, max 10\xa0ms",
         ),
         ('{"type":"latency","data":{"aggregated":{}}}', "no latency reported"),
         (
@@ -70,7 +70,7 @@ def line(event_type: str, body: Fact) -> str:
         ),
         (
             '{"type":"snapshot","data":{"index":1000,"term":5,"size_bytes":1048576,"duration_ms":150}}',
-            "snapshot up to index 1000, term 5, 1048576 bytes, took 150 ms",
+            "snapshot up to index 1000, term 5, 1.05\xa0MB, took 150\xa0ms",
         ),
         ('{"type":"custom_metrics","data":{"requests":{"type":"counter","value":1500}}}', "requests 1500"),
         ('{"type":"custom_metrics","data":{}}', "no metrics"),
@@ -93,14 +93,14 @@ def test_summary_of_messages(text: str, expected: str) -> None:
             ConnectionEvent(Phase.BACKOFF, Cause.SERVER_CLOSED, "code 1006", 2, None),
             "retrying (attempt 2): closed by the server (code 1006)",
         ),
-        ("gap", Gap("node1", "disconnected", 0, 12_340_000_000), "no connection for 12.3 s"),
+        ("gap", Gap("node1", "disconnected", 0, 12_340_000_000), "no connection for 12.3\xa0s"),
         (
             "gap",
             Gap("node1", "disconnected", 0, 12_340_000_000, lost=0),
-            "no connection for 12.3 s, no messages missed",
+            "no connection for 12.3\xa0s, no messages missed",
         ),
-        ("gap", Gap("node1", "lost", 0, NS), "at least 1 message dropped within 1.0 s"),
-        ("gap", Gap("node1", "topic_off", 0, NS, Topic.LATENCY), "latency was turned off for 1.0 s"),
+        ("gap", Gap("node1", "lost", 0, NS), "at least 1 message dropped within 1.0\xa0s"),
+        ("gap", Gap("node1", "topic_off", 0, NS, Topic.LATENCY), "latency was turned off for 1.0\xa0s"),
         ("leader_change", LeaderChange(None, "node1", 5), "node1 is leader, term 5"),
         ("leader_change", LeaderChange("node1", "node2", 6), "node1 → node2, term 6"),
         (
@@ -111,14 +111,18 @@ def test_summary_of_messages(text: str, expected: str) -> None:
         ("term_change", TermChange(5, 6), "term 5 → 6"),
         ("node_unreachable", NodeReach("node3", "no answer"), "node3 is unreachable: no answer"),
         ("node_reachable", NodeReach("node3", ""), "node3 is reachable again"),
-        ("status_timeout", NodeReach("node3", "no status for 11 s"), "node3 stopped reporting: no status for 11 s"),
+        (
+            "status_timeout",
+            NodeReach("node3", "no status for 11\xa0s"),
+            "node3 stopped reporting: no status for 11\xa0s",
+        ),
         ("status_resumed", NodeReach("node3", "a status arrived"), "node3 is reporting again: a status arrived"),
-        ("node_restarted", NodeRestarted("node3", 3_600 * NS, 2 * NS), "node3 restarted: up 2s, before 1h"),
-        ("commit_stalled", CommitProgress(140, 15 * NS), "commit index 140 stalled for 15.0 s"),
+        ("node_restarted", NodeRestarted("node3", 3_600 * NS, 2 * NS), "node3 restarted: up 2\xa0s, before 1\xa0h"),
+        ("commit_stalled", CommitProgress(140, 15 * NS), "commit index 140 stalled for 15.0\xa0s"),
         (
             "commit_resumed",
             CommitProgress(141, 25 * NS),
-            "commit index 141 moves again after 25.0 s",
+            "commit index 141 moves again after 25.0\xa0s",
         ),
     ],
 )
@@ -139,9 +143,9 @@ def test_summary_of_server_text_is_one_short_line() -> None:
     ("gap_ns", "expected"),
     [
         ((0, 0), "node2 took over"),
-        ((0, 13 * NS // 10), "node2 took over after up to 1.3 s"),
-        ((NS, 2 * NS), "node2 took over after 1.0 to 2.0 s"),
-        ((2 * NS, 2 * NS), "node2 took over after 2.0 s"),
+        ((0, 13 * NS // 10), "node2 took over after up to 1.3\xa0s"),
+        ((NS, 2 * NS), "node2 took over after 1.0 to 2.0\xa0s"),
+        ((2 * NS, 2 * NS), "node2 took over after 2.0\xa0s"),
     ],
 )
 def test_time_without_a_leader_is_not_more_exact_than_known(gap_ns: tuple[int, int], expected: str) -> None:

@@ -94,7 +94,7 @@ async def test_healthy_go_gateway_passes_every_step(gateway: RealGateway) -> Non
     assert outcomes(results) == ".s.........."
     assert "127.0.0.1 is open" in results[CheckStep.ADDRESS].text
     assert "/api/v1/auth/login" in results[CheckStep.LOGIN].text
-    assert "token lifetime unknown, assuming 15m" in results[CheckStep.CREDENTIALS].text
+    assert "token lifetime unknown, assuming 15\xa0min" in results[CheckStep.CREDENTIALS].text
     assert "node-1: Leader in term 1" in results[CheckStep.STATUS].text
     assert "Go gateway API" in results[CheckStep.DIALECT].text
     assert "status 1, status_update" in results[CheckStep.KINDS].text
@@ -236,7 +236,7 @@ async def test_expired_jwt_is_a_warning(gateway: RealGateway) -> None:
     claims = base64.urlsafe_b64encode(json.dumps({"exp": time.time() - 3600}).encode()).rstrip(b"=").decode()
     results = await checked(gateway.url, Credentials(token=f"header.{claims}.signature"))
     assert results[CheckStep.CREDENTIALS].outcome is Outcome.NOTE
-    assert "expired 1h" in results[CheckStep.CREDENTIALS].text
+    assert "expired 1\xa0h" in results[CheckStep.CREDENTIALS].text
     assert results[CheckStep.ADMIN].cause is Cause.BAD_CREDENTIALS
 
 
@@ -255,7 +255,7 @@ async def test_clock_skew_is_a_warning(gateway: RealGateway) -> None:
         async for result in check(target, address, now_ns=lambda: time.time_ns() + late_ns, watch_s=0.0)
     }
     assert results[CheckStep.CLOCK].outcome is Outcome.NOTE
-    assert results[CheckStep.CLOCK].text.startswith("Clock skew -9")
+    assert results[CheckStep.CLOCK].text.startswith("Clock skew \N{MINUS SIGN}9")
     assert results[CheckStep.KINDS].outcome is Outcome.SKIPPED
 
 
@@ -347,14 +347,14 @@ async def test_tls_step_describes_the_certificate() -> None:
     assert outcomes(results) == "............"
     text = results[CheckStep.TLS].text
     assert "TLSv1.3 with a trusted certificate: gw-7, issued by " in text
-    assert "valid for 365 days" in text
+    assert "valid for 365\xa0d" in text
 
 
 async def test_certificate_that_expires_soon_is_a_warning() -> None:
     async with encrypted(days=3) as (gateway, trusting):
         results = await checked(gateway.url, tls=trusting)
     assert outcomes(results) == ".n.........."
-    assert "valid for 3 days" in results[CheckStep.TLS].text
+    assert "valid for 3\xa0d" in results[CheckStep.TLS].text
     assert "Renew" in results[CheckStep.TLS].advice
 
 

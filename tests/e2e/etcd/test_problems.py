@@ -107,7 +107,7 @@ async def test_expiring_certificate_is_found_and_data_is_compared(
     files = CertificateFiles(str(paths["ca"]), str(paths["client"]), str(paths["client_key"]))
     async with monitored(cluster, files=files) as (monitor, incidents):
         await until(lambda: (IncidentCause.CERTIFICATE, False) in causes(incidents))
-        assert any("expires in 5 days" in problem.headline for problem in assess(monitor.state).problems)
+        assert any("expires in 5\xa0d" in problem.headline for problem in assess(monitor.state).problems)
         await until(lambda: len(reporting(monitor)) == 3)
         assert (await monitor.compare_data()).is_same
     out = io.StringIO()

@@ -237,8 +237,8 @@ async def test_a_lost_leader_pops_up_and_its_recovery_with_how_long_it_lasted_ta
     assert desk.screen.shown[1] == (
         key,
         Notice(
-            "Resolved: Demo: Incident (6 s)",
-            "From 22:13:20.000 UTC to 22:13:26.000 UTC: “node1 was stopped; node2 took over after 5.0 s.”",
+            "Resolved: Demo: Incident (6\xa0s)",
+            "From 22:13:20.000 UTC to 22:13:26.000 UTC: “node1 was stopped; node2 took over after 5.0\xa0s.”",
         ),
     )
 

@@ -72,12 +72,12 @@ def test_each_alert_has_its_duration_or_a_bound_if_its_end_was_missed(alert_set:
     alerts.refresh()
     where = "prod <eu>  ·  22:13:20"
     assert [alerts.model.parts(one) for one in alerts.model.alerts] == [
-        ("Outage  4 times", where, "2 min 10 s"),
-        ("Recording failed", where, "12 s"),
-        ("Gateway unreachable", where, "up to 1 min 40 s"),
+        ("Outage  4 times", where, "2\xa0min 10\xa0s"),
+        ("Recording failed", where, "12\xa0s"),
+        ("Gateway unreachable", where, "up to 1\xa0min 40\xa0s"),
     ]
     text = alerts.model.data(alerts.model.index(1), Qt.ItemDataRole.AccessibleTextRole)
-    assert text == f"Recording failed, resolved. <b>So</b> it is. {where}, 12 s"
+    assert text == f"Recording failed, resolved. <b>So</b> it is. {where}, 12\xa0s"
 
 
 def test_enter_goes_to_the_selected_alert_and_all_can_be_marked_as_seen(alert_set: AlertSet) -> None:

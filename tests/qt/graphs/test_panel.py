@@ -16,6 +16,7 @@ from pytestqt.qtbot import QtBot
 from helios_desktop.core.cluster.health import Health, assess
 from helios_desktop.core.cluster.series import SeriesBook
 from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan
+from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.recordings.replay import open_replay
@@ -30,7 +31,6 @@ from helios_desktop.qt.style.measures import measures_for
 from helios_desktop.qt.style.theme import DARK, LIGHT
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import FlatButton
-from helios_desktop.qt.wording.times import TimeStyle
 from tests.qt.pictures import no_quorum
 from tests.qt.real_cluster import RealCluster
 from tests.qt.recordings import Until, begin, go_on, written
@@ -101,8 +101,8 @@ def drag(panel: GraphsPanel, first_s: float, last_s: float) -> None:
 def test_gutter_shows_current_values(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
     run(live, 30)
     view.show(live.monitor)
-    assert reading(panel) == ("4.00 ms", "p50 1.00 ms")
-    assert reading(panel, "commit_rate") == ("1.00 /s", "")
+    assert reading(panel) == ("4 ms", "p50 1 ms")
+    assert reading(panel, "commit_rate") == ("1 /s", "")
     assert "p99 latency 4" in panel.accessibleDescription()
 
 
@@ -111,7 +111,7 @@ def test_old_value_is_dimmed_and_shows_its_age(panel: GraphsPanel, view: ViewCon
     live.now_s += 42
     live.tick()
     view.show(live.monitor)
-    assert reading(panel) == ("4.00 ms", "42 s ago")
+    assert reading(panel) == ("4 ms", "42 s ago")
     assert graph(panel).reading.is_old
 
 
@@ -122,7 +122,7 @@ def test_values_are_old_as_soon_as_no_gateway_reports(panel: GraphsPanel, view: 
         live.tick()
     view.show(live.monitor)
     assert view.health.level is Health.UNKNOWN
-    assert reading(panel) == ("4.00 ms", "14 s ago")
+    assert reading(panel) == ("4 ms", "14 s ago")
 
 
 def test_axis_does_not_fit_an_old_spike(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
@@ -175,11 +175,11 @@ def test_pointer_shows_the_values_of_its_time(panel: GraphsPanel, view: ViewCont
     run(live, 20, p99_ms=8.0)
     view.show(live.monitor)
     panel.point((START_S + 10) * NS)
-    assert reading(panel) == ("4.00 ms", "p50 1.00 ms")
+    assert reading(panel) == ("4 ms", "p50 1 ms")
     panel.point((START_S - 15) * NS)
     assert reading(panel) == ("", "no data")
     panel.point(None)
-    assert reading(panel) == ("8.00 ms", "p50 2.00 ms")
+    assert reading(panel) == ("8 ms", "p50 2 ms")
 
 
 # --- Time range -------------------------------------------------------------------------------------------------------
@@ -210,7 +210,7 @@ def test_drag_selects_a_time_range_and_double_click_resets_it(
     assert view.is_paused
     qtbot.waitUntil(lambda: selected.count() == 1)
     assert selected.at(0)[0][0] == panel.visible_ns()[0]
-    assert reading(panel) == ("4.00 ms", "4.00 to 4.00 ms")
+    assert reading(panel) == ("4 ms", "4 to 4 ms")
     QTest.mouseDClick(panel, Qt.MouseButton.LeftButton, pos=QPoint(500, 80))
     assert panel.range.selected is None
     qtbot.waitUntil(lambda: selected.count() == 2)
@@ -249,9 +249,9 @@ def test_range_button_shows_and_changes_the_range(
     panel.range.changed.connect(lambda: menu.show_range(view.times))
     view.show(live.monitor)
     menu.show_range(view.times)
-    assert button.text() == "5 min"
-    next(action for action in menu.actions() if action.text() == "1 hour").trigger()
-    assert button.text() == "1 hour"
+    assert button.text() == "5\xa0min"
+    next(action for action in menu.actions() if action.text() == "1\xa0h").trigger()
+    assert button.text() == "1\xa0h"
     assert GraphsPanel(view, settings).range.length_s == 3_600
     panel.range.select(START_S, START_S + 90)
     assert button.text() == "22:13:20 \N{EN DASH} 22:14:50"
@@ -453,7 +453,7 @@ def test_values_are_a_table(panel: GraphsPanel, view: ViewContext, live: Story, 
     columns = [str(model.headerData(at, Qt.Orientation.Horizontal)) for at in range(model.columnCount())]
     assert {"Time (UTC)", "node1", "p99 latency", "p50 latency", "Commits"} <= set(columns)
     assert model.index(0, 0).data() == "2023-11-14 22:13:30"
-    assert model.index(0, columns.index("p99 latency")).data() == f"4.00{NBSP}ms"
+    assert model.index(0, columns.index("p99 latency")).data() == f"4{NBSP}ms"
 
 
 def test_graph_is_copied_as_data_and_as_picture(

@@ -4,11 +4,15 @@ import math
 from itertools import pairwise
 
 import numpy as np
-import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from helios_desktop.core.cluster.series import Series, SeriesBook, SeriesKey
+from helios_desktop.core.model.formatting import (
+    TimeStyle,
+    latency_text,
+)
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.qt.graphs.actions import table_of
 from helios_desktop.qt.graphs.history import start_of
 from helios_desktop.qt.graphs.samples import (
@@ -22,10 +26,6 @@ from helios_desktop.qt.graphs.samples import (
     value_at,
 )
 from helios_desktop.qt.graphs.time_axis import axis_range, tick_text, time_ticks
-from helios_desktop.qt.wording.quantities import bytes_text, count_text, latency_text, rate_text, tick_latency_text
-from helios_desktop.qt.wording.times import NS, TimeStyle, exact_text, full_text, row_text, span_text
-
-NBSP = "\N{NO-BREAK SPACE}"
 
 
 def series(values: list[float], *, start_s: float = 1000.0, gap_before: frozenset[int] = frozenset()) -> Series:
@@ -110,40 +110,8 @@ def test_time_ticks_are_at_round_times() -> None:
     seconds = time_ticks(start_s, start_s + 30, 600, TimeStyle.UTC, 0)
     assert tick_text(seconds.at_s[0], seconds.step_s, TimeStyle.UTC, 0) == "22:13:20"
     relative = time_ticks(start_s, start_s + 300, 800, TimeStyle.RELATIVE, start_s + 300)
-    assert tick_text(relative.at_s[-1], relative.step_s, TimeStyle.RELATIVE, start_s + 300) == "0 s"
-    assert tick_text(relative.at_s[-2], relative.step_s, TimeStyle.RELATIVE, start_s + 300) == "\N{MINUS SIGN}1 min"
-
-
-@pytest.mark.parametrize(
-    ("value", "text"),
-    [(None, "—"), (0, "0 ms"), (0.82, "820 µs"), (0.0004, "0.40 µs"), (1.25, "1.25 ms"), (12.34, "12.3 ms"),
-     (123.4, "123 ms"), (1200, "1.20 s"), (999.9, "1 000 ms")],
-)  # fmt: skip
-def test_latency_text_has_a_fitting_unit(value: float | None, text: str) -> None:
-    assert latency_text(value).replace(NBSP, " ") == text
-
-
-def test_texts_of_zero_and_unknown_values() -> None:
-    assert rate_text(0).replace(NBSP, " ") == "0 /s"
-    assert rate_text(None) == "—"
-    assert tick_latency_text(2.5).replace(NBSP, " ") == "2.5 ms"
-    assert tick_latency_text(100).replace(NBSP, " ") == "100 ms"
-    assert count_text(1234567).replace(NBSP, " ") == "1 234 567"
-    assert [bytes_text(n).replace(NBSP, " ") for n in (12, 1536, 12 << 20)] == ["12 B", "1.50 KiB", "12 MiB"]
-
-
-def test_full_times_have_nanoseconds_and_zone() -> None:
-    at_ns = 1_700_000_000_123_456_789
-    assert full_text(at_ns, TimeStyle.UTC) == "2023-11-14 22:13:20.123456789 UTC"
-    assert exact_text(at_ns, TimeStyle.LOCAL)[-9:-5] in ("UTC+", "UTC-")
-    assert row_text(at_ns, at_ns + 5 * NS, TimeStyle.RELATIVE) == "5 s"
-    assert [span_text(n * NS) for n in (0, 59, 61, 3661, 90_000)] == [
-        "0 s",
-        "59 s",
-        "1 min 1 s",
-        "1 h 1 min",
-        "1 d 1 h",
-    ]
+    assert tick_text(relative.at_s[-1], relative.step_s, TimeStyle.RELATIVE, start_s + 300) == "0\xa0s"
+    assert tick_text(relative.at_s[-2], relative.step_s, TimeStyle.RELATIVE, start_s + 300) == "\N{MINUS SIGN}1\xa0min"
 
 
 def test_steps_do_not_cross_a_gap() -> None:
@@ -207,7 +175,7 @@ def test_axis_of_counts_has_whole_figures(highest: int) -> None:
 
 def test_axis_writes_the_unit_once() -> None:
     axis = axis_range(1, 3.4, is_log=False, is_whole=False, is_level=False)
-    assert [text.replace(NBSP, " ") for text in axis.figures(tick_latency_text)] == ["4 ms", "2", "0"]
+    assert [text.replace("\xa0", " ") for text in axis.figures(latency_text)] == ["4 ms", "2", "0"]
     assert axis_range(0, 0, is_log=True, is_whole=False, is_level=False).top == 1
 
 

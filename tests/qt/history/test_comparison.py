@@ -13,12 +13,12 @@ from PySide6.QtWidgets import QAbstractButton, QApplication, QComboBox, QTableVi
 from helios_desktop.core.journal.notes import new_note
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.history.changes_dialog import ChangesDialog, Column
 from helios_desktop.qt.history.comparison import ComparisonController
 from helios_desktop.qt.style.theme import DARK, LIGHT
 from helios_desktop.qt.window.main_window import MainWindow
-from helios_desktop.qt.wording.times import TimeStyle
 from tests.qt.recordings import ELECTION_S, Until, events_of, go_on
 from tests.qt.scene import NS, FakeHost, Story
 

@@ -14,13 +14,14 @@ from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.cluster.role_history import LeadershipInterval
 from helios_desktop.core.journal.notes import Note
+from helios_desktop.core.model.formatting import TimeStyle
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.overview import Blind, EventDensity, Missing, Survey
 from helios_desktop.qt.graphs.time_axis import LEAST_SPAN_NS, TimeScale
 from helios_desktop.qt.history.history_bar import TIMES_THE_GRAPHS, HistoryBar
 from helios_desktop.qt.history.history_table import HistoryColumn, HistoryTable, history_rows, time_words
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.wording.times import NS, TimeStyle
 from tests.qt.recordings import Until
 from tests.qt.scene import Story
 
@@ -206,7 +207,7 @@ def test_words_for_a_time_have_the_leader_what_is_missing_and_notes() -> None:
     scale, note = TimeScale(FIRST, LAST, 1_000), Note(1, FIRST + 10 * MINUTE, None, None, "It began here\nand so on", 1)
     words = time_words(FIRST + 10 * MINUTE, survey(), (note,), scale, TimeStyle.UTC)
     assert words.splitlines()[1:] == [
-        "No leader for 1\N{NO-BREAK SPACE}s",
+        "No leader for 1.0\N{NO-BREAK SPACE}s",
         "2 critical events here",
         "Note: It began here",
     ]
@@ -217,7 +218,7 @@ def test_words_for_a_time_have_the_leader_what_is_missing_and_notes() -> None:
 def test_table_has_leaders_and_gaps_newest_first(qtbot: QtBot) -> None:
     assert [(row.what, row.problems) for row in history_rows(survey())] == [
         ("Leader node1 · term 4", 0),
-        ("No leader for 1\N{NO-BREAK SPACE}s", 1),
+        ("No leader for 1.0\N{NO-BREAK SPACE}s", 1),
         ("Leader node2 · term 5", 1),
         ("Not recorded: Helios Desktop was not running", None),
         ("Leader node1 · term 6", 0),
@@ -228,7 +229,7 @@ def test_table_has_leaders_and_gaps_newest_first(qtbot: QtBot) -> None:
     dialog.show()
     model = dialog.model
     newest = [model.data(model.index(0, column)) for column in HistoryColumn]
-    assert newest == ["2023-11-14 22:30:20", "2023-11-14 22:33:20", "3 min", "Leader node1 · term 6", "0"]
+    assert newest == ["2023-11-14 22:30:20", "2023-11-14 22:33:20", "3\xa0min", "Leader node1 · term 6", "0"]
     sought: list[int] = []
     dialog.sought.connect(sought.append)
     dialog.table.setCurrentIndex(model.index(1, 0))

@@ -6,9 +6,9 @@ from PySide6.QtTest import QSignalSpy, QTest
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.journal.notes import new_note
+from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.qt.history.history_table import HistoryRow, HistoryTable
 from helios_desktop.qt.history.notes_dialog import NotesDialog
-from helios_desktop.qt.wording.times import TimeStyle
 from tests.qt.scene import NS, START_S
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)

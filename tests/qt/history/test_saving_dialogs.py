@@ -11,13 +11,13 @@ from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.recording import CancelledError
+from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.system.atomic_file import ExportCancelled
 from helios_desktop.qt.clusters.saved_clusters import recent_recordings
 from helios_desktop.qt.history.saving_dialogs import SaveDialog, choices_of
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
-from helios_desktop.qt.wording.times import TimeStyle
 from tests.qt.recordings import Until
 from tests.qt.scene import NS, FakeHost, Story
 

@@ -9,12 +9,12 @@ from PySide6.QtWidgets import QApplication
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.model.event import Incident
+from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.inspector.details_page import MAX_CHARACTERS, pretty
 from helios_desktop.qt.inspector.event_details import EventDetails
 from helios_desktop.qt.style.theme import DARK, LIGHT
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.wording.times import TimeStyle
 from helios_gateway.demo.simulation.faults import Start, Stop
 from tests.qt.recordings import Until, events_of
 from tests.qt.scene import Story, strict_tasks, view_of

@@ -10,6 +10,7 @@ from pytestqt.qtbot import QtBot
 from helios_desktop.core.cluster.health import ClusterHealth, Health
 from helios_desktop.core.cluster.state import ClusterState, NodeState, OpenIncidents
 from helios_desktop.core.model.event import Incident, IncidentCause
+from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.qt.inspector.advice import cluster_steps, incident_steps
 from helios_desktop.qt.inspector.details_page import pretty
@@ -21,7 +22,6 @@ from helios_desktop.qt.inspector.health_details import (
     draw_connectivity,
 )
 from helios_desktop.qt.style.theme import DARK
-from helios_desktop.qt.wording.times import TimeStyle
 from tests.qt.pictures import recorded
 from tests.qt.real_cluster import RealCluster
 from tests.qt.recordings import Until, written

@@ -91,7 +91,7 @@ def test_only_a_changed_setting_can_be_reset_and_the_button_names_the_default(
     live.put(THEME, "dark")
     assert not row.back.isHidden()
     assert row.back.text() == "Reset to Use system setting"
-    assert dialog.rows[DAYS].back.text() == "Reset to 7 days"
+    assert dialog.rows[DAYS].back.text() == "Reset to 7\xa0days"
     row.back.click()
     assert live.now == Settings()
     assert row.back.isHidden()

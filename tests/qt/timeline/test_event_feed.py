@@ -16,6 +16,7 @@ from helios_desktop.core.journal.block import plain_event
 from helios_desktop.core.journal.search import SearchPage
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
+from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
@@ -25,7 +26,6 @@ from helios_desktop.qt.timeline.event_feed import Feed
 from helios_desktop.qt.timeline.event_model import TimelineModel
 from helios_desktop.qt.timeline.event_page import Jumps
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.wording.times import TimeStyle
 from tests.qt.recorded import START_NS, Recorded, Recording
 
 TARGET = ClusterConfig("Demo", (parse_address("http://127.0.0.1:8080"),), Credentials())

@@ -17,6 +17,7 @@ from pytestqt.qtbot import QtBot
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.block import plain_event
 from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
@@ -25,7 +26,6 @@ from helios_desktop.qt.timeline import event_menu
 from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.wording.times import TimeStyle
 from tests.cli.command_line import parse, run
 from tests.qt.recorded import START_NS, Recorded, Recording
 from tests.qt.scene import strict_tasks

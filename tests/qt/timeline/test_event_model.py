@@ -15,6 +15,7 @@ from helios_desktop.core.journal.reader import JournalRow
 from helios_desktop.core.model.event import Event, Fact
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.messages import PeerChange, Pong, ServerError
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.qt.event_rows import EventRowCache, row_of
@@ -25,7 +26,6 @@ from helios_desktop.qt.timeline.event_model import TimelineModel, sentence_of
 from helios_desktop.qt.timeline.row_delegate import PaintedRow
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.labels import plain_tip
-from helios_desktop.qt.wording.times import TimeStyle
 
 START_NS = 1_700_000_000_000_000_000
 DISPLAY = Qt.ItemDataRole.DisplayRole

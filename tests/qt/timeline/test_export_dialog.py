@@ -18,6 +18,7 @@ from helios_desktop.core.export.events_file import Format
 from helios_desktop.core.export.source import EVERYTHING
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.messages import PeerChange
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.monitor.cluster_source import ClusterSource
@@ -29,7 +30,6 @@ from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.export_dialog import ExportDialog, Scope
 from helios_desktop.qt.timeline.incidents import CHANGES
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.wording.times import TimeStyle
 from tests.core.export.story import NS, START_NS, story, write_journal
 from tests.qt.recordings import Until
 from tests.qt.scene import strict_tasks

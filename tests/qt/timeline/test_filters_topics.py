@@ -3,12 +3,12 @@
 import pytest
 from pytestqt.qtbot import QtBot
 
+from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.filters import TopicSwitches
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.wording.times import TimeStyle
 from tests.qt.real_cluster import RealCluster
 from tests.qt.recorded import Recorded
 from tests.qt.scene import Story
@@ -48,7 +48,7 @@ def test_topic_without_messages_says_so_until_one_arrives(live: Story, topics: T
         live.frame(node, "uptime", {"current_uptime": "24h30m0s", "total_sessions": 5, "total_uptime": "720h15m30s"})
     live.now_s += 4
     topics.refresh()
-    assert state_of(topics, Topic.UPTIME) in ("0.3 per second", "last 4 s ago")
+    assert state_of(topics, Topic.UPTIME) in ("0.3 per second", "last 4\xa0s ago")
     assert state_of(topics, Topic.PEER_CHANGES) == "no messages yet"
 
 
@@ -59,7 +59,7 @@ def test_data_that_a_gateway_never_pushes_counts_as_arriving(qtbot: QtBot) -> No
     view = ViewContext(DARK, TimeStyle.UTC)
     view.show(cluster.story.monitor)
     topics = switches_of(qtbot, view)
-    assert state_of(topics, Topic.LATENCY) == "last 1 s ago"
+    assert state_of(topics, Topic.LATENCY) == "last 1\xa0s ago"
     assert topics.arriving == frozenset(Topic) - {Topic.STATE_CHANGES, Topic.PEER_CHANGES}
     cluster.lose("node-3", Cause.SERVER_CLOSED)
     topics.refresh()

@@ -18,6 +18,7 @@ from helios_desktop.core.cluster.state import BlindSpan, ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.event import Event, Incident, IncidentCause
 from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.messages import PeerChange
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.sources.credentials import Credentials
@@ -26,7 +27,6 @@ from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.timeline.incident_model import IncidentModel
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.wording.times import TimeStyle
 from helios_gateway.demo.simulation.faults import Heal, Partition
 from tests.qt import pictures
 from tests.qt.recorded import Recorded
@@ -99,8 +99,8 @@ def test_newest_incident_is_first_and_one_that_is_over_has_one_row(incidents: In
     incidents.add(incident(10), change(12, "a"), change(12, "a"), incident(10, until_s=51), incident(100, "node2"))
     incidents.add(incident(100, "node2", until_s=104))
     assert incidents.rows == [
-        "22:15:00, node2 was partitioned. Writes continued., 4 s",
-        "22:13:30, node1 was partitioned. Writes continued., 41 s, 2 events",
+        "22:15:00, node2 was partitioned. Writes continued., 4\xa0s",
+        "22:13:30, node1 was partitioned. Writes continued., 41\xa0s, 2 events",
     ]
     assert incidents.panel.header.tabs[Tab.INCIDENTS].text() == "Incidents"
     assert incidents.model.total == 2
@@ -120,8 +120,8 @@ def test_incident_opens_by_key_and_by_a_click_on_its_count(incidents: Incidents)
     QTest.keyClick(view, Qt.Key.Key_Right)
     events = [model.painted(model.index(row, 0, first)) for row in range(model.rowCount(first))]
     assert [(row.quiet, row.duration) for row in events if row] == [
-        ("node1: a changed", "0 s"),
-        ("node1: b changed ×2", "+1.5 s"),
+        ("node1: a changed", "0\xa0s"),
+        ("node1: b changed ×2", "+1.5\xa0s"),
     ]
     QTest.keyClick(view, Qt.Key.Key_Left)
     assert not view.isExpanded(first)
@@ -162,9 +162,9 @@ def test_consequence_for_writes_is_that_of_all_incidents_at_that_time(incidents:
     incidents.add(incident(10, until_s=51), incident(100, "node3", until_s=104))
     # The second has no end, because the program was closed before.
     assert [row.partition(", ")[2] for row in incidents.rows] == [
-        "node3 was partitioned. Writes continued., 4 s",
+        "node3 was partitioned. Writes continued., 4\xa0s",
         "node2 was stopped. Writes stopped.",
-        "node1 was partitioned., 41 s",
+        "node1 was partitioned., 41\xa0s",
     ]
 
 
@@ -211,7 +211,7 @@ def test_filter_by_type_leads_to_the_events(incidents: Incidents) -> None:
 def test_time_without_data_is_a_row(incidents: Incidents) -> None:
     incidents.source.state = ClusterState(blind_spans=(BlindSpan(START_NS + 10 * NS, START_NS + 45 * NS),))
     incidents.add(incident(60), incident(60, until_s=61))
-    assert incidents.rows[1] == "22:13:30, No data. No gateway reported the state of the cluster., 35 s"
+    assert incidents.rows[1] == "22:13:30, No data. No gateway reported the state of the cluster., 35\xa0s"
 
 
 def test_tab_into_the_incidents_does_not_pause_the_view(incidents: Incidents) -> None:

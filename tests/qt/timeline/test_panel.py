@@ -19,6 +19,7 @@ from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.block import plain_event
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.messages import PeerChange
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.monitor.cluster_source import ClusterSource
@@ -29,7 +30,6 @@ from helios_desktop.qt.style.theme import DARK, LIGHT
 from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.wording.times import TimeStyle
 from tests.qt.recorded import Recorded, Recording
 from tests.qt.scene import strict_tasks
 

@@ -12,12 +12,12 @@ from PySide6.QtWidgets import QApplication
 from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.config.saved_clusters import Profile
 from helios_desktop.core.journal.recorder import Recorder
+from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.qt.clusters.open_clusters import short_names
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.window.wall import axis_ticks
-from helios_desktop.qt.wording.times import TimeStyle
 from helios_gateway.demo.simulation.faults import Stop
 from tests.qt.recordings import Until, open_recorder
 from tests.qt.scene import FakeHost, Story

@@ -13,20 +13,19 @@ from pytestqt.qtbot import QtBot
 from helios_desktop.core.cluster.health import ClusterHealth, Health, MemberHealth, Reachability
 from helios_desktop.core.cluster.state import ClusterState, OpenIncidents
 from helios_desktop.core.model.event import Incident, IncidentCause
+from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.style.theme import DARK, LIGHT
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import FlatButton
-from helios_desktop.qt.window.header import Header, headline_of, lasting_text
-from helios_desktop.qt.wording.times import NS, TimeStyle
+from helios_desktop.qt.window.header import Header, headline_of
 from helios_gateway.demo.simulation.faults import Add, Start, Stop
 from tests.core.cluster.scene import latency, peer
 from tests.qt.recordings import Until, begin, written
 from tests.qt.scene import Story
 from tests.qt.simulated import SimulatedStory
-
-DAY_NS = 86_400 * NS
 
 
 @pytest.fixture
@@ -88,8 +87,8 @@ def test_duration_is_that_of_the_incident_in_the_headline() -> None:
     state = ClusterState(open_incidents=OpenIncidents((unstable, stopped)))
     lost = {"node3": MemberHealth("node3", reachability=Reachability.UNREACHABLE)}
     health = ClusterHealth(Health.DEGRADED, "node3 is unreachable", has_leader=True, members=lost)
-    assert headline_of(health, state, None, 60 * NS).duration == "10 s"
-    assert headline_of(replace(health, members={}), state, None, 60 * NS).duration == "50 s"
+    assert headline_of(health, state, None, 60 * NS).duration == "10\xa0s"
+    assert headline_of(replace(health, members={}), state, None, 60 * NS).duration == "50\xa0s"
 
 
 def test_slow_round_trip_to_a_majority_is_in_the_sentence_of_a_healthy_cluster(
@@ -113,10 +112,10 @@ def test_unknown_is_a_headline_with_its_cause_and_the_next_attempt(
         live.now_s += 1
         live.tick()
     header.refresh()
-    assert (header.headline.text, header.headline.duration) == ("Unknown", "for 42 s")
+    assert (header.headline.text, header.headline.duration) == ("Unknown", "for 42\xa0s")
     assert "Writes may still work" in header.headline.sentence
     assert header.reconnect.isVisible()
-    assert header.wait.text() == "Attempt 5 in 48 s"
+    assert header.wait.text() == "Attempt 5 in 48\xa0s"
     with qtbot.waitSignal(header.reconnect_requested):
         QTest.mouseClick(header.reconnect, Qt.MouseButton.LeftButton)
 
@@ -173,14 +172,6 @@ def test_pausing_freezes_the_headline(header: Header, view: ViewContext, live: S
     header.refresh()
     assert header.headline.text == "Unknown"
     assert paused.count() == 2
-
-
-@pytest.mark.parametrize(
-    ("duration_ns", "text"),
-    [(48 * NS, "48 s"), (140 * NS, "2 min 20 s"), (DAY_NS, "1 day"), (6 * DAY_NS + 5 * NS, "6 days")],
-)
-def test_duration_has_the_unit_that_matters(duration_ns: int, text: str) -> None:
-    assert lasting_text(duration_ns) == text
 
 
 class PaintedRegion(QObject):

@@ -5,10 +5,10 @@ from PySide6.QtCore import Qt
 from PySide6.QtTest import QTest
 from pytestqt.qtbot import QtBot
 
+from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.node_tiles import NodeTiles
-from helios_desktop.qt.wording.times import TimeStyle
 from helios_gateway.demo.simulation.faults import Partition, Stop
 from tests.qt.scene import Story
 from tests.qt.simulated import SimulatedStory
@@ -64,7 +64,7 @@ def test_old_reports_show_the_last_known_role_and_their_age(nodes: NodeTiles, vi
     nodes.refresh()
     tile = nodes.tiles["node1"].tile
     assert (tile.state, tile.is_past) == ("was leader", True)
-    assert tile.detail == "term 4  ·  42 s ago"
+    assert tile.detail == "term 4  ·  42\xa0s ago"
 
 
 def test_click_opens_a_node_and_another_one_closes_it(nodes: NodeTiles, view: ViewContext, live: Story) -> None:

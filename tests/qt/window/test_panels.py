@@ -15,12 +15,12 @@ def test_the_leader_sentence_claims_no_more_than_was_seen(live: Story) -> None:
         live.now_s += 6
         for node in ("node1", "node2", "node3"):
             live.status(node)
-    assert leader_words(live.monitor.state, live.now_ns)[1] == "Leader node1 · term 4 · 12 s or more"
+    assert leader_words(live.monitor.state, live.now_ns)[1] == "Leader node1 · term 4 · 12\xa0s or more"
     live.frame("node2", "state_change", {"old_state": "Candidate", "new_state": "Leader", "term": 5})
     for node in ("node1", "node2", "node3"):
         live.status(node, leader="node2", term=5)
     live.now_s += 3
-    assert leader_words(live.monitor.state, live.now_ns)[:2] == ("★", "Leader node2 · term 5 · 3 s")
+    assert leader_words(live.monitor.state, live.now_ns)[:2] == ("★", "Leader node2 · term 5 · 3\xa0s")
 
 
 def test_headline_names_the_leaders_term_not_that_of_an_isolated_candidate(live: Story) -> None:
@@ -42,7 +42,7 @@ def test_no_leader_of_a_picture_that_stands_for_the_past_has_no_age_that_grows(l
     live.now_s += 1
     for node, others in (("node2", ["node1", "node3"]), ("node3", ["node1", "node2"])):
         live.frame(node, "status", {"node_id": node, "state": "Candidate", "term": 5, "leader": "", "peers": others})
-    assert leader_words(live.monitor.state, live.now_ns)[1] == "No leader for 0 s"
+    assert leader_words(live.monitor.state, live.now_ns)[1] == "No leader for 0\xa0s"
     live.now_s += STALE_AFTER_S + 1
     assert leader_words(live.monitor.state, live.now_ns) == ("◌", "No leader at last report", Role.UNKNOWN)
 

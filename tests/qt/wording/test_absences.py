@@ -75,9 +75,9 @@ def test_without_even_a_pong_it_is_stale_and_nothing_is_claimed_of_pings(silent:
 
 def test_polling_shows_the_age_of_its_last_answer(polled: RealCluster) -> None:
     story = polled.story
-    assert words(story) == (Health.DEGRADED, "Polling over REST, 2 s ago")
+    assert words(story) == (Health.DEGRADED, "Polling over REST, 2\xa0s ago")
     story.now_s += 20
-    assert words(story) == (Health.DEGRADED, "Polling over REST, stale: 22 s ago")
+    assert words(story) == (Health.DEGRADED, "Polling over REST, stale: 22\xa0s ago")
 
 
 def test_on_the_way_to_live_each_step_says_what_it_waits_for() -> None:
@@ -94,7 +94,7 @@ def test_on_the_way_to_live_each_step_says_what_it_waits_for() -> None:
         ("Connected, waiting for first message", f"Connected to {ONE}, waiting for its first message."),
         (
             "Connected, waiting for first status",
-            f"Connected to {ONE}. Waiting for the first status (one every 5 s).",
+            f"Connected to {ONE}. Waiting for the first status (one every 5\xa0s).",
         ),
     ]
     assert words(story) == (Health.HEALTHY, "Live")

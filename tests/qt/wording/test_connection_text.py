@@ -22,7 +22,7 @@ def test_all_live_is_live_and_says_no_more(live: Story) -> None:
 def test_the_worst_observer_speaks_and_the_live_ones_are_counted(live: Story) -> None:
     live.phase("node2", Phase.BACKOFF, Cause.REFUSED, attempt=3, retry_at_ns=live.now_ns + 8 * NS)
     stands = standing(live.monitor.state, live.now_ns)
-    assert (stands.level, stands.text) == (Health.DEGRADED, "Reconnecting in 8 s (attempt 3)")
+    assert (stands.level, stands.text) == (Health.DEGRADED, "Reconnecting in 8\xa0s (attempt 3)")
     assert stands.live_text == "2 of 3 live"
     live.phase("node3", Phase.REJECTED, Cause.NOT_ADMIN)
     stands = standing(live.monitor.state, live.now_ns)
@@ -50,9 +50,9 @@ def test_a_member_whose_connection_was_ended_is_offline(live: Story) -> None:
 def test_the_countdown_goes_by_the_clock_and_not_by_what_comes(live: Story) -> None:
     live.phase("node2", Phase.BACKOFF, Cause.REFUSED, attempt=1, retry_at_ns=live.now_ns + 4 * NS)
     live.now_s += 2.5
-    assert standing(live.monitor.state, live.now_ns).text == "Reconnecting in 2 s (attempt 1)"
+    assert standing(live.monitor.state, live.now_ns).text == "Reconnecting in 2\xa0s (attempt 1)"
     live.now_s += 9
-    assert standing(live.monitor.state, live.now_ns).text == "Reconnecting in 0 s (attempt 1)"
+    assert standing(live.monitor.state, live.now_ns).text == "Reconnecting in 0\xa0s (attempt 1)"
 
 
 @pytest.mark.parametrize(

@@ -7,9 +7,9 @@ import pytest
 from PySide6.QtCore import Qt
 
 from helios_desktop.core.journal.notes import Note
+from helios_desktop.core.model.formatting import TimeStyle, date_time_text, zone_label
 from helios_desktop.qt.history.history_table import HistoryColumn, HistoryModel, HistoryRow
 from helios_desktop.qt.history.notes_dialog import NotesModel
-from helios_desktop.qt.wording.times import TimeStyle, instant_text, zone_label
 
 AT_NS: Final = 1_700_000_000_123_456_789
 EXACT: Final = re.compile(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.\d{9} UTC")
@@ -30,6 +30,6 @@ def test_tables_of_what_is_recorded_are_labelled_and_exact_on_hover(style: TimeS
 
 @STYLES
 def test_an_instant_that_stands_still_is_never_an_age(style: TimeStyle) -> None:
-    text = instant_text(AT_NS, style)
+    text = date_time_text(AT_NS, style, with_zone=True)
     assert re.fullmatch(r"2023-11-1\d \d\d:\d\d:20 UTC([+-]\d\d:\d\d)?", text)
     assert text.endswith(zone_label(TimeStyle.UTC if style is TimeStyle.UTC else TimeStyle.LOCAL, AT_NS))

@@ -14,6 +14,7 @@ from typing import Annotated, Final
 
 import msgspec
 
+from helios_desktop.core.model.formatting import size_text
 from helios_desktop.core.model.json_codec import UNREADABLE
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.address import Address
@@ -152,7 +153,7 @@ class EtcdClient:
         ) as response:
             content = await read_body(response, limit + 1)
         if len(content) > limit:
-            raise CallError(Failure(Cause.SERVER_ERROR, f"the response has more than {limit // 1024} KiB"))
+            raise CallError(Failure(Cause.SERVER_ERROR, f"the response has more than {size_text(limit)}"))
         return response.status, content.decode(errors="replace")
 
 

@@ -10,10 +10,11 @@ from typing import Final
 
 import aiohttp
 
+from helios_desktop.core.model.formatting import age_text, duration_text, latency_text, signed_text
 from helios_desktop.core.model.messages import Malformed, Pong, Status
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.model.sentences import plural
-from helios_desktop.core.model.timestamps import NS, format_duration_in_days, parse_timestamp
+from helios_desktop.core.model.timestamps import NS, parse_timestamp
 from helios_desktop.core.sources.check import (
     CheckOptions,
     CheckStep,
@@ -292,10 +293,10 @@ class RestChecks:
         left_s = expires_s - self._now_ns() / NS
         if left_s <= 0:
             return note(
-                f"Using the given token; by this machine's clock it expired {_duration(-left_s)} ago.",
+                f"Using the given token; by this machine's clock it expired {age_text(-left_s * NS)} ago.",
                 "Get a new token, or sign in with a username.",
             )
-        return ok(f"Using the given token (JWT), valid for {_duration(left_s)}.")
+        return ok(f"Using the given token (JWT), valid for {age_text(left_s * NS)}.")
 
     async def try_admin(self) -> Finding:
         """Request the status with the token, which only administrators may read."""
@@ -363,11 +364,11 @@ class RestChecks:
     def _describe_login(self, login: LoginAnswer) -> str:
         expires_s = token_expiry_s(login.token)
         if expires_s is not None:
-            left = _duration(expires_s - self._now_ns() / NS)
+            left = age_text(expires_s * NS - self._now_ns())
             return f"Signed in; token (JWT) valid for {left}."
         if login.expires_in is not None:
-            return f"Signed in; token valid for {_duration(login.expires_in)}."
-        left = _duration(self._endpoint.opaque_token_life_s)
+            return f"Signed in; token valid for {age_text(login.expires_in * NS)}."
+        left = age_text(self._endpoint.opaque_token_life_s * NS)
         return f"Signed in; token lifetime unknown, assuming {left}."
 
 
@@ -375,10 +376,6 @@ def _as_warning(failure: Failure, advice: str = "") -> Finding:
     """Return a failure as a warning: it is unknown whether the user has access, and the WebSocket is tried anyway."""
     found = failed(failure, advice)
     return Finding(Outcome.NOTE, found.text, found.advice, found.cause)
-
-
-def _duration(seconds: float) -> str:
-    return format_duration_in_days(int(seconds * NS))
 
 
 class SocketChecks:
@@ -408,7 +405,7 @@ class SocketChecks:
         )
         if socket.status is not None and isinstance(socket.status.body, Status):
             status = self._describe_status(socket.status.body)
-            return ok(f"{status}, after {socket.age_s:.2f} s.")
+            return ok(f"{status}, after {duration_text(socket.age_s * NS)}.")
         if socket.close_message is not None:
             return failed(Failure(Cause.SERVER_CLOSED, rest.redacted(socket.close_message)))
         if socket.malformed:
@@ -438,9 +435,9 @@ class SocketChecks:
             return note("Clock skew unknown: no reply to pings.")
         trip_ms = trip.took_ns / 1e6
         if trip.offset_ns is None:
-            return note(f"Clock skew unknown, round trip {trip_ms:.1f} ms.")
-        offset_ms = round(trip.offset_ns / 1e6, 1) + 0.0  # never -0.0
-        text = f"Clock skew {offset_ms:+.1f} ms, round trip {trip_ms:.1f} ms."
+            return note(f"Clock skew unknown, round trip {latency_text(trip_ms)}.")
+        offset_ms = round(trip.offset_ns / 1e6, 1)
+        text = f"Clock skew {signed_text(latency_text, offset_ms)}, round trip {latency_text(trip_ms)}."
         if abs(offset_ms) <= max(MAX_CLOCK_SKEW_MS, trip_ms):
             return ok(text)
         return note(text, "Synchronise both clocks with NTP, or expect times to differ.")

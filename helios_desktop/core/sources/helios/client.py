@@ -12,9 +12,11 @@ from typing import Final
 import aiohttp
 from aiohttp import hdrs
 
+from helios_desktop.core.model.formatting import age_text, size_text
 from helios_desktop.core.model.json_codec import decode_as, encode
 from helios_desktop.core.model.messages import Malformed
 from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.failures import TOO_MANY_REQUESTS, CallError, Failure, detail_of
 from helios_desktop.core.sources.helios.rest import (
     RAFT_NOT_ENABLED,
@@ -40,7 +42,7 @@ MAX_RECORDING_BYTES: Final = 1024**3
 CLOSE_TIMEOUT_S: Final = 1.0
 """How long to wait for the server's Close frame. The Go gateway sends none when it stops."""
 MAX_MESSAGE_BYTES: Final = 16 * 1024 * 1024
-TOO_BIG: Final = f"more than {MAX_MESSAGE_BYTES // 1024 // 1024} MiB"
+TOO_BIG: Final = f"more than {size_text(MAX_MESSAGE_BYTES)}"
 
 _MAX_BODY_BYTES: Final = 64 * 1024
 """For logins and errors."""
@@ -172,7 +174,7 @@ class GatewayClient:
             async for chunk in response.content.iter_chunked(_CHUNK_BYTES):
                 size += len(chunk)
                 if size > MAX_RECORDING_BYTES:
-                    detail = f"more than {MAX_RECORDING_BYTES >> 20} MiB for one hour"
+                    detail = f"more than {size_text(MAX_RECORDING_BYTES)} for one hour"
                     raise CallError(Failure(Cause.MESSAGE_TOO_BIG, detail))
                 yield chunk
 
@@ -228,7 +230,7 @@ class GatewayClient:
             if response.status in _LOGIN_REJECTED:
                 failure = replace(failure, cause=Cause.BAD_CREDENTIALS)
             elif response.status == TOO_MANY_REQUESTS:
-                failure = Failure(Cause.TOO_MANY_LOGINS, f"{wait_s:.0f} s" if wait_s else "")
+                failure = Failure(Cause.TOO_MANY_LOGINS, age_text(round(wait_s) * NS) if wait_s else "")
         raise CallError(replace(failure, retry_after_s=wait_s))
 
     async def _on_headers_sent(

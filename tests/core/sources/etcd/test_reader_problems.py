@@ -56,14 +56,14 @@ def test_slow_disk_of_the_leader_is_degraded_while_it_lasts() -> None:
 def test_slow_disk_is_an_incident_with_what_was_measured() -> None:
     ((event_type, incident),) = incidents_of("slow_disk_of_leader")
     assert (event_type, incident.cause, incident.node) == ("incident", IncidentCause.SLOW_DISK, "n1")
-    assert incident.text() == "n1's disk is slow (p99 WAL fsync 510 ms)"
+    assert incident.text() == "n1's disk is slow (p99 WAL fsync 510\xa0ms)"
     assert 0 <= (incident.since_ns - START_NS) / 1e9 < 6
 
 
 def test_incident_of_a_slow_disk_names_the_new_leader() -> None:
     # From 19 s on, each write to the disk of the leader n1 took 3 s longer.
     texts = [incident.text() for _type, incident in incidents_of("slow_disk_election")]
-    assert "n1's disk is slow (p99 WAL fsync 4.1 s); n2 took over after up to 1.0 s" in texts
+    assert "n1's disk is slow (p99 WAL fsync 4.1\xa0s); n2 took over after up to 1.0\xa0s" in texts
 
 
 def test_leader_that_waits_for_its_disk_is_never_lost() -> None:
@@ -80,7 +80,7 @@ def test_member_that_is_defragmented_is_not_lost() -> None:
     assert (health.members["n2"].reachability, health.tolerance) == (Reachability.REACHABLE, 1)
     assert assess(state_at("defrag_pause", 30.5)).detail == "It is the leader, so writes wait until that is finished."
     texts = [incident.text() for _type, incident in incidents_of("defrag_pause")]
-    assert texts[:2] == ["n2 is being defragmented", "n2 was defragmented (315 MB became 147 MB)"]
+    assert texts[:2] == ["n2 is being defragmented", "n2 was defragmented (315\xa0MB became 147\xa0MB)"]
 
 
 def test_member_that_was_never_started_counts_for_the_quorum_unless_it_is_a_learner() -> None:
@@ -193,14 +193,14 @@ def test_nearly_full_database_has_a_forecast_and_does_not_flap() -> None:
     health = assess(cluster.state)
     assert health.headline == "The database is nearly full"
     assert health.reasons[0].text == (
-        "The database of a uses 80 % of its quota (1.61 of 2 GB). At its present growth, it is full in 42 min."
+        "The database of a uses 80\xa0% of its quota (1.61 of 2\xa0GB). At its present growth, it is full in 42\xa0min."
     )
     for size in (1_590_000_000, 1_610_000_000, 1_490_000_000):
         cluster.store(used=size, size=size)
         cluster.run(2)
     assert cluster.texts == [
-        "the database is nearly full (1.61 of 2 GB on a)",
-        "the database was nearly full (1.61 of 2 GB on a)",
+        "the database is nearly full (1.61 of 2\xa0GB on a)",
+        "the database was nearly full (1.61 of 2\xa0GB on a)",
     ]
 
 
@@ -213,7 +213,7 @@ def test_certificate_is_a_warning_a_month_and_urgent_a_week_before_it_expires() 
         cluster.run(2)
         severities.append([condition.severity for condition in find_conditions(cluster.state).conditions])
     assert severities == [[], [Severity.WARNING], [Severity.CRITICAL]]
-    assert assess(cluster.state).headline == "The certificate of b expires in 5 days"
+    assert assess(cluster.state).headline == "The certificate of b expires in 5\xa0d"
 
 
 def test_learner_that_has_caught_up_can_be_promoted() -> None:
@@ -282,7 +282,7 @@ def test_election_because_of_a_slow_disk_belongs_to_its_incident(*, is_known_bef
     cluster.respond("a:1", METRICS, SLOW)
     cluster.run(2, leader="2", raftTerm="3")
     (incident,) = (one for one in cluster.state.open_incidents.incidents)
-    assert incident.text().startswith("a's disk is slow (p99 WAL fsync 2 s); b took over after ")
+    assert incident.text().startswith("a's disk is slow (p99 WAL fsync 2\xa0s); b took over after ")
     for _report in range(5):
         cluster.respond("a:1", METRICS, FAST)
         cluster.run(10, leader="2", raftTerm="3")

@@ -101,7 +101,7 @@ async def test_retry_after_delays_the_next_login(headers: dict[str, str]) -> Non
     gateway.login_answers.extend([(429, "Too many wrong passwords\n"), (200, "")])
     async with served(gateway) as address, watched(address) as (watcher, session):
         change = await watcher.until_phase(Phase.BACKOFF)
-        assert str(explain(change.cause, change.detail)) == "Too many failed logins. Try again in 90 s."
+        assert str(explain(change.cause, change.detail)) == "Too many failed logins. Try again in 1\xa0min 30\xa0s."
         assert change.retry_at_ns is not None
         assert change.retry_at_ns - watcher.seen[-1].received_ns >= 90 * NS
         session.reconnect_now()

@@ -227,7 +227,7 @@ async def test_message_over_the_size_limit_is_reported(monkeypatch: pytest.Monke
     monkeypatch.setattr(calls, "MAX_MESSAGE_BYTES", 16)
     async with served(SmallGateway()) as address, watched(address) as (watcher, _session):
         change = await watcher.until_phase(Phase.BACKOFF)
-    assert (change.cause, change.detail) == (Cause.MESSAGE_TOO_BIG, "more than 16 MiB")
+    assert (change.cause, change.detail) == (Cause.MESSAGE_TOO_BIG, "more than 16.8 MB")
 
 
 async def test_endless_recording_is_not_saved(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
@@ -236,7 +236,7 @@ async def test_endless_recording_is_not_saved(monkeypatch: pytest.MonkeyPatch, t
     gateway.rest[RECORDING_PATH] = deque([(200, "x" * (4 << 20))])
     async with served(gateway) as address, watched(address) as (watcher, session):
         await watcher.until_phase(Phase.LIVE)
-        with pytest.raises(CallError, match="more than 1 MiB"):
+        with pytest.raises(CallError, match=r"more than 1\.05\xa0MB"):
             await session.download_recording(0, 1, tmp_path / "part")
     assert (tmp_path / "part").stat().st_size < 2 << 20
 

@@ -1,0 +1,309 @@
+"""Formats durations, latencies, sizes, counts and times for people: in the window, the terminal, the page and reports.
+
+A no-break space joins a number to its unit, and groups digits. Text for programs (JSON, CSV, pipes, searches) goes
+through `plain_numbers`. An amount that is None or not finite is `UNKNOWN`. Times are nanoseconds since the epoch.
+
+The formats that programs parse, RFC 3339 and Go durations, are in `timestamps.py`.
+"""
+
+import math
+import re
+from collections.abc import Callable
+from datetime import UTC, datetime, timedelta, tzinfo
+from enum import StrEnum
+from typing import Final
+
+from helios_desktop.core.model.timestamps import NS
+
+UNKNOWN: Final = "—"
+NO_BREAK_SPACE: Final = "\N{NO-BREAK SPACE}"
+_MINUS: Final = "\N{MINUS SIGN}"
+_NS_PER_MS: Final = 1_000_000
+_DURATION_UNITS: Final = (("d", 86_400), ("h", 3_600), ("min", 60), ("s", 1))
+_SIZE_UNITS: Final = ("B", "kB", "MB", "GB", "TB")
+_SPACE_AFTER_DIGIT: Final = re.compile(rf"(?<=\d){NO_BREAK_SPACE}")
+_MINUS_BEFORE_DIGIT: Final = re.compile(rf"{_MINUS}(?=\d)")
+_MONTHS: Final = ("Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec")
+
+
+def plain_numbers(text: str) -> str:
+    """Return the text with ASCII spaces and signs in its numbers, so that `grep "2.0 s"` finds it."""
+    return text if text.isascii() else _MINUS_BEFORE_DIGIT.sub("-", _SPACE_AFTER_DIGIT.sub(" ", text))
+
+
+def with_unit(number: str | int, unit: str) -> str:
+    """Return a number and its unit, which no line break separates."""
+    return f"{number}{NO_BREAK_SPACE}{unit}" if unit else str(number)
+
+
+def split_unit(text: str) -> tuple[str, str]:
+    """Return the number and the unit of a formatted amount. The unit is "" if it has none."""
+    number, _space, unit = text.rpartition(NO_BREAK_SPACE)
+    return (number, unit) if number and not unit.isdigit() else (text, "")
+
+
+# --- Amounts ----------------------------------------------------------------------------------------------------------
+
+
+def count_text(count: int) -> str:
+    """Return a whole number with all its digits: `12 345`."""
+    return f"{count:,}".replace(",", NO_BREAK_SPACE).replace("-", _MINUS)
+
+
+def amount_text(amount: float | None, unit: str = "") -> str:
+    """Return `0.25`, `12.5` or `1 204`: three digits, or all before the point. Only zero is written as 0."""
+    if amount is None or not math.isfinite(amount):
+        return UNKNOWN
+    size = abs(amount)
+    if size >= 2**65:  # beyond any index, but a server can send it
+        number = f"{size:.3g}"
+    elif size >= 999.5:
+        number = count_text(round(size))
+    else:
+        number = f"{size:.3g}" if size >= 1 else f"{size:.2g}"
+    return with_unit(_MINUS + number if amount < 0 else number, unit)
+
+
+def short_count_text(count: float) -> str:
+    """Return a number with three digits, if there is no room for all: `12.3 G`."""
+    return _scaled_text(count, ("", "k", "M", "G", "T", "P", "E"))
+
+
+def latency_text(value_ms: float | None) -> str:
+    """Return a latency like `820 µs`, `1.25 ms` or `1.2 s`."""
+    if value_ms is None or value_ms == 0:
+        return amount_text(value_ms, "ms")
+    return amount_text(value_ms * 1000, "µs") if abs(value_ms) < 0.9995 else _scaled_text(value_ms, ("ms", "s"))
+
+
+def size_text(size_bytes: int, of_bytes: int | None = None) -> str:
+    """Return a size in decimal units, like the tools of databases: `118 MB`; with `of_bytes`, `1.7 of 2.15 GB`."""
+    if of_bytes is None:
+        return _scaled_text(size_bytes, _SIZE_UNITS)
+    power = _power(max(size_bytes, of_bytes), _SIZE_UNITS)
+    return f"{amount_text(size_bytes / 1000**power)} of {amount_text(of_bytes / 1000**power, _SIZE_UNITS[power])}"
+
+
+def rate_text(rate_hz: float | None) -> str:
+    """Return a rate like `12.5 /s`."""
+    return amount_text(rate_hz, "/s")
+
+
+def share_text(percent: float | None) -> str:
+    """Return a percentage like `82 %` or `0.5 %`."""
+    return amount_text(None if percent is None else two_digits(percent), "%")
+
+
+def signed_text(text: Callable[[float], str], difference: float) -> str:
+    """Return a difference as `text` writes amounts, with its sign: `+12 ms`, `−820 µs`, `0 ms`."""
+    return (_MINUS if difference < 0 else "+" if difference else "") + text(abs(difference))
+
+
+def two_digits(value: float) -> float:
+    """Round to two significant digits, for a text that should not change with every sample."""
+    return float(f"{value:.2g}")
+
+
+def _power(amount: float, units: tuple[str, ...]) -> int:
+    """Return the index of the first unit in which the rounded amount is below 1000, or that of the last unit."""
+    return next((power for power in range(len(units)) if abs(amount) / 1000**power < 999.5), len(units) - 1)
+
+
+def _scaled_text(amount: float, units: tuple[str, ...]) -> str:
+    power = _power(amount, units)
+    return amount_text(amount / 1000**power, units[power])
+
+
+# --- Durations --------------------------------------------------------------------------------------------------------
+
+
+def age_text(duration_ns: float) -> str:
+    """Return a duration in whole seconds and at most two units, rounded down: `14 s`, `3 min 5 s`, `2 h`, `4 d 3 h`.
+
+    It is for ages, countdowns and periods. A negative duration, after a clock was set back, is `0 s`.
+    """
+    seconds = max(0, int(duration_ns)) // NS
+    parts: list[tuple[int, str]] = []
+    for unit, unit_s in _DURATION_UNITS:
+        number, seconds = divmod(seconds, unit_s)
+        if number or parts:
+            parts.append((number, unit))
+    return " ".join(with_unit(count_text(number), unit) for number, unit in parts[:2] if number) or with_unit(0, "s")
+
+
+def duration_text(duration_ns: float) -> str:
+    """Return a measured duration: `40 ms`, `0.9 s`, `12.4 s`, and from one minute on like `age_text`."""
+    if duration_ns <= 0 or duration_ns >= 60 * NS:
+        return age_text(duration_ns)
+    if duration_ns < 95 * _NS_PER_MS:
+        return latency_text(two_digits(duration_ns / _NS_PER_MS))
+    seconds = round(duration_ns / NS, 1)
+    return with_unit(f"{seconds:.1f}", "s") if seconds < 60 else age_text(60 * NS)
+
+
+def duration_range_text(shortest_ns: int, longest_ns: int) -> str:
+    """Return a duration that is only known to be within limits: `0.9 to 1.3 s`, `up to 1.3 s`, or `1.3 s`."""
+    shortest, longest = duration_text(shortest_ns), duration_text(longest_ns)
+    if shortest == longest:
+        return longest
+    if shortest_ns < 95 * _NS_PER_MS:
+        return f"up to {longest}"
+    return f"{split_unit(shortest)[0] if round(longest_ns / NS, 1) < 60 else shortest} to {longest}"
+
+
+# --- Times ------------------------------------------------------------------------------------------------------------
+
+
+class TimeStyle(StrEnum):
+    """The time format of the whole window."""
+
+    UTC = "utc"
+    LOCAL = "local"
+    RELATIVE = "relative"
+
+
+Zone = TimeStyle | tzinfo | None
+"""A time zone. None is local time, and so is the relative style if a time cannot be written as an age."""
+
+
+def clock_style(style: TimeStyle) -> TimeStyle:
+    """Return the format for fixed times, where an age would become wrong: local time instead of a relative one."""
+    return TimeStyle.LOCAL if style is TimeStyle.RELATIVE else style
+
+
+def zone_of(zone: Zone) -> tzinfo | None:
+    """Return the zone for `datetime.astimezone`; None is local time."""
+    if isinstance(zone, TimeStyle):
+        return UTC if zone is TimeStyle.UTC else None
+    return zone
+
+
+def moment(at_ns: int, zone: Zone) -> datetime:
+    """Return an aware `datetime`, truncated to microseconds."""
+    return (datetime.fromtimestamp(0, UTC) + timedelta(microseconds=at_ns // 1000)).astimezone(zone_of(zone))
+
+
+def zone_label(zone: Zone, at_ns: int) -> str:
+    """Return the label beside a time: `UTC`, `UTC+02:00`, or `ago` for relative times."""
+    return "ago" if zone is TimeStyle.RELATIVE else _offset(moment(at_ns, zone), zone)
+
+
+def date_text(at_ns: int, zone: Zone) -> str:
+    """Return a date like `2026-11-23`."""
+    return f"{moment(at_ns, zone):%Y-%m-%d}"
+
+
+def minute_text(at_ns: int, zone: Zone, *, with_day: bool = False) -> str:
+    """Return a time like `10:31` or `22 Nov 10:31`."""
+    at = moment(at_ns, zone)
+    return f"{at.day} {_MONTHS[at.month - 1]} {at:%H:%M}" if with_day else f"{at:%H:%M}"
+
+
+def time_text(at_ns: int, zone: Zone, *, digits: int = 0, with_zone: bool = False) -> str:
+    """Return a time like `10:31:00` or `10:31:00.123 UTC`, truncated to `digits` digits after the second (0 to 9)."""
+    at = moment(at_ns, zone)
+    fraction = f".{at_ns % NS:09d}"[: digits + 1] if digits else ""
+    return f"{at:%H:%M:%S}{fraction} {_offset(at, zone)}" if with_zone else f"{at:%H:%M:%S}{fraction}"
+
+
+def date_time_text(at_ns: int, zone: Zone, *, digits: int = 0, with_zone: bool = False) -> str:
+    """Return the date and `time_text`: `2026-11-23 10:31:00`."""
+    return f"{date_text(at_ns, zone)} {time_text(at_ns, zone, digits=digits, with_zone=with_zone)}"
+
+
+def log_time_text(at_ns: int, zone: Zone, *, digits: int = 0) -> str:
+    """Return `2026-11-23 10:31:00+0100` for a terminal. Without the offset, one hour would occur twice in autumn."""
+    return f"{date_time_text(at_ns, zone, digits=digits)}{moment(at_ns, zone):%z}"
+
+
+def row_time_text(at_ns: int, now_ns: int, style: TimeStyle, *, digits: int = 0) -> str:
+    """Return a short time for a table: `10:31:00`, on another day `22 Nov 10:31`, or an age."""
+    if style is TimeStyle.RELATIVE:
+        return age_text(now_ns - at_ns)
+    if moment(at_ns, style).date() != moment(now_ns, style).date():
+        return minute_text(at_ns, style, with_day=True)
+    return time_text(at_ns, style, digits=digits)
+
+
+def interval_text(after_ns: int, until_ns: int, zone: Zone) -> str:
+    """Return an interval: `between 10:31:00.123 and 10:31:05.123 UTC`, with dates if they differ."""
+    text = time_text if date_text(after_ns, zone) == date_text(until_ns, zone) else date_time_text
+    return f"between {text(after_ns, zone, digits=3)} and {text(until_ns, zone, digits=3, with_zone=True)}"
+
+
+def tick_time_text(at_ns: int, step_s: float, zone: Zone) -> str:
+    """Return the label of a tick on a time axis, as exact as the step between ticks needs."""
+    if step_s >= 86_400:
+        return f"{moment(at_ns, zone):%m-%d}"
+    return minute_text(at_ns, zone) if step_s >= 60 else time_text(at_ns, zone, digits=0 if step_s >= 1 else 3)
+
+
+class Clock:
+    """Formats the times of one report. A `zone` of None is local time."""
+
+    def __init__(self, zone: tzinfo | None, since_ns: int, until_ns: int) -> None:
+        self._zone = zone
+        self._since_ns = since_ns
+        self._until_ns = until_ns
+        first, last = self.moment(since_ns), self.moment(until_ns)
+        self._has_offsets = first.utcoffset() != last.utcoffset()
+        self._date = "" if first.date() == last.date() else "%Y-%m-%d " if first.year != last.year else "%m-%d "
+
+    @property
+    def zone_name(self) -> str:
+        """`UTC` or `Europe/Berlin (UTC+01:00)`, with both offsets if the clocks change within the range."""
+        first, last = (_offset(self.moment(at_ns)) for at_ns in (self._since_ns, self._until_ns))
+        name = "" if self._zone is None else str(self._zone)
+        if name == "UTC":
+            return name
+        offsets = first if first == last else f"{first}, later {last}"
+        if "/" not in name:
+            return f"local time ({offsets})" if self._zone is None else offsets
+        return f"{name} ({offsets})"
+
+    def moment(self, at_ns: int) -> datetime:
+        """Return the time as a `datetime` in the report's zone."""
+        return moment(at_ns, self._zone)
+
+    def time(self, at_ns: int, digits: int = 3) -> str:
+        """Return `12:03:04.120`, with the date if the range spans several days. `digits` are those of the seconds.
+
+        If the clocks change within the range, each time has its UTC offset, because one hour occurs twice.
+        """
+        text = time_text(at_ns, self._zone, digits=digits, with_zone=self._has_offsets)
+        return self.moment(at_ns).strftime(self._date) + text
+
+    def full(self, at_ns: int) -> str:
+        """Return `2026-11-26 12:03:04.120 UTC`."""
+        return date_time_text(at_ns, self._zone, digits=3, with_zone=True)
+
+    def span(self) -> str:
+        """Return the range as a title: `23 December 2026, 03:10 to 03:26 UTC`.
+
+        If the clocks change within the range, both times have their UTC offset.
+        """
+        first, last = self.moment(self._since_ns), self.moment(self._until_ns)
+        clock = "%H:%M" if self._until_ns - self._since_ns >= 300 * NS else "%H:%M:%S"
+        end = f"{last:{clock}}" if first.date() == last.date() else f"{last.day} {last:%B %Y}, {last:{clock}}"
+        year = "" if first.date() != last.date() and first.year == last.year else f" {first.year}"
+        since = f"{first.day} {first:%B}{year}, {first:{clock}}"
+        if self._has_offsets:
+            since += f" {_offset(first)}"
+        return f"{since} to {end} {_offset(last)}"
+
+    def machine(self, at_ns: int) -> str:
+        """Return RFC 3339 for the `datetime` attribute of HTML."""
+        return self.moment(at_ns).isoformat(timespec="milliseconds")
+
+    def tick(self, at_ns: int, step_s: int) -> str:
+        """Return the label of a tick on the time axis, without parts that are the same for all ticks."""
+        at = self.moment(at_ns)
+        has_date = self._date and step_s < 86_400 and not (at.hour or at.minute or at.second)
+        return (f"{at:%m-%d} " if has_date else "") + tick_time_text(at_ns, step_s, self._zone)
+
+
+def _offset(at: datetime, zone: Zone = None) -> str:
+    """Return `UTC` or `UTC+02:00`. The window's local time always has an offset, which shows the style."""
+    offset = at.strftime("%z")
+    is_utc = offset == "+0000" and zone not in (TimeStyle.LOCAL, TimeStyle.RELATIVE)
+    return "UTC" if is_utc else f"UTC{offset[:3]}:{offset[3:5]}"

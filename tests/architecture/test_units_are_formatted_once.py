@@ -1,0 +1,46 @@
+"""Only `core/model/formatting.py` joins a number to its unit, or writes a time of day for people."""
+
+import ast
+import re
+from pathlib import Path
+from typing import Final
+
+import pytest
+
+ROOT: Final = Path(__file__).parents[2]
+# The rest of the gateway writes only logs and protocol errors, which are ASCII.
+SOURCES: Final = [*(ROOT / "helios_desktop").rglob("*.py"), ROOT / "server/helios_gateway/recorder/overview.py"]
+FORMATTERS: Final = frozenset({"formatting.py", "timestamps.py"})
+_UNIT: Final = re.compile(r"(\{[^{}]*\}|\d)[ ](µs|ms|s|min|h|d|days?|[kKMGT]i?B|B|bytes|%|/s)(?![\w=])|\}\xa0")
+_TIME_OF_DAY: Final = re.compile(r"%H:%M(?!:%SZ)")
+_GO_LOG_TIME: Final = "%Y/%m/%d %H:%M:%S"
+
+
+def violations(source: str) -> list[int]:
+    """Return the lines of texts that format a unit or a time themselves. Docstrings do not count."""
+    nodes = list(ast.walk(ast.parse(source)))
+    docstrings = {node.value for node in nodes if isinstance(node, ast.Expr)}
+    found = set()
+    for node in nodes:
+        if isinstance(node, ast.JoinedStr):
+            text = "".join(str(part.value) if isinstance(part, ast.Constant) else "{}" for part in node.values)
+        elif isinstance(node, ast.Constant) and isinstance(node.value, str) and node not in docstrings:
+            text = node.value
+        else:
+            continue
+        if _UNIT.search(text) or (_TIME_OF_DAY.search(text) and text != _GO_LOG_TIME):
+            found.add(node.lineno)
+    return sorted(found)
+
+
+def test_units_and_times_are_formatted_in_one_module() -> None:
+    assert len(SOURCES) > 100
+    found = {path: violations(path.read_text("utf-8")) for path in SOURCES if path.name not in FORMATTERS}
+    assert [f"{path.relative_to(ROOT)}:{line}" for path, lines in found.items() for line in lines] == []
+
+
+@pytest.mark.parametrize(
+    "text", ['f"after {x:.1f} s."', '"{n} MB".format(n=1)', '"within 10 s"', 'f"{at:%H:%M}"', 'f"{x}\\xa0ms"']
+)
+def test_planted_violation_is_found(text: str) -> None:
+    assert violations(f'"""Waits 5 s."""\nfine = f"{{n}} seeds, {{n}} members"\ntext = {text}') == [3]
