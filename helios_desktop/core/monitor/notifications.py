@@ -33,7 +33,6 @@ from helios_desktop.core.model.timestamps import NS, format_timestamp
 from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.check import Outcome
 from helios_desktop.core.sources.failures import TOO_MANY_REQUESTS, CallError, detail_of, explain
-from helios_desktop.core.sources.http import parse_retry_after
 from helios_desktop.core.sources.retry import Backoff
 from helios_desktop.core.system.root import UntrustedError, check_trusted
 from helios_desktop.core.system.tasks import error_name, keep_running
@@ -248,7 +247,11 @@ async def _post(webhook: str, record: Mapping[str, str | None]) -> str:
     # aiohttp takes 0.2 s to import, so it is imported when there is something to send.
     import aiohttp  # noqa: PLC0415 - see above
 
-    from helios_desktop.core.sources.http import failure_of_request, proxy_of  # noqa: PLC0415 - see above
+    from helios_desktop.core.sources.http import (  # noqa: PLC0415 - see above
+        failure_of_request,
+        parse_retry_after,
+        proxy_of,
+    )
 
     try:
         url = URL(webhook)

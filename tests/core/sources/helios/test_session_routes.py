@@ -2,6 +2,8 @@
 
 import asyncio
 import base64
+import errno
+import io
 import socket
 import ssl
 from collections import deque
@@ -241,10 +243,17 @@ async def test_endless_recording_is_not_saved(monkeypatch: pytest.MonkeyPatch, t
     assert (tmp_path / "part").stat().st_size < 2 << 20
 
 
-async def test_full_disk_is_not_the_fault_of_the_gateway() -> None:
+async def test_full_disk_is_not_the_fault_of_the_gateway(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    # Not /dev/full: a download first deletes its target, and root can delete a device.
+    class FullFile(io.BytesIO):
+        def write(self, _data: object) -> int:
+            raise OSError(errno.ENOSPC, "No space left on device")
+
     gateway = SmallGateway()
     gateway.rest[RECORDING_PATH] = deque([(200, "x" * 100_000)])
     async with served(gateway) as address, watched(address) as (watcher, session):
         await watcher.until_phase(Phase.LIVE)
+        monkeypatch.setattr(Path, "open", lambda *_arguments: FullFile())
         with pytest.raises(OSError, match="No space left"):
-            await session.download_recording(0, 1, Path("/dev/full"))
+            await session.download_recording(0, 1, tmp_path / "part")
+        monkeypatch.undo()
