@@ -50,7 +50,7 @@ class ClusterSource(Protocol):
     def listen(self, listener: Listener) -> Callable[[], None]:
         """Call `listener` with each observation and its events. Return a function that stops this.
 
-        Several observations can arrive at once, from a relay or a replay. `state` then already includes all of them.
+        Observations can arrive in batches. `state` then already includes the whole batch.
         """
 
 

@@ -3,9 +3,10 @@
 An observation takes this way:
 
 1. A `Session` per gateway observes messages, REST responses and changes of its connection.
-2. `ClusterProjection` folds it into the state, the event log and the series.
-3. `ProjectionRecorder` records it.
-4. `Monitor` passes it to its listeners, such as the window.
+2. `Monitor` collects what arrives in one turn of the event loop.
+3. `ClusterProjection` folds it into the state, the event log and the series.
+4. `ProjectionRecorder` records it.
+5. `Monitor` passes it to its listeners, such as the window.
 
 Once a second, `messages_to_poll` decides which data a session must request. A process can have any number of
 monitors, and nothing here depends on the user interface.
@@ -66,6 +67,8 @@ from helios_desktop.core.sources.source import ComparingSession, Download, Sessi
 from helios_desktop.core.system.tasks import error_name, keep_running, run_until_first_end
 
 TICK_S: Final = 1.0
+MAX_BATCH: Final = 64
+"""Frames are recorded in batches of at most so many, which helps the window to keep up with 5 000 per second."""
 CLOCK_JUMP_NS: Final = 2 * NS
 """A smaller correction of the clock needs no event and no new run of the recording."""
 _CLOCK_NOISE_NS: Final = NS // 10
@@ -145,6 +148,7 @@ class Monitor:
         self._fetching: asyncio.Task[None] | None = None
         self._unfetched_ns = 0
         """When the gateway's checkpoint arrived, if its recording of the time before was not fetched yet."""
+        self._pending: list[Observation] = []
         # A tuple that is replaced, because a listener may be removed while all are called.
         self._listeners: tuple[Listener, ...] = ()
         self._jump_listeners: list[Callable[[], None]] = []
@@ -350,12 +354,24 @@ class Monitor:
     # Observations
 
     def _on_observation(self, observation: Observation) -> None:
+        """Queue an observation. Frames wait until the end of this turn of the event loop, since batches are faster."""
         if self._clock_shift_ns:
             observation = self._with_wall_time(observation)
         if self._is_relayed and observation.kind is not Kind.TICK:
             self._on_relay_session(observation)
-        else:
-            self._apply(observation)
+            return
+        pending = self._pending
+        pending.append(observation)
+        if observation.kind is not Kind.FRAME or len(pending) >= MAX_BATCH:
+            self._apply()
+        elif len(pending) == 1:
+            asyncio.get_running_loop().call_soon(self._flush_at_end_of_turn)
+
+    def _flush_at_end_of_turn(self) -> None:
+        try:
+            self._apply()
+        except Exception as error:  # noqa: BLE001 - `run` raises it
+            self._fail(error)
 
     def _fail_session(self, observation: Observation, error: Exception) -> bool:
         """Restart the session whose observation has raised an exception. Return False if it is not from one."""
@@ -370,17 +386,25 @@ class Monitor:
             raise error
         self._group.create_task(_raise(error))
 
-    def _apply(self, *observations: Observation) -> None:
-        """Fold and record observations, and pass them to the listeners."""
-        projection = self._projection
-        nodes = projection.state.nodes
+    def _fold(self, observations: Sequence[Observation]) -> list[RecordedObservation]:
+        """Fold observations. One that raises an exception is left out, if its session can be restarted."""
         applied: list[RecordedObservation] = []
         for observation in observations:
             try:
-                applied.append(projection.apply(observation))
+                applied.append(self._projection.apply(observation))
             except Exception as error:
                 if not self._fail_session(observation, error):
                     raise
+        return applied
+
+    def _apply(self, *further: Observation) -> None:
+        """Apply the observations that are pending, and then `further` ones."""
+        observations, self._pending = (*self._pending, *further), []
+        if not observations:
+            return
+        projection = self._projection
+        nodes = projection.state.nodes
+        applied = self._fold(observations)
         try:
             if self._journal is not None and self.is_recording and not self._is_cut_off:
                 self._journal.record(applied)
@@ -430,6 +454,7 @@ class Monitor:
         except (CheckpointError, SamplesError) as error:
             _log.error("the gateway's checkpoint is invalid: %s", error)
             return False
+        self._apply()
         if self._history_fetcher is None:
             self._replace_projection(state, series, self.state.now_ns)
         else:
@@ -516,6 +541,7 @@ class Monitor:
         by_ns = self._wall_ns() - now_ns
         if abs(by_ns) < _CLOCK_NOISE_NS:
             return
+        self._apply()
         self._clock_shift_ns += by_ns
         if abs(by_ns) < CLOCK_JUMP_NS:
             self._min_time_ns = self.state.now_ns
