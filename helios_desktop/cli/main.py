@@ -92,8 +92,7 @@ class _Program(click.Group):
             _log.info("%s started", ctx.command_path)
             try:
                 return _run(ctx, reporter)
-            except click.UsageError as error:
-                error.ctx = ctx
+            except click.UsageError:
                 raise
             except CommandError as error:
                 _log.error("%s failed with exit code %d: %s", ctx.command_path, error.code, error)
@@ -136,13 +135,12 @@ program: Final = _Program(
 
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run `helios-desktop` and return its exit code. A signal and shell completion raise SystemExit."""
+    arguments = sys.argv[1:] if arguments is None else arguments
     with exit_on_signals():
         try:
-            code: int = program.main(
-                arguments, PROGRAM, standalone_mode=False, windows_expand_args=False, obj=take_secrets(os.environ)
-            )
+            code: int = program.main(arguments, PROGRAM, standalone_mode=False, obj=take_secrets(os.environ))
         except click.UsageError as error:
-            name = PROGRAM if error.ctx is None else error.ctx.command_path
+            name = f"{PROGRAM} {arguments[0]}" if arguments and arguments[0] in COMMANDS else PROGRAM
             print(f"{name}: error: {error.format_message()}", file=sys.stderr)
             print(f"Try “{name} --help” for more information.", file=sys.stderr)
             return ExitCode.USAGE

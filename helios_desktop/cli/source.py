@@ -1,5 +1,6 @@
 """SOURCE and its options: a live cluster and how to sign in, the demo cluster, or a recording."""
 
+import inspect
 import sys
 from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import asynccontextmanager, suppress
@@ -150,7 +151,7 @@ def _with_source(callback: Callback, check: Callable[[Source], None], explanatio
         check(source)
         return callback(source=replace(source, environment=click.get_current_context().obj), **values)
 
-    with_source.__doc__ = f"{callback.__doc__}\n\n{explanation}"
+    with_source.__doc__ = f"{inspect.getdoc(callback) or ''}\n\n{explanation}"
     return _OPTIONS(with_source)
 
 

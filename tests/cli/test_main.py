@@ -197,6 +197,7 @@ def test_password_and_token_are_removed_from_the_environment(passed: Passed, mon
         "tail --demo localhost:8080",
         "tail a --connect b",
         "tail --demo --json --raw",
+        "tail --demo --for",
         "tail --demo --for 0",
         "tail --demo --for -1",
         "tail --demo --for nan",
