@@ -110,7 +110,7 @@ def cluster_of(*script: Observation | str, gateways: str = OBSERVER) -> Scripted
         Observation(OBSERVER, 1, START_NS, Kind.FRAME, part) if isinstance(part, str) else part for part in script
     ]
 
-    def make_monitor(recorder: Recorder) -> Monitor:
+    def make_monitor(recorder: Recorder | None) -> Monitor:
         monitor = ScriptedMonitor(observations, ALL_TOPICS, gateways, recorder)
         object.__setattr__(cluster, "monitor", monitor)
         return monitor

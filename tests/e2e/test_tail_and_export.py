@@ -3,6 +3,7 @@
 import csv
 import json
 import os
+import resource
 import signal
 from functools import partial
 from pathlib import Path
@@ -66,9 +67,12 @@ def test_closed_pipe_is_not_an_error(shell: Shell) -> None:
         assert process.stderr.read() == ""
 
 
-def test_output_on_full_disk_is_an_error(shell: Shell) -> None:
-    with Path("/dev/full").open("wb") as full:
-        done = shell.run("tail", "--demo", stdout=full)
+def test_output_on_full_disk_is_an_error(shell: Shell, tmp_path: Path) -> None:
+    # Not /dev/full: in a container without it, this would create a normal file, and the command would never end.
+    with (tmp_path / "events").open("wb") as full:
+        done = shell.run(
+            "tail", "--demo", stdout=full, before=lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (0, 0))
+        )
     assert done.returncode == 1
     assert "Cannot write the output" in done.stderr
     assert len(done.stderr.splitlines()) == 1

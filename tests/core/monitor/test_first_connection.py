@@ -55,6 +55,12 @@ class Play:
         return self._apply(tick(self._now_ns))
 
     @property
+    def sentence(self) -> str:
+        """The message of the failure."""
+        assert self.connection.failure is not None
+        return self.connection.failure.sentence
+
+    @property
     def kind(self) -> FailureKind | None:
         """The kind of failure, or None without a failure."""
         return None if self.connection.failure is None else self.connection.failure.kind
@@ -92,7 +98,7 @@ def test_first_status_establishes_connection_and_later_errors_do_not_count() -> 
 def test_kind_of_each_connection_error(phase: Phase, cause: Cause, kind: FailureKind) -> None:
     play = Play().phase(Phase.CONNECTING).phase(phase, cause)
     assert play.kind is kind
-    assert play.connection.failure.sentence.startswith(f"{A}: ")
+    assert play.sentence.startswith(f"{A}: ")
 
 
 def test_connection_error_contains_the_address_once() -> None:
@@ -150,13 +156,13 @@ def test_disabled_raft_is_reported() -> None:
     play = Play().phase(Phase.SYNCING).phase(Phase.LIVE).frame(PONG).wait(7).rest("Raft not enabled\n", 503)
     assert play.connection.failure is None
     assert play.wait(FIRST_STATUS_TIMEOUT_S - 7).kind is FailureKind.NO_STATUS
-    assert explain(Cause.RAFT_NOT_ENABLED, "").sentence[:-1] in play.connection.failure.sentence
+    assert explain(Cause.RAFT_NOT_ENABLED, "").sentence[:-1] in play.sentence
 
 
 def test_pongs_without_status_are_reported() -> None:
     play = Play().phase(Phase.SYNCING).phase(Phase.LIVE).frame(PONG).wait(FIRST_STATUS_TIMEOUT_S)
     assert play.kind is FailureKind.NO_STATUS
-    assert explain(Cause.NO_STATUS, "").sentence[:-1] in play.connection.failure.sentence
+    assert explain(Cause.NO_STATUS, "").sentence[:-1] in play.sentence
 
 
 # REST
