@@ -11,7 +11,7 @@ from typing import Final
 
 import click
 from click.shell_completion import BashComplete, FishComplete, ZshComplete
-from click_man.core import generate_man_page
+from click_man.core import generate_man_page  # type: ignore[import-untyped]
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 

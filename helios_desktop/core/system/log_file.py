@@ -60,7 +60,8 @@ def logging_to(path: Path, level: str) -> Iterator[None]:
         for name, old_level in before.items():
             logging.getLogger(name).removeHandler(handler)
             logging.getLogger(name).setLevel(old_level)
-        handler.close()
+        with suppress(OSError):  # on a full disk, the last records are lost
+            handler.close()
 
 
 class _SharedFile(WatchedFileHandler):
