@@ -98,7 +98,7 @@ def status_timeout(observer: ObserverState, observation: Observation) -> Event |
     if observer.report.has_role(Role.UNREACHABLE):
         return None
     last_ns = observer.last_status_ns or observer.opened_ns or observation.received_ns
-    body = NodeReach(observer.node, f"no status for {age_text(observation.received_ns - last_ns)}", last_ns)
+    body = NodeReach(observer.node, f"no status for {age_text(round(observation.received_ns - last_ns, -9))}", last_ns)
     status = observer.report.status
     return inferred("status_timeout", observer.node, body, observation, None if status is None else status.observation)
 

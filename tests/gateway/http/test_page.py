@@ -107,6 +107,14 @@ async def test_page_shows_the_cluster_live(cluster: WatchedSimulation, page: Pag
     await page.until("!document.querySelector('#incidents .open') && !document.querySelector('#members .lost')")
 
 
+async def test_durations_are_those_of_the_gateway(cluster: WatchedSimulation, page: Page) -> None:
+    await log_in(page)
+    await page.until("document.getElementById('headline').textContent === 'Healthy'")
+    await cluster.apply(Stop("node3"))
+    for selector in ("#since", "#incidents .open .lasted"):
+        await page.until(f"/^[1-9]\\d*\\xa0s$/.test(document.querySelector('{selector}')?.textContent)")
+
+
 async def test_login_survives_a_reload_and_ends_with_sign_out(page: Page) -> None:
     await log_in(page, password="geheim")
     await page.until("document.getElementById('login-error').textContent === 'Invalid credentials'")
@@ -163,7 +171,7 @@ async def test_silent_gateway_is_unknown_until_it_responds_again(page: Page, rou
     await page.until("requests >= 2")
     shown = await page.run("[connection, headline, since, detail, members].map((one) => one.textContent)")
     assert shown[:2] == ["Reconnecting…", "Unknown"]
-    assert " min " in shown[2]
+    assert shown[2] == ""
     assert shown[3].startswith("No data from the gateway since ")
     assert "Leader" not in shown[4]
     assert await page.run("[document.title, cluster.className]") == ["Unknown – orders", "unknown"]
@@ -179,7 +187,8 @@ async def test_calm_cluster_is_not_taken_for_a_silent_gateway(page: Page) -> Non
     await page.until(IS_LIVE)
     await page.run(
         "window.texts = [];"
-        "sockets[0].addEventListener('message', ({ data }) => texts.push(JSON.stringify(JSON.parse(data).data)))"
+        "sockets[0].addEventListener('message', "
+        "({ data }) => texts.push(JSON.stringify({ ...JSON.parse(data).data, age: 0 })))"
     )
     await page.until("texts.length > 1 && texts.at(-1) === texts.at(-2)")
 

@@ -80,7 +80,7 @@ def test_connection_has_clock_skew_and_an_estimate_of_dropped_messages(qtbot: Qt
     cluster.run(5)
     page = page_of(qtbot, cluster.story, "node-1")
     assert row(page, "State", 1) == ["Live"]
-    assert row(page, "Clock skew", 1) == ["+4.90 ms"]
+    assert row(page, "Clock skew", 1) == ["+4.9 ms"]
     assert row(page, "Dropped", 1) == ["2 status messages (estimated)"]
 
 
