@@ -15,7 +15,6 @@ from helios_desktop.cli.output import is_utf_8, run_job, write_all
 from helios_desktop.core.export.events_file import json_line
 from helios_desktop.core.export.meta import notes_record, span_record, states_of
 from helios_desktop.core.export.source import EVERYTHING
-from helios_desktop.core.journal.bulk_reader import Passage, snapshot
 from helios_desktop.core.journal.errors import DamagedError
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.reader import JournalReader, RunRow
@@ -28,6 +27,7 @@ from helios_desktop.core.journal.recording import (
     read_manifest,
     unreadable,
 )
+from helios_desktop.core.journal.search import Search
 from helios_desktop.core.model.event import Gap, timestamp_or_none
 from helios_desktop.core.model.formatting import age_text, log_time_text, size_text
 from helios_desktop.core.system.atomic_file import Progress
@@ -98,10 +98,10 @@ def _read(path: Path, progress: Progress, *, checks_integrity: bool) -> Recordin
     with opened(path) as reader:
         integrity_errors = _check_integrity(reader) if checks_integrity else None
         progress(0.5)
-        with snapshot(reader):
+        with reader.snapshot():
             sessions = reader.runs()
             is_open = bool(sessions) and sessions[-1].ended_ns is None
-            (counted,) = Passage(reader, EVERYTHING).count()
+            (counted,) = Search(reader, EVERYTHING).count()
             return RecordingInfo(
                 path,
                 size_of(path),
@@ -133,7 +133,6 @@ def _info_record(found: RecordingInfo) -> dict[str, object]:
         "cluster": manifest.cluster,
         "environment": manifest.environment,
         "sources": list(manifest.sources),
-        "anonymised": manifest.is_anonymised,
         "observers": list(manifest.observers),
         "range": {"from": timestamp_or_none(manifest.first_ns), "to": timestamp_or_none(manifest.last_ns)},
         "observations": manifest.observations,
@@ -168,8 +167,6 @@ def _info_lines(found: RecordingInfo, zone: tzinfo | None) -> Iterator[str]:
         ("events", str(manifest.events)),
         ("program", "{program}, format {format}".format(program=manifest.program or "—", format=manifest.format)),
     ]
-    if manifest.is_anonymised:
-        rows.append(("names", "host names and addresses are invented"))
     if not found.is_finished:
         rows.append(("end", "incomplete: trimmed, still recording, or the recorder was killed"))
     if found.integrity_errors is not None:

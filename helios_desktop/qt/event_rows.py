@@ -17,7 +17,8 @@ from PySide6.QtCore import QObject, Qt, QTimer, Signal
 
 from helios_desktop.core.cluster.event_log import EventLog
 from helios_desktop.core.journal.errors import DamagedError, SchemaError
-from helios_desktop.core.journal.reader import JournalReader, JournalRow
+from helios_desktop.core.journal.events import JournalRow
+from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.event import Event, summary
 from helios_desktop.core.model.event_filter import PatternError
 from helios_desktop.core.system.threads import is_cancelled
@@ -258,5 +259,4 @@ def row_of(number: int, event: Event) -> JournalRow:
         event.is_derived,
         summary(event),
         0,
-        has_payload=bool(event.evidence),
     )

@@ -17,7 +17,7 @@ PLANTS = [
     ("layers", "helios_desktop.core.sources.helios.codec", "helios_desktop.core.model.observation"),
     ("layers", "helios_desktop.core.sources.address", "helios_desktop.core.cluster.state"),
     ("layers", "helios_desktop.core.journal.reader", "helios_desktop.core.cluster.state"),
-    ("layers", "helios_desktop.core.cluster.checkpoint", "helios_desktop.core.journal.block"),
+    ("layers", "helios_desktop.core.cluster.checkpoint", "helios_desktop.core.journal.chunk"),
     ("layers", "helios_desktop.core.model.event", "helios_desktop.core.cluster.state"),
     ("layers", "helios_desktop.core.export.event_json", "helios_desktop.cli.main"),
     ("layers", "helios_desktop.qt.style.theme", "helios_desktop.cli.main"),

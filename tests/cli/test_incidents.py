@@ -18,8 +18,6 @@ from tests.cli.scripted import monitor_of
 from tests.core.cluster.scene import NS, STOPPED, Scene, three_live
 from tests.core.export.story import write_journal
 
-OLD_RECORDING = Path(__file__).parents[1] / "fixtures" / "journals" / "release_0_1.helios"
-
 
 def run(scene: Scene, seconds: int, *stopped: str) -> None:
     """Let time pass. The leader reports every 5 s when each member last responded."""
@@ -105,11 +103,6 @@ async def test_incident_lasts_at_most_until_the_recording_stopped(
     run(later, 20)
     write_journal(path, observations, later.observations)
     assert all(json.loads(line)["duration_s"] <= 30 for line in await show(path, as_json=True))
-
-
-async def test_recording_of_version_0_1_has_incidents() -> None:
-    (line,) = await show(OLD_RECORDING)
-    assert "node1 was stopped for 2.3 s; node2 took over after " in line
 
 
 async def test_live_cluster_has_a_line_at_the_begin_and_end_of_an_incident(

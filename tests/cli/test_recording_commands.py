@@ -90,9 +90,9 @@ async def test_tail_of_recording_filters_by_type_and_time(
 @pytest.mark.parametrize(
     "change",
     [
-        "block SET observations = x'ff41'",
-        "block SET facets = 'x'",
-        "block SET last_seq = last_seq + 1",
+        "chunk SET observations = x'ff41'",
+        "chunk SET periodic = 'x'",
+        "chunk SET last_seq = last_seq + 1",
     ],
 )
 async def test_damaged_recording_is_an_error_in_every_command(
@@ -162,7 +162,7 @@ async def test_info_check_finds_damage_and_recover_saves_the_rest(
     path, events = recorded
     content = bytearray(path.read_bytes())
     with JournalReader(path) as reader:
-        (root,) = reader.connection.execute("SELECT rootpage FROM sqlite_schema WHERE name = 'block_packed'").fetchone()
+        (root,) = reader.connection.execute("SELECT rootpage FROM sqlite_schema WHERE name = 'event_type'").fetchone()
     content[(root - 1) * 4096 : (root - 1) * 4096 + 64] = bytes(64)
     path.write_bytes(content)
     with pytest.raises(CommandError, match="is damaged") as caught:

@@ -21,6 +21,7 @@ from helios_gateway import cli
 from helios_gateway.embedded import embedded_gateway
 from tests.cli.command_line import parse, run
 from tests.e2e.conftest import own_gateway
+from tests.fixtures.journals import hostile
 
 __all__ = ["own_gateway"]  # a fixture
 
@@ -131,7 +132,7 @@ def has_recover() -> bool:
 @pytest.mark.skipif(not has_recover(), reason="no sqlite3 shell with .recover is installed here")
 def test_sqlite_command_in_the_docs_repairs_a_recording(tmp_path: Path) -> None:
     (block,) = (block for block in blocks() if ".recover" in block)
-    shutil.copy(ROOT / "tests/fixtures/journals/release_0_1.helios", tmp_path / "FILE")
+    hostile.make(tmp_path / "FILE")
     done = subprocess.run(["sh", "-e", "-c", block], cwd=tmp_path, capture_output=True, text=True, timeout=60)
     assert (done.returncode, done.stderr) == (0, "")
     with JournalReader(tmp_path / "recovered.helios") as reader:

@@ -37,7 +37,7 @@ def observations_in(path: Path) -> int:
     """Return 0 as long as the file cannot be read."""
     try:
         with contextlib.closing(sqlite3.connect(f"{path.as_uri()}?mode=ro", uri=True)) as connection:
-            return int(connection.execute("SELECT coalesce(sum(last_seq - first_seq + 1), 0) FROM block").fetchone()[0])
+            return int(connection.execute("SELECT coalesce(sum(last_seq - first_seq + 1), 0) FROM chunk").fetchone()[0])
     except sqlite3.Error:
         return 0
 

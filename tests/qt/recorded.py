@@ -14,7 +14,6 @@ from helios_desktop.core.journal.writer_thread import RecordingStatus
 from helios_desktop.core.model.event import Event, RecordedObservation
 
 START_NS = 1_700_000_000_000_000_000
-_BATCH = 1_000
 
 
 class Recorded:
@@ -53,17 +52,13 @@ class Recording:
         writer = self._writer
         return RecordingStatus(is_recording=True, last_event=writer.last_event)
 
-    def add(self, events: Iterable[Event], *, is_indexed: bool = True) -> None:
-        """Write these, with the numbers that follow; `is_indexed`: so that words are found in them."""
+    def add(self, events: Iterable[Event]) -> None:
+        """Write these, with the numbers that follow."""
         seen: list[RecordedObservation] = []
         for event in events:
             seen.append(RecordedObservation(event.observation, (event,), (self._next,)))
             self._next += 1
-        size = _BATCH if is_indexed else max(len(seen), 1)
-        for at in range(0, len(seen), size):
-            self._writer.write(seen[at : at + size])
-        while is_indexed and self._writer.pack(is_ending=True):
-            pass
+        self._writer.write(seen)
 
     def begin_run(self, started_ns: int) -> None:
         """Reset the fold."""

@@ -14,6 +14,7 @@ from msgspec import Struct
 from msgspec.structs import fields, replace
 
 from helios_desktop.core.cluster.state import ClusterState, PendingEvent, PendingKey
+from helios_desktop.core.model.compression import compress, decompress
 from helios_desktop.core.model.event import Event, StoredFact, restore_fact, store_fact
 from helios_desktop.core.model.observation import Observation
 
@@ -23,7 +24,7 @@ FOLD_VERSION: Final = 21
 Checkpoints of another version are ignored, and created again from the observations.
 """
 MAX_STATE_BYTES: Final = 64 * 1024 * 1024
-"""The largest state that is restored, as JSON: a kilobyte of compressed zeros expands to a megabyte."""
+"""The largest state that is restored, as JSON."""
 _SHORTENED_CHARACTERS: Final = 10_000
 _MAX_TIME_NS: Final = 9 * 10**18
 """In the year 2255."""
@@ -107,17 +108,13 @@ def store(state: ClusterState) -> bytes:
     text = _encode(_StoredState(**plain, pending_events=pending))
     if len(text) >= MAX_STATE_BYTES:
         text = _encode(_shortened(msgspec.json.decode(text)))
-    return zlib.compress(text, _COMPRESSION_LEVEL)
+    return compress(text, _COMPRESSION_LEVEL)
 
 
 def restore(stored: bytes) -> ClusterState:
     """Return the stored state. Raises `CheckpointError`."""
     try:
-        inflater = zlib.decompressobj()
-        text = inflater.decompress(stored, MAX_STATE_BYTES)
-        if not inflater.eof:
-            raise CheckpointError("the state is truncated or too long")
-        read = _decoder.decode(text)
+        read = _decoder.decode(decompress(stored, MAX_STATE_BYTES))
         pending = {kept.key: _restore_pending(kept) for kept in read.pending_events}
     except (zlib.error, msgspec.MsgspecError, UnicodeDecodeError, RecursionError) as error:
         raise CheckpointError(str(error)) from None

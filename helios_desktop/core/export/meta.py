@@ -9,10 +9,10 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.export.source import EVERYTHING, SourceReader
-from helios_desktop.core.journal.bulk_reader import RecordingCounts
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.reader import LAST, JournalReader
 from helios_desktop.core.journal.recording import MissingSpan, read_manifest
+from helios_desktop.core.journal.search import RecordingCounts
 from helios_desktop.core.model.event import Gap, timestamp_or_none
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.formatting import latency_text, signed_text
@@ -39,7 +39,6 @@ class ExportMeta:
     quality:        `merged_quality` since the recording began
     dropped_events: number of older events that are no longer kept
     is_complete:    False if the export ended before the requested time
-    is_anonymised:  whether host names and addresses were replaced
     """
 
     cluster: str
@@ -52,7 +51,6 @@ class ExportMeta:
     quality: Mapping[str, object] = field(default_factory=dict)
     dropped_events: int = 0
     is_complete: bool = True
-    is_anonymised: bool = False
     program_version: str = field(default_factory=program_version)
 
 
@@ -93,8 +91,8 @@ def states_of(reader: JournalReader, chosen: EventFilter) -> list[ClusterState]:
         last = min(end, runs[number + 1].first_seq - 1 if number + 1 < len(runs) else end)
         if run.first_seq <= last and last >= begin:
             state = state_at(reader, run, last)
-            with reader.snapshot() as blocks:
-                first_ns = next((block.first_ns for block in blocks if block.first_seq >= run.first_seq), 0)
+            chunk = reader.first_chunk("first_seq >= ?", run.first_seq)
+            first_ns = 0 if chunk is None else chunk.first_ns
             gaps = tuple(gap for gap in state.gaps if gap.until_ns is None or gap.until_ns >= first_ns)
             states.append(replace(state, gaps=gaps))
     return states
@@ -114,7 +112,6 @@ def _add_recording(meta: ExportMeta, reader: JournalReader, chosen: EventFilter)
         quality=meta.quality,
         dropped_events=max(0, reader.first_event() - runs[0].first_event) if runs and chosen.since_ns is None else 0,
         is_complete=meta.is_complete,
-        is_anonymised=manifest.is_anonymised,
     )
 
 
@@ -142,7 +139,6 @@ def meta_record(
         "cluster": meta.cluster,
         "source": meta.sources[0] if meta.sources else None,
         "sources": list(meta.sources),
-        "anonymised": meta.is_anonymised,
         "range": {"from": timestamp_or_none(counted.first_ns), "to": timestamp_or_none(counted.last_ns)},
         "filter": None if meta.filter is None else filter_record(meta.filter),
         total: counted.total,

@@ -38,10 +38,10 @@ from helios_desktop.core.export.report_graphs import (
     lane,
     time_ticks,
 )
-from helios_desktop.core.journal.bulk_reader import Passage, RecordingCounts, snapshot
 from helios_desktop.core.journal.copying import TimeSlice, Within, stretches, unbroken
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.recording import Manifest, cluster_meta, find_manifest, new_recording, opened
+from helios_desktop.core.journal.search import RecordingCounts, Search
 from helios_desktop.core.journal.writer import Writer
 from helios_desktop.core.model.event import Event, summary
 from helios_desktop.core.model.event_filter import EventFilter
@@ -58,7 +58,7 @@ from helios_desktop.core.model.formatting import (
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.recordings.reprocess import UNCHANGED, beginning_of, write_again
+from helios_desktop.core.recordings.reprocess import beginning_of, write_again
 from helios_desktop.core.recordings.state_at import state_then
 from helios_desktop.core.system.atomic_file import (
     AtomicFile,
@@ -153,7 +153,7 @@ def write_report(
     work = _Work(progress, is_cancelled)
     with ExitStack() as stack:
         reader = stack.enter_context(opened(source))
-        stack.enter_context(snapshot(reader))
+        stack.enter_context(reader.snapshot())
         manifest = find_manifest(reader)
         span = _recorded_range(manifest, since_ns, until_ns)
         clock = Clock(zone, *span)
@@ -202,7 +202,7 @@ def _with_incidents(reader: JournalReader, span: Range, stack: ExitStack, work: 
     with new_recording(path) as new:
         writer = Writer(new.connection)
         writer.describe(cluster_meta(reader.meta()))
-        write_again(writer, reader, slices, within, UNCHANGED, step)
+        write_again(writer, reader, slices, within, step)
     return stack.enter_context(opened(path))
 
 
@@ -263,7 +263,7 @@ def _collect(
         "moments": moments,
         "compared": incident_story.compared(states, rates),
         "checks": incident_story.checks(story, clock),
-        "source": _source_text(sessions, missing, is_anonymised=manifest.is_anonymised),
+        "source": _source_text(sessions, missing),
         "latencies": _latency_table(curves, clock),
         "events_note": note,
         "events": events,
@@ -287,7 +287,7 @@ def _read_session(
     until_ns = span[1] if is_last and not part.is_ended else part.last_ns
     found: list[Event] = []
     wanted = EventFilter(types=STORY_TYPES, since_ns=part.first_ns, until_ns=part.last_ns + 1)
-    for block in Passage(reader, wanted).events():
+    for block in Search(reader, wanted).events():
         # Without the raw messages, which need much more memory than the rest.
         found += (replace(event, evidence=(), observation=replace(event.observation, text="")) for event in block)
         work.step(0)
@@ -345,13 +345,13 @@ def _read_events(reader: JournalReader, chosen: EventFilter, work: _Work) -> tup
     Without types or severities in the filter, only notable events are selected.
     """
     is_of_notable = chosen.types is None and chosen.severities is None
-    passage = Passage(reader, replace(chosen, severities=_NOTABLE if is_of_notable else chosen.severities))
+    search = Search(reader, replace(chosen, severities=_NOTABLE if is_of_notable else chosen.severities))
     counted = RecordingCounts({}, None, None)
-    for latest in passage.count():
+    for latest in search.count():
         counted = latest
         work.step(0)
     rows: list[Event] = []
-    for block in passage.events():
+    for block in search.events():
         rows += (
             replace(event, observation=_shortened(event.observation), evidence=tuple(map(_shortened, event.evidence)))
             for event in block[: MAX_EVENTS - len(rows)]
@@ -480,7 +480,7 @@ def _quality_table(sessions: Sequence[RecordedPart]) -> Table:
     return _table(head, rows)
 
 
-def _source_text(sessions: Sequence[RecordedPart], missing: Sequence[object], *, is_anonymised: bool) -> str:
+def _source_text(sessions: Sequence[RecordedPart], missing: Sequence[object]) -> str:
     gateways = {name for session in sessions for name, seen in session.end.observers.items() if seen.messages}
     messages = sum(
         sum(seen.messages for seen in session.end.observers.values())
@@ -490,12 +490,11 @@ def _source_text(sessions: Sequence[RecordedPart], missing: Sequence[object], *,
     gaps = len(missing) + sum(
         gap.until_ns is None or gap.until_ns > session.since_ns for session in sessions for gap in session.end.gaps
     )
-    text = "Source: {gateways}, {messages}, {gaps}".format(
+    return "Source: {gateways}, {messages}, {gaps}".format(
         gateways=plural(len(gateways), "gateway"),
         messages=(f"{count_text(messages)} message" if messages == 1 else f"{count_text(messages)} messages"),
         gaps=(f"{count_text(gaps)} gap" if gaps == 1 else f"{count_text(gaps)} gaps") if gaps else "no gaps",
     )
-    return text + ("; names were replaced" if is_anonymised else "")
 
 
 def _origin(source: Path, manifest: Manifest, clock: Clock) -> str:

@@ -11,9 +11,9 @@ from pathlib import Path
 from typing import Final, TypeVar
 
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.journal.bulk_reader import BLOCK, Passage, RecordingCounts, snapshot
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.recording import opened
+from helios_desktop.core.journal.search import BATCH, RecordingCounts, Search
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter, Finder, finds_event
 from helios_desktop.core.model.observation import Observation
@@ -55,7 +55,7 @@ class EventSource:
             reader, end = None, 0
             if self.path is not None:
                 reader = stack.enter_context(opened(self.path))
-                stack.enter_context(snapshot(reader))
+                stack.enter_context(reader.snapshot())
                 end = reader.end_event()
             finder = Finder(chosen)
             unsaved = [
@@ -76,7 +76,7 @@ class SourceReader:
         self.source = source
         self.reader = reader
         self.chosen = chosen
-        self._file_events = None if reader is None else Passage(reader, chosen)
+        self._file_events = None if reader is None else Search(reader, chosen)
         self._unsaved = unsaved
 
     def count_events(self) -> Iterator[RecordingCounts]:
@@ -158,5 +158,5 @@ def _add_counts(in_file: RecordingCounts, unsaved: Counter[str], times_ns: Seque
 
 
 def _blocks(items: Sequence[T]) -> Iterator[list[T]]:
-    for at in range(0, len(items), BLOCK):
-        yield list(items[at : at + BLOCK])
+    for at in range(0, len(items), BATCH):
+        yield list(items[at : at + BATCH])

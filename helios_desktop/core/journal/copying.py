@@ -1,30 +1,25 @@
-"""Copies parts of a recording into another file: first finds the slice of each run in a time range, then copies blocks.
+"""Copies parts of a recording into another file: first finds the slice of each run in a time range, then copies rows.
 
-A block is copied unread, except where a slice begins or ends within it.
+A chunk is copied unread, except where a slice begins or ends within it.
 """
 
 import dataclasses
 import sqlite3
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
-from itertools import pairwise
-from pathlib import Path
-from typing import Any
+from itertools import islice, pairwise
+from typing import Any, Final
 
-from msgspec.structs import replace
+from msgspec.structs import astuple, replace
 
-from helios_desktop.core.journal.block import (
-    BLOCK_COLUMNS,
-    BlockHeader,
-    compressed,
-    decode_block,
-    encode_block,
-    inflated,
-)
+from helios_desktop.core.journal.chunk import PUT_CHUNK, ChunkBuilder, ChunkHeader, inflate, numbered
+from helios_desktop.core.journal.events import insert_events
 from helios_desktop.core.journal.notes import COLUMNS, Note, put
 from helios_desktop.core.journal.reader import LAST, CheckpointRow, JournalReader, RunRow
-from helios_desktop.core.journal.writer import INSERT_BLOCK, NOT_FETCHED, RecordingGap
-from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.journal.writer import NOT_FETCHED, RecordingGap
+from helios_desktop.core.model.compression import compress
+
+_EVENTS_PER_STEP: Final = 1_000
 
 
 @dataclass(frozen=True)
@@ -53,7 +48,6 @@ class TimeSlice:
     is_ended: the run has no later observations
     """
 
-    path: Path
     run: RunRow
     first_seq: int
     last_seq: int
@@ -86,108 +80,59 @@ def stretches(reader: JournalReader, within: Within) -> list[TimeSlice]:
 
 
 def _run_slice(reader: JournalReader, run: RunRow, end: int, within: Within) -> TimeSlice | None:
-    with reader.snapshot() as all_blocks:
-        blocks = [block for block in all_blocks if run.first_seq <= block.first_seq <= end]
-        if not blocks:
+    with reader.snapshot():
+        of_run = "first_seq BETWEEN ? AND ?", run.first_seq, end
+        oldest, newest = reader.first_chunk(*of_run), reader.last_chunk(*of_run)
+        if oldest is None or newest is None:
             return None
-        begin, end = blocks[0].first_seq, blocks[-1].last_seq
+        begin, end = oldest.first_seq, newest.last_seq
         first = reader.first_from(begin, end, within.min_ns)
         last = reader.first_from(begin, end, within.max_ns) - 1
-        has_state = reader.connection.execute(
-            "SELECT 1 FROM checkpoint WHERE run = ? AND seq < ? LIMIT 1", (run.id, first)
-        ).fetchone()
-        return _time_slice(
-            reader,
-            TimeSlice(reader.path, run, first, last, 0, 0, 0, 0, first > begin or has_state is not None, last == end),
-        )
+        has_state = bool(reader.select("SELECT 1 FROM checkpoint WHERE run = ? AND seq < ? LIMIT 1", run.id, first))
+        return _time_slice(reader, run, first, last, is_begun=first > begin or has_state, is_ended=last == end)
 
 
-def _time_slice(reader: JournalReader, wanted: TimeSlice) -> TimeSlice | None:
-    """Return a slice without missing observations at its ends, with its times and events. None if it has none."""
-    with reader.snapshot() as all_blocks:
-        blocks = [one for one in all_blocks if one.last_seq >= wanted.first_seq and one.first_seq <= wanted.last_seq]
-        found = [
-            (seq, observation.received_ns)
-            for block in dict.fromkeys((blocks[0], blocks[-1]) if blocks else ())
-            for seq, observation in enumerate(reader.observations_of_block(block), block.first_seq)
-            if observation is not None and wanted.first_seq <= seq <= wanted.last_seq
-        ]
-        if not found:
-            return None
-        (first, first_ns), (last, last_ns) = found[0], found[-1]
-        return dataclasses.replace(
-            wanted,
-            first_seq=first,
-            last_seq=last,
-            first_event=_first_event(reader, blocks[0], first),
-            end_event=_first_event(reader, blocks[-1], last + 1),
-            first_ns=first_ns,
-            last_ns=last_ns,
-        )
-
-
-def _first_event(reader: JournalReader, block: BlockHeader, seq: int) -> int:
-    """Return the number of the first event in a block that was reported from `seq` on, or of the next one after it."""
-    if seq <= block.first_seq:
-        return block.first_event
-    if seq > block.last_seq:
-        return block.end_event
-    # Event numbers rise with their observations, except for those that a later observation completed.
-    events = reader.events_of_block(block)
-    return next((event.number for event in events if event.seq >= seq), block.end_event)
+def _time_slice(
+    reader: JournalReader, run: RunRow, first: int, last: int, *, is_begun: bool, is_ended: bool
+) -> TimeSlice | None:
+    """Return the slice with the observations that there are in [first, last], None if there are none."""
+    oldest, newest = reader.last_chunk("first_seq <= ?", first), reader.last_chunk("first_seq <= ?", last)
+    if oldest is None or newest is None or first > min(last, oldest.last_seq):
+        return None
+    last = min(last, newest.last_seq)
+    _seq, first_event, first_line = list(numbered(reader.lines(oldest), oldest))[first - oldest.first_seq]
+    _seq, last_event, last_line = list(numbered(reader.lines(newest), newest))[last - newest.first_seq]
+    end_event, times_ns = last_event + last_line.events, (first_line.received_ns, last_line.received_ns)
+    return TimeSlice(run, first, last, first_event, end_event, *times_ns, is_begun, is_ended)
 
 
 def unbroken(reader: JournalReader, time_slice: TimeSlice) -> list[TimeSlice]:
     """Split a slice at the holes that retention left. Each part except the first begins at a checkpoint."""
-    with reader.snapshot() as blocks:
-        checkpoints = reader.connection.execute(
-            "SELECT seq FROM checkpoint WHERE run = ? AND seq >= ? AND seq < ?",
-            (time_slice.run.id, time_slice.first_seq, time_slice.last_seq),
-        )
-        states = {seq for (seq,) in checkpoints.fetchall()}
+    run, first, last = time_slice.run, time_slice.first_seq, time_slice.last_seq
+    with reader.snapshot():
+        states = {seq for (seq,) in reader.select("SELECT seq FROM checkpoint WHERE run = ?", run.id)}
         begins = [
             after.first_seq
-            for before, after in pairwise(blocks)
+            for before, after in pairwise(_chunks_of(reader, time_slice))
             if after.first_seq - 1 in states and before.last_seq < after.first_seq - 1
         ]
-        parts = []
-        for begin, end in pairwise([time_slice.first_seq, *begins, time_slice.last_seq + 1]):
-            part = _time_slice(reader, dataclasses.replace(time_slice, first_seq=begin, last_seq=end - 1))
-            if part is not None:
-                is_first, is_last = begin == time_slice.first_seq, end > time_slice.last_seq
-                parts.append(
-                    dataclasses.replace(
-                        part,
-                        is_begun=time_slice.is_begun or not is_first,
-                        is_ended=time_slice.is_ended and is_last,
-                    )
-                )
-        return parts
+        parts = [
+            _time_slice(
+                reader,
+                run,
+                begin,
+                end - 1,
+                is_begun=time_slice.is_begun or begin > first,
+                is_ended=time_slice.is_ended and end > last,
+            )
+            for begin, end in pairwise([first, *begins, last + 1])
+        ]
+    return [part for part in parts if part is not None]
 
 
-def slice_before(reader: JournalReader, time_slice: TimeSlice, seq: int) -> TimeSlice | None:
-    """Return the part of a slice before an observation, None if there is nothing before it."""
-    return _time_slice(reader, dataclasses.replace(time_slice, last_seq=seq - 1, is_ended=False))
-
-
-def slice_from(reader: JournalReader, time_slice: TimeSlice, at_ns: int) -> TimeSlice | None:
-    """Return the part of a slice from a time on, None if there is nothing after it."""
-    first = reader.first_from(time_slice.first_seq, time_slice.last_seq, at_ns)
-    return _time_slice(reader, dataclasses.replace(time_slice, first_seq=first, is_begun=True))
-
-
-def find_observation(reader: JournalReader, time_slice: TimeSlice, observation: Observation) -> int | None:
-    """Return the number of the first equal observation in a slice, None if there is none."""
-    at_ns = observation.received_ns
-    if not time_slice.first_ns <= at_ns <= time_slice.last_ns:
-        return None
-    first = reader.first_from(time_slice.first_seq, time_slice.last_seq, at_ns)
-    for seq, other in reader.observations(first - 1, time_slice.last_seq):
-        if other == observation:
-            return seq
-        if other.received_ns > at_ns:
-            break
-    return None
+def _chunks_of(reader: JournalReader, time_slice: TimeSlice) -> list[ChunkHeader]:
+    where = "first_seq BETWEEN ? AND ? AND last_seq >= ?"
+    return reader.chunks(where, time_slice.run.first_seq, time_slice.last_seq, time_slice.first_seq)
 
 
 @dataclass(frozen=True)
@@ -215,8 +160,8 @@ def copy_part(
 
     step: called with the number of observations that were copied; it may raise to cancel
     """
-    with reader.snapshot() as blocks, connection:
-        _copy_rows(reader, connection, part, blocks, _begin_run(connection, part), step)
+    with reader.snapshot(), connection:
+        _copy_rows(reader, connection, part, _begin_run(connection, part), step)
 
 
 def insert_part(
@@ -236,7 +181,7 @@ def insert_part(
     """
     time_slice = part.time_slice
     start_ns = time_slice.first_ns if time_slice.is_begun else time_slice.run.started_ns
-    with reader.snapshot() as blocks, connection:
+    with reader.snapshot(), connection:
         ask = connection.execute
         gap = gap_since_ns, NOT_FETCHED
         found = ask("SELECT until_ns FROM gap WHERE since_ns = ? AND reason = ?", gap).fetchone()
@@ -261,7 +206,7 @@ def insert_part(
         )
         first_seq, first_event = time_slice.first_seq + part.seq_shift, part.first_event + part.event_shift
         used_seq, used_event = ask(
-            "SELECT last_seq, end_event FROM block WHERE first_seq < ? ORDER BY first_seq DESC LIMIT 1", (next_seq,)
+            "SELECT last_seq, end_event FROM chunk WHERE first_seq < ? ORDER BY first_seq DESC LIMIT 1", (next_seq,)
         ).fetchone() or (0, 0)
         if first_seq - 1 <= used_seq or first_event < used_event:
             connection.rollback()
@@ -269,14 +214,14 @@ def insert_part(
         if join is None:
             run = _begin_run(connection, part)
         else:
-            states, samples = join(inflated(state[0]))
+            states, samples = join(inflate(state[0]))
             part = dataclasses.replace(part, states=states)
-            ask("UPDATE checkpoint SET samples = ? WHERE seq = ?", (compressed(samples), next_seq - 1))
+            ask("UPDATE checkpoint SET samples = ? WHERE seq = ?", (compress(samples), next_seq - 1))
             ask(
                 "UPDATE run SET started_ns = ?, first_seq = ?, first_event = ?, clock_change_ns = ? WHERE id = ?",
                 (start_ns, first_seq, first_event, time_slice.clock_change_ns, run),
             )
-        _copy_rows(reader, connection, part, blocks, run, lambda _count: None)
+        _copy_rows(reader, connection, part, run, lambda _count: None)
         # A gateway behind another one can have gaps that it will still fill.
         gaps = gaps_within(reader, Within(start_ns, until_ns))
         copy_gaps(connection, [one for one in gaps if one.reason != NOT_FETCHED])
@@ -287,39 +232,34 @@ def _copy_rows(
     reader: JournalReader,
     connection: sqlite3.Connection,
     part: CopyPart,
-    blocks: Sequence[BlockHeader],
     run: int,
     step: Callable[[int], None],
 ) -> None:
     time_slice = part.time_slice
-    for block in blocks:
-        if block.last_seq >= time_slice.first_seq and block.first_seq <= time_slice.last_seq:
-            _copy_block(reader, connection, part, block)
-            step(block.last_seq - block.first_seq + 1)
+    for chunk in _chunks_of(reader, time_slice):
+        _copy_chunk(reader, connection, part, chunk)
+        step(chunk.last_seq - chunk.first_seq + 1)
+    events = reader.notable_events("id >= ? AND id < ?", time_slice.first_event, time_slice.end_event)
+    moved = (replace(one, id=one.id + part.event_shift, seq=one.seq + part.seq_shift) for one in events)
+    while rows := [astuple(one) for one in islice(moved, _EVENTS_PER_STEP)]:
+        insert_events(connection, rows)
+        step(0)
     _copy_checkpoints(reader, connection, part, run)
 
 
-def _copy_block(reader: JournalReader, connection: sqlite3.Connection, part: CopyPart, block: BlockHeader) -> None:
-    time_slice = part.time_slice
-    first_seq, first_event = max(block.first_seq, time_slice.first_seq), max(block.first_event, time_slice.first_event)
-    end_event = min(block.end_event, time_slice.end_event)
-    row: Sequence[Any] = reader.connection.execute(
-        f"SELECT {BLOCK_COLUMNS} FROM block WHERE first_seq = ?",  # noqa: S608 - our own names
-        (block.first_seq,),
-    ).fetchone()
-    is_whole = (
-        first_seq == block.first_seq
-        and block.last_seq <= time_slice.last_seq
-        and (first_event, end_event) == (block.first_event, block.end_event)
-    )
-    if not is_whole or row[10] is None:
-        found = decode_block(row)
-        events = [event for event in found.events if first_event <= event.number < end_event]
-        observations = found.observations[first_seq - block.first_seq : time_slice.last_seq - block.first_seq + 1]
-        row = encode_block(first_seq, first_event, observations, events, is_packed=bool(row[9]))
+def _copy_chunk(reader: JournalReader, connection: sqlite3.Connection, part: CopyPart, chunk: ChunkHeader) -> None:
+    first, last = part.time_slice.first_seq, part.time_slice.last_seq
+    if first <= chunk.first_seq and chunk.last_seq <= last:
+        (row,) = reader.select("SELECT * FROM chunk WHERE first_seq = ?", chunk.first_seq)
+    else:
+        kept = [(seq, event, line) for seq, event, line in numbered(reader.lines(chunk), chunk) if first <= seq <= last]
+        builder = ChunkBuilder(*kept[0][:2])
+        for _seq, _event, line in kept:
+            builder.add(line)
+        row = builder.row()
     shifts = (part.seq_shift, part.seq_shift, 0, 0, part.event_shift, part.event_shift)
     numbers = [number + shift for number, shift in zip(row, shifts, strict=False)]
-    connection.execute(INSERT_BLOCK, (*numbers, *row[6:]))
+    connection.execute(PUT_CHUNK, (*numbers, *row[len(shifts) :]))
 
 
 def copy_gaps(connection: sqlite3.Connection, gaps: Sequence[RecordingGap]) -> None:
@@ -404,7 +344,7 @@ def _copy_checkpoints(reader: JournalReader, connection: sqlite3.Connection, par
     )
     columns = "seq, at_ns, run, next_event, fold, state, samples"
     for state in part.states:
-        row = (state.seq, state.at_ns, run, state.next_event, state.fold, state.state, compressed(state.samples))
+        row = (state.seq, state.at_ns, run, state.next_event, state.fold, state.state, compress(state.samples))
         _insert_checkpoint(connection, part, row)
     for (seq,) in numbers.fetchall():
         row = reader.connection.execute(f"SELECT {columns} FROM checkpoint WHERE seq = ?", (seq,)).fetchone()  # noqa: S608 - ours

@@ -8,7 +8,8 @@ from typing import Any, Final, TypeVar
 
 import msgspec
 
-from helios_desktop.core.journal import schema, version_1
+from helios_desktop.core.journal import schema
+from helios_desktop.core.journal.chunk import HEADER_COLUMNS, MAX_LINES
 from helios_desktop.core.journal.errors import PRIMARY_CODE, DamagedError, SeparateWalError, wrong_type_error
 from helios_desktop.core.system.files import PARTS, WAL_SUFFIX, size_of
 from helios_desktop.core.system.root import check_opened, check_owner, is_trusted, resolve_output
@@ -21,13 +22,20 @@ _WAL_BYTES: Final = 16 * 1024 * 1024
 _WAL_PAGES: Final = _WAL_BYTES // 4096
 """With 4 KiB per page. A page that is written several times in a second is copied into the main file only once."""
 MAX_VALUE_BYTES: Final = 256 * 1024 * 1024
-"""The largest value that is read. The program's own largest values are blocks of frames as escaped JSON."""
+"""The largest value that is read. The program's own largest values are frames as escaped JSON."""
 _MAX_SQL_BYTES: Final = 1_000_000
 _CHECK_STEPS: Final = 1_000_000
 """Steps of SQLite's virtual machine between two checks, about 20 ms. Each check waits for the interpreter lock."""
 _FREE_STEPS: Final = 2_000_000
 _STEPS_PER_BYTE: Final = 10
 """A statement that reads a whole file takes less than one step per byte."""
+_CHUNK_SIZES: Final = (
+    f"SELECT {HEADER_COLUMNS}, iif(typeof(observations) = 'blob', length(observations), NULL) FROM chunk ORDER BY 1"  # noqa: S608 - ours
+)
+_CHECKPOINT_SIZES: Final = (
+    "SELECT iif(typeof(state) = 'blob' AND typeof(samples) = 'blob', length(state) + length(samples), NULL) "
+    "FROM checkpoint"
+)
 T = TypeVar("T")
 
 
@@ -51,10 +59,7 @@ class GuardedConnection(sqlite3.Connection):
 
     def execute(self, sql: str, parameters: Any = (), /) -> sqlite3.Cursor:
         """Execute a statement. Raises `DamagedError` if a stored number leads to one that is too large for SQLite."""
-        if is_cancelled.get()():
-            error = sqlite3.OperationalError("interrupted")
-            error.sqlite_errorcode = sqlite3.SQLITE_INTERRUPT
-            raise error
+        check_cancelled()
         self._steps = 0
         try:
             return super().execute(sql, parameters)
@@ -99,7 +104,6 @@ def open_journal(path: Path) -> sqlite3.Connection:
             connection.execute(f"PRAGMA wal_autocheckpoint = {_WAL_PAGES}")
             if is_new:
                 schema.create(connection)
-            schema.migrate(connection)
     except BaseException:
         connection.close()
         raise
@@ -114,6 +118,7 @@ def open_recording(path: Path) -> GuardedConnection:
     check_opened(connection, path)
     try:
         connection.guard()
+        connection.execute("PRAGMA trusted_schema = ON")  # it is ours, and its triggers use a virtual table
         connection.execute("PRAGMA journal_mode = DELETE")
         connection.execute("PRAGMA synchronous = NORMAL")
         schema.create(connection)
@@ -135,16 +140,15 @@ def open_to_read(path: Path) -> GuardedConnection:
         with _raising_damage():
             try:
                 connection.guard(path)
-                version = schema.check(connection)
+                schema.check(connection)
             except sqlite3.OperationalError as error:
                 check_readable_without_wal(path, error)
                 connection.close()
                 connection = _connect_guarded(f"{path.resolve().as_uri()}?mode=ro&immutable=1")
                 connection.guard(path)
-                version = schema.check(connection)
+                schema.check(connection)
             _check_small_tables(connection)
-            if version == 1:
-                version_1.present(connection)
+            _check_large_tables(connection, path)
             connection.execute("PRAGMA query_only = ON")
     except BaseException:
         connection.close()
@@ -189,10 +193,7 @@ def _ignore_damage(connection: sqlite3.Connection) -> None:
 
 
 def _check_small_tables(connection: sqlite3.Connection) -> None:
-    """Raise `DamagedError` if a small table has a value of the wrong type, which SQLite allows.
-
-    Checking large tables takes too long. Their values are checked when they are read.
-    """
+    """Raise `DamagedError` if a small table has a value of the wrong type, which SQLite allows."""
     for table in _SMALL_TABLES:
         columns = connection.execute(f"PRAGMA table_info({table})").fetchall()
         wrong = " OR ".join(
@@ -201,6 +202,41 @@ def _check_small_tables(connection: sqlite3.Connection) -> None:
         )
         if wrong and connection.execute(f"SELECT 1 FROM {table} WHERE {wrong} LIMIT 1").fetchone():  # noqa: S608 - ours
             raise wrong_type_error()
+
+
+def _check_large_tables(connection: sqlite3.Connection, path: Path) -> None:
+    """Raise `DamagedError` unless the chunks are in order, and all compressed data fits into the file.
+
+    In a hostile file, many rows can refer to the same pages. No value is read for this, only its length.
+    """
+    chunks = select_integers(connection, _CHUNK_SIZES, 7)
+    used_seq, used_event, size = -1, 0, sum(size for (size,) in select_integers(connection, _CHECKPOINT_SIZES, 1))
+    for first_seq, last_seq, _first_ns, _last_ns, first_event, end_event, chunk_size in chunks:
+        if not (used_seq < first_seq <= last_seq < first_seq + MAX_LINES and used_event <= first_event <= end_event):
+            raise DamagedError("its rows are out of order")  # reading them would never end
+        used_seq, used_event, size = last_seq, end_event, size + chunk_size
+    if size > size_of(path.resolve()):
+        raise DamagedError("it contains an impossible size")
+
+
+def select_integers(connection: sqlite3.Connection, select: str, width: int, *values: object) -> list[list[int]]:
+    """Return all rows of a query with `width` columns of integers. Raises `DamagedError` for any other value."""
+    # One row of JSON: after each row, a thread would wait for the interpreter lock.
+    names = [f"c{number}" for number in range(width)]
+    checked = ", ".join(f"iif(typeof({name}) = 'integer', {name}, NULL)" for name in names)
+    as_json = f"WITH found ({', '.join(names)}) AS ({select}) SELECT json_group_array(json_array({checked})) FROM found"  # noqa: S608 - ours
+    try:
+        return msgspec.json.decode(connection.execute(as_json, values).fetchone()[0], type=list[list[int]])
+    except msgspec.ValidationError:
+        raise wrong_type_error() from None
+
+
+def check_cancelled() -> None:
+    """Raise the error of an interrupted statement if the current job was cancelled."""
+    if is_cancelled.get()():
+        error = sqlite3.OperationalError("interrupted")
+        error.sqlite_errorcode = sqlite3.SQLITE_INTERRUPT
+        raise error
 
 
 def check_types(kind: type[T], row: object) -> T:

@@ -8,7 +8,11 @@ from helios_desktop.core.system.root import UntrustedError
 
 
 class SchemaError(Exception):
-    """The file belongs to another program or a later version. The message is a clause that does not name the file."""
+    """The file belongs to another program or version. The message is a clause that does not name the file."""
+
+
+class EarlierFormatError(SchemaError):
+    """The file has an earlier format, which this version cannot read."""
 
 
 class AlteredSchemaError(SchemaError):

@@ -37,15 +37,15 @@ def journal_path(cluster: str, folder: Path | None = None) -> Path:
     return (folder or journal_folder()) / (name + SUFFIX)
 
 
-def quarantine(path: Path) -> Path:
-    """Rename a damaged file and its log, and return the new name. No connection may be open.
+def set_aside(path: Path, label: str) -> Path:
+    """Add a label and the time to the name of a file and its log, and return the new name.
 
-    Raises OSError. Then the file keeps its name.
+    No connection may be open. Raises OSError. Then the file keeps its name.
     """
     stamp, number = time.strftime("%Y%m%dT%H%M%S"), 0
     while True:
         ending = f"-{number}" if number else ""
-        aside = path.with_name(f"{path.stem}-damaged-{stamp}{ending}{path.suffix}")
+        aside = path.with_name(f"{path.stem}-{label}-{stamp}{ending}{path.suffix}")
         if not any(Path(f"{aside}{part}").exists() for part in PARTS):
             break
         number += 1

@@ -5,88 +5,39 @@ and never blocks the writer. Calls raise `sqlite3.Error` if the file cannot be r
 are invalid.
 """
 
-from bisect import bisect_left, bisect_right
-from collections import OrderedDict, defaultdict
-from collections.abc import Callable, Container, Iterable, Iterator, Sequence
+import json
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
-from functools import lru_cache
-from itertools import chain, pairwise
-from operator import attrgetter
 from pathlib import Path
-from typing import Final, Self, TypeVar
+from typing import Any, Final, Self
 
-import msgspec
-import numpy as np
-import numpy.typing as npt
-from msgspec import Struct
-
-from helios_desktop.core.journal.block import (
-    BlockEvent,
-    BlockHeader,
-    EventFacet,
-    ObservationKey,
-    decode_events,
-    decode_header,
-    decode_observation,
-    decode_observations,
-    event_columns,
-    event_of,
-    evidence_keys,
-    find_events,
-    find_observations,
-    inflated,
-    key_of,
-    moved_observation,
-    severity_of_facet,
-    summary_of,
+from helios_desktop.core.journal.chunk import (
+    HEADER_COLUMNS,
+    ChunkHeader,
+    Line,
+    PeriodicCounts,
+    decode_counts,
+    decode_lines,
+    inflate,
 )
-from helios_desktop.core.journal.database import GuardedConnection, check_types, open_to_read
+from helios_desktop.core.journal.database import (
+    GuardedConnection,
+    check_cancelled,
+    check_types,
+    open_to_read,
+    select_integers,
+)
 from helios_desktop.core.journal.errors import DamagedError
+from helios_desktop.core.journal.events import EVENT_COLUMNS, JournalRow, StoredEvent, periodic_events
 from helios_desktop.core.journal.notes import COLUMNS, Note
 from helios_desktop.core.journal.writer import RecordingGap
 from helios_desktop.core.model.event import Event
-from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.system.files import size_of
 
-T = TypeVar("T")
 LAST: Final = 2**63 - 1
 """The largest integer in SQLite: no number and no time is greater."""
-_CACHED_BLOCKS: Final = 4
-# One row as JSON: for each row, a thread would wait for the interpreter lock.
-_NUMBERS: Final = (
-    "SELECT json_group_array(json_array(first_seq, is_packed)) FROM (SELECT first_seq, is_packed FROM block ORDER BY 1)"
-)
-_HEADERS: Final = (
-    "SELECT json_group_array(json_array(first_seq, last_seq, first_ns, last_ns, first_event, end_event, facets || '', "
-    "counts || '', minutes || '')) FROM block WHERE first_seq IN (SELECT value FROM json_each(?))"
-)
-_HeaderRow = tuple[int, int, int, int, int, int, str, str, str]
-_numbers: Final = msgspec.json.Decoder(list[tuple[int, int]]).decode
-_headers: Final = msgspec.json.Decoder(list[_HeaderRow]).decode
-_packed_header: Final = lru_cache(maxsize=2_000)(decode_header)
-"""While a recording is opened, several readers need the same headers."""
-_first_seq: Final = attrgetter("first_seq")
-_end_event: Final = attrgetter("end_event")
-
-
-class JournalRow(Struct, frozen=True, gc=False):
-    """An event as the timeline lists it.
-
-    seq:         the number of its observation
-    has_payload: it was inferred, or cannot be decoded from its frame
-    """
-
-    id: int
-    at_ns: int
-    type: str
-    node: str
-    observer: str
-    severity: Severity
-    is_derived: bool
-    summary: str
-    seq: int
-    has_payload: bool = False
 
 
 @dataclass(frozen=True)
@@ -144,11 +95,7 @@ class JournalReader:
     def __init__(self, path: Path) -> None:
         self.path = path
         self._connection = open_to_read(path)
-        self._data_version: int | None = None
-        self._blocks: Sequence[BlockHeader] = ()
-        self._packed: dict[tuple[int, int], BlockHeader] = {}
-        """By `first_seq` and `is_packed`."""
-        self._observations: OrderedDict[tuple[int, int], list[Observation | None]] = OrderedDict()
+        self._last_read: tuple[ChunkHeader, list[Line]] | None = None
 
     def __enter__(self) -> Self:
         return self
@@ -165,212 +112,145 @@ class JournalReader:
         """The read-only connection, for other modules of this package."""
         return self._connection
 
-    # Blocks
-
     @contextmanager
-    def snapshot(self) -> Iterator[Sequence[BlockHeader]]:
-        """Return the headers of all blocks, oldest first. Within this context, the file stays as it is now.
-
-        Meanwhile a journal's log cannot be truncated.
-        """
+    def snapshot(self) -> Iterator[None]:
+        """Within this context, the reader sees the file as it is now. Meanwhile a journal's log cannot be truncated."""
         is_outermost = not self._connection.in_transaction
-        if is_outermost:
-            self._connection.execute("BEGIN")
         try:
-            yield self._read_headers()
+            if is_outermost:
+                self._connection.execute("BEGIN")
+                self._connection.execute("PRAGMA data_version")  # a transaction begins with its first read
+            yield
         finally:
             if is_outermost:
                 self._connection.rollback()
 
-    def _read_headers(self) -> Sequence[BlockHeader]:
-        ask = self._connection.execute
-        if self._data_version == ask("PRAGMA data_version").fetchone()[0]:
-            return self._blocks
-        found = _decode(_numbers, ask(_NUMBERS).fetchone()[0])
-        (version,) = ask("PRAGMA data_version").fetchone()
-        packed = self._packed
-        missing = [block[0] for block in found if block not in packed]
-        (text,) = ask(_HEADERS, (msgspec.json.encode(missing).decode(),)).fetchone()
-        rows = {row[0]: row for row in _decode(_headers, text)}
-        blocks = [
-            packed.get(block) or (_packed_header if block[1] else decode_header)(rows[block[0]]) for block in found
+    def select(self, sql: str, *values: object) -> list[Any]:
+        """Return all rows of a query. The types of their values are not checked."""
+        return self._connection.execute(sql, values).fetchall()
+
+    # Chunks
+
+    def chunks(self, where: str = "1", *values: object, order: str = "first_seq", limit: int = -1) -> list[ChunkHeader]:
+        """Return the headers of the chunks that meet an SQL condition, by default all, oldest first."""
+        select = f"SELECT {HEADER_COLUMNS} FROM chunk WHERE {where} ORDER BY {order} LIMIT {limit}"  # noqa: S608 - ours
+        return [
+            ChunkHeader(*row) for row in select_integers(self._connection, select, len(ChunkHeader._fields), *values)
         ]
-        for before, after in pairwise(blocks):
-            if after.first_seq <= before.last_seq or after.first_event < before.end_event:
-                raise DamagedError("its rows are out of order")  # reading them would never end
-        self._packed = {block: header for block, header in zip(found, blocks, strict=True) if block[1]}
-        self._blocks, self._data_version = blocks, version
-        return blocks
 
-    def events_of_block(self, block: BlockHeader, facets: Container[EventFacet] | None = None) -> list[BlockEvent]:
-        """Return the events of a block, or only those with these facets. Call it within `snapshot`."""
-        return decode_events(self._packed_events(block), block, facets)
+    def first_chunk(self, where: str = "1", *values: object) -> ChunkHeader | None:
+        """Return the oldest chunk that meets an SQL condition."""
+        return next(iter(self.chunks(where, *values, limit=1)), None)
 
-    def columns_of_block(self, block: BlockHeader) -> npt.NDArray[np.int64]:
-        """Return the numbers, times and severities of the events of a block. Call it within `snapshot`."""
-        return event_columns(self._packed_events(block), block)
+    def last_chunk(self, where: str = "1", *values: object) -> ChunkHeader | None:
+        """Return the newest chunk that meets an SQL condition."""
+        return next(iter(self.chunks(where, *values, order="first_seq DESC", limit=1)), None)
 
-    def _packed_events(self, block: BlockHeader) -> bytes:
-        select = "SELECT events FROM block WHERE first_seq = ?"
-        packed: bytes = self._connection.execute(select, (block.first_seq,)).fetchone()[0]
-        return packed
+    def lines(self, chunk: ChunkHeader) -> list[Line]:
+        """Return the lines of a chunk. Call it within the `snapshot` in which the header was read."""
+        if self._last_read is None or self._last_read[0] != chunk:
+            self._last_read = None  # so that two large chunks are never in memory at once
+            self._last_read = chunk, decode_lines(self._column("observations", chunk), chunk)
+        return self._last_read[1]
 
-    def observations_of_block(self, block: BlockHeader) -> list[Observation | None]:
-        """Return the observations of a block, None for one that is missing. Call it within `snapshot`."""
-        key = block.first_seq, block.last_seq
-        found = self._observations.get(key)
-        if found is None:
-            count = block.last_seq - block.first_seq + 1
-            found = self._observations[key] = decode_observations(self._packed_observations(block), count)
-            if len(self._observations) > _CACHED_BLOCKS:
-                self._observations.popitem(last=False)
-        else:
-            self._observations.move_to_end(key)
-        return found
+    def periodic_counts(self, chunk: ChunkHeader) -> PeriodicCounts:
+        """Return how many periodic messages a chunk has. Call it like `lines`."""
+        return decode_counts(self._column("periodic", chunk))
 
-    def _packed_observations(self, block: BlockHeader) -> bytes:
-        select = "SELECT observations FROM block WHERE first_seq = ?"
-        packed: bytes = self._connection.execute(select, (block.first_seq,)).fetchone()[0]
-        return packed
+    def _column(self, name: str, chunk: ChunkHeader) -> Any:
+        rows = self.select(f"SELECT {name} FROM chunk WHERE first_seq = ?", chunk.first_seq)  # noqa: S608 - our own names
+        if not rows:
+            raise DamagedError("its rows are out of order")
+        return rows[0][0]
 
     # Events
 
     def first_event(self) -> int:
         """Return the number of the first event, 0 if there is none."""
-        with self.snapshot() as blocks:
-            return next((block.first_event for block in blocks if block.counts), 0)
+        chunk = self.first_chunk("end_event > first_event")
+        return 0 if chunk is None else chunk.first_event
 
     def end_event(self) -> int:
         """Return the number of the last event plus one, 0 if there is none."""
-        with self.snapshot() as blocks:
-            return next((block.end_event for block in reversed(blocks) if block.counts), 0)
+        chunk = self.last_chunk("end_event > first_event")
+        return 0 if chunk is None else chunk.end_event
 
     def rows(self, numbers: Iterable[int]) -> dict[int, JournalRow]:
         """Return the rows of these events by number. Deleted ones are missing."""
-        with self.snapshot():
-            return {
-                number: journal_row(event, self.summary(event)) for number, event in self._find_events(numbers).items()
-            }
+        return {stored.id: stored.row() for stored in sorted(self._find_events(numbers), key=lambda one: one.id)}
 
     def event(self, number: int) -> Event | None:
-        """Return a whole event with the observations it was inferred from, None if it was deleted."""
+        """Return a whole event, None if it was deleted, or is in a format of a later version."""
+        return next((stored.event() for stored in self._find_events((number,))), None)
+
+    def notable_events(self, where: str, *values: object, is_backwards: bool = False) -> Iterator[StoredEvent]:
+        """Yield the rows of `event` that meet an SQL condition, in order of their numbers."""
+        select = f"SELECT {EVENT_COLUMNS} FROM event WHERE {where} ORDER BY id {'DESC' if is_backwards else ''}"  # noqa: S608 - ours
+        characters = max_characters = 0
+        for row in self._connection.execute(select, values):
+            check_cancelled()
+            stored = check_types(StoredEvent, row)
+            # In a hostile file, many rows can refer to the same pages.
+            characters += sum(len(value) for value in row if isinstance(value, str))
+            if characters > max_characters and characters > (max_characters := size_of(self.path.resolve())):
+                raise DamagedError("it contains an impossible size")
+            yield stored
+
+    def _find_events(self, numbers: Iterable[int]) -> list[StoredEvent]:
+        wanted = set(numbers)
         with self.snapshot():
-            stored = self._find_events((number,)).get(number)
-            if stored is None:
-                return None
-            observation = self._single_observation(stored.seq) or moved_observation(stored)
-            if observation is None:
-                return None
-            evidence = [self.find(key, stored.seq) for key in evidence_keys(stored.payload)]
-            return event_of(stored, observation, tuple(one for one in evidence if one is not None))
-
-    def event_of(self, row: JournalRow) -> Event | None:
-        """Return the whole event of a row, None if it was deleted, or is in a format of a later version."""
-        return self.event(row.id)
-
-    def summary(self, event: BlockEvent) -> str:
-        """Return the summary of an event. Call it within `snapshot`."""
-        if event.summary is not None:
-            return event.summary
-        observation = self.observation_of(event) if event.payload is None else None
-        return summary_of(event, "" if observation is None else observation.text)
-
-    def observation_of(self, event: BlockEvent) -> Observation | None:
-        """Return the observation that reported an event, or completed it. None if it was deleted."""
-        return self.observation(event.seq) or moved_observation(event)
-
-    def _find_events(self, numbers: Iterable[int]) -> dict[int, BlockEvent]:
-        wanted: defaultdict[int, set[int]] = defaultdict(set)
-        with self.snapshot() as blocks:
-            for number in numbers:
-                at = bisect_right(blocks, number, key=_end_event)
-                if at < len(blocks) and blocks[at].first_event <= number:
-                    wanted[at].add(number)
-            return {
-                event.number: event
-                for at, of_block in wanted.items()
-                for event in find_events(self._packed_events(blocks[at]), blocks[at], of_block)
-            }
+            found = list(self.notable_events("id IN (SELECT value FROM json_each(?))", json.dumps(list(wanted))))
+            searched_from = LAST
+            for number in sorted(wanted - {stored.id for stored in found}, reverse=True):
+                if number < searched_from:
+                    for chunk in self.chunks("first_event <= ?", number, order="first_event DESC, 1 DESC", limit=1):
+                        found += (stored for stored in periodic_events(self.lines(chunk), chunk) if stored.id in wanted)
+                        searched_from = chunk.first_event
+        return found
 
     # Observations
 
     def observation(self, seq: int) -> Observation | None:
         """Return the observation with this number."""
-        with self.snapshot() as blocks:
-            at = bisect_right(blocks, seq, key=_first_seq) - 1
-            if at < 0 or blocks[at].last_seq < seq:
-                return None
-            return self.observations_of_block(blocks[at])[seq - blocks[at].first_seq]
+        return next((observation for _seq, observation in self.observations(seq - 1, seq)), None)
 
-    def _single_observation(self, seq: int) -> Observation | None:
-        """Like `observation`, for those whose neighbours are not needed."""
-        with self.snapshot() as blocks:
-            at = bisect_right(blocks, seq, key=_first_seq) - 1
-            if at < 0 or blocks[at].last_seq < seq:
-                return None
-            return decode_observation(self._packed_observations(blocks[at]), seq - blocks[at].first_seq)
-
-    def observations(self, after: int = 0, until: int | None = None) -> Iterator[tuple[int, Observation]]:
+    def observations(self, after: int = 0, until: int = LAST) -> Iterator[tuple[int, Observation]]:
         """Yield the observations with numbers in (after, until], in order, with their numbers."""
-        end = LAST if until is None else until
-        while after < end:
-            with self.snapshot() as blocks:
-                # Blocks are packed while a journal is written, so search again each time.
-                at = bisect_right(blocks, after + 1, key=_first_seq) - 1
-                if at < 0 or blocks[at].last_seq <= after:
-                    at += 1
-                if at >= len(blocks) or blocks[at].first_seq > end:
+        while after < until:
+            with self.snapshot():
+                chunk = self.last_chunk("first_seq <= ?", after + 1)
+                if chunk is None or chunk.last_seq <= after:
+                    chunk = self.first_chunk("first_seq > ? AND first_seq <= ?", after, until)
+                if chunk is None:
                     return
-                block = blocks[at]
-                found = self.observations_of_block(block)
-            first, last = max(after + 1, block.first_seq), min(end, block.last_seq)
-            for seq in range(first, last + 1):
-                observation = found[seq - block.first_seq]
-                if observation is not None:
-                    yield seq, observation
-            after = last
-
-    def find(self, key: ObservationKey, near: int) -> Observation | None:
-        """Return the observation with this key, None if it is not stored. It is at `near`, or mostly just before."""
-        at_ns = key[2]
-        with self.snapshot() as blocks:
-            end = bisect_right(blocks, near, key=_first_seq)
-            for block in chain(reversed(blocks[:end]), reversed(blocks[end:])):
-                if block.first_ns <= at_ns <= block.last_ns:
-                    known: Sequence[Observation | None] | None
-                    known = self._observations.get((block.first_seq, block.last_seq))
-                    if known is None:
-                        known = find_observations(self._packed_observations(block), at_ns)
-                    for observation in reversed(known):
-                        if observation is not None and observation.received_ns == at_ns and key_of(observation) == key:
-                            return observation
-        return None
+                if chunk.last_seq <= after:
+                    raise DamagedError("its rows are out of order")
+                lines = self.lines(chunk)
+            for seq in range(max(after + 1, chunk.first_seq), min(until, chunk.last_seq) + 1):
+                yield seq, lines[seq - chunk.first_seq].observation()
+            after = chunk.last_seq
 
     def seq_at(self, at_ns: int) -> int:
         """Return the number of the last observation until that time, 0 if there is none."""
-        with self.snapshot() as blocks:
-            run = self._number("SELECT coalesce(max(first_seq), 0) FROM run WHERE started_ns <= ?", at_ns)
-            for block in reversed(blocks):
-                if block.first_ns <= at_ns:
-                    return self.first_from(max(block.first_seq, run), block.last_seq, at_ns + 1) - 1
-                if block.first_seq <= run:
-                    break
-            at = bisect_left(blocks, run, key=_first_seq)
-            return blocks[at - 1].last_seq if at else 0
+        with self.snapshot():
+            chunk = self.last_chunk("first_ns <= ?", at_ns)
+            if chunk is None:
+                return 0
+            if chunk.last_ns <= at_ns:
+                return chunk.last_seq
+            return self.first_from(chunk.first_seq, chunk.last_seq, at_ns + 1) - 1
 
     def first_from(self, first: int, last: int, at_ns: int) -> int:
-        """Return the number of the first observation in [first, last] of one run from a time on, or `last` + 1."""
-        with self.snapshot() as blocks:
+        """Return the number of the first observation from a time on, or `last` + 1 if there is none.
+
+        first, last: the first observation of a chunk, and the last one of a chunk of the same run
+        """
+        with self.snapshot():
             # Within a run, the time of observations never decreases.
-            for block in blocks[max(0, bisect_right(blocks, first, key=_first_seq) - 1) :]:
-                if block.first_seq > last:
-                    break
-                if block.last_seq < first or block.last_ns < at_ns:
-                    continue
-                for seq, observation in enumerate(self.observations_of_block(block), block.first_seq):
-                    if first <= seq <= last and observation is not None and observation.received_ns >= at_ns:
-                        return seq
-        return last + 1
+            chunk = self.first_chunk("first_seq BETWEEN ? AND ? AND last_ns >= ?", first, last, at_ns)
+            if chunk is None:
+                return last + 1
+            return chunk.first_seq + sum(line.received_ns < at_ns for line in self.lines(chunk))
 
     # Facts about the file
 
@@ -405,62 +285,40 @@ class JournalReader:
         if row is None:
             return None
         found = CheckpointRow(*check_types(tuple[int, int, int, int, int, bytes, bytes], row))
-        return replace(found, samples=inflated(found.samples))
+        return replace(found, samples=inflate(found.samples))
 
     def samples(self, run: int, until_seq: int, limit: int) -> list[SampleRow]:
         """Return the samples of the last checkpoints of a run until `until_seq`, at most `limit`, oldest first."""
         rows = self._connection.execute(
             "SELECT samples, seq > coalesce("
-            "(SELECT last_seq FROM block WHERE first_seq <= seq ORDER BY first_seq DESC LIMIT 1), 0) FROM checkpoint "
+            "(SELECT last_seq FROM chunk WHERE first_seq <= seq ORDER BY first_seq DESC LIMIT 1), 0) FROM checkpoint "
             "WHERE run = ? AND seq <= ? ORDER BY seq DESC LIMIT ?",
             (run, until_seq, limit),
         ).fetchall()
         check_types(list[tuple[bytes, int]], rows)
-        return [SampleRow(inflated(samples), bool(is_after_hole)) for samples, is_after_hole in reversed(rows)]
+        return [SampleRow(inflate(samples), bool(is_after_hole)) for samples, is_after_hole in reversed(rows)]
 
     def span_ns(self) -> tuple[int, int] | None:
         """Return when the oldest and the last observation were received, None if there are none.
 
         The oldest one is the first of some run, not always of the first run: the clock may have been set back.
         """
-        with self.snapshot() as blocks:
-            if not blocks:
+        with self.snapshot():
+            last = self.last_chunk()
+            if last is None:
                 return None
-            firsts = [bisect_left(blocks, run.first_seq, key=_first_seq) for run in self.runs()]
-            return min([blocks[at].first_ns for at in firsts if at < len(blocks)], default=blocks[0].first_ns), (
-                blocks[-1].last_ns
-            )
+            firsts = [self.first_chunk("first_seq >= ?", seq) for seq in (0, *(run.first_seq for run in self.runs()))]
+        return min(chunk.first_ns for chunk in firsts if chunk is not None), last.last_ns
 
     def extent(self) -> Extent:
         """Return how much there is."""
-        with self.snapshot() as blocks:
-            observations = sum(block.last_seq - block.first_seq + 1 for block in blocks)
-            return Extent(observations, sum(sum(block.counts) for block in blocks), *(self.span_ns() or (None, None)))
+        with self.snapshot():
+            chunks, span_ns = self.chunks(), self.span_ns()
+        observations = sum(chunk.last_seq - chunk.first_seq + 1 for chunk in chunks)
+        events = sum(chunk.end_event - chunk.first_event for chunk in chunks)
+        return Extent(observations, events, *(span_ns or (None, None)))
 
-    def _number(self, select: str, *values: object) -> int:
-        return check_types(tuple[int], self._connection.execute(select, values).fetchone())[0]
-
-
-def journal_row(event: BlockEvent, summary: str) -> JournalRow:
-    """Return an event as the timeline lists it."""
-    facet = event.facet
-    return JournalRow(
-        event.number,
-        event.at_ns,
-        facet.type,
-        facet.node,
-        facet.observer,
-        severity_of_facet(facet),
-        bool(facet.is_derived),
-        summary,
-        event.seq,
-        has_payload=event.payload is not None,
-    )
-
-
-def _decode(decode: Callable[[str], T], text: str) -> T:
-    """Decode the JSON that a statement returned. Raises `DamagedError` if it is invalid."""
-    try:
-        return decode(text)
-    except (msgspec.MsgspecError, UnicodeError) as error:
-        raise DamagedError("it has invalid text") from error
+    def observers(self) -> set[str]:
+        """Return the names of the gateways that reported an event."""
+        select = "SELECT observer FROM event UNION SELECT key FROM chunk, json_each(chunk.periodic)"
+        return {name for (name,) in check_types(list[tuple[str]], self.select(select)) if name}

@@ -95,7 +95,7 @@ class Recorder:
     @property
     def lost(self) -> int:
         """How many observations were dropped."""
-        return self._queue.lost
+        return self._queue.lost + self._writer_thread.lost
 
     @property
     def wants_checkpoint(self) -> bool:
@@ -147,7 +147,7 @@ class Recorder:
         if self._thread is not None:
             self._writer_thread.stop()
             await asyncio.to_thread(self._thread.join, CLOSING_S)
-        return self._queue.lost + self._queue.waiting
+        return self.lost + self._queue.waiting
 
 
 def add_note(path: Path, note: Note) -> None:
@@ -164,9 +164,8 @@ def remove_note(path: Path, note_id: int) -> None:
 
 @contextmanager
 def _writing(path: Path) -> Iterator[sqlite3.Connection]:
-    Context().run(
-        check_recording, path
-    )  # in a context of its own, so that a note is saved even if its job is cancelled
+    # In a context of its own, so that a note is saved even if its job is cancelled.
+    Context().run(check_recording, path)
     try:
         resolved = resolve_output(path)
         connection = sqlite3.connect(f"{resolved.as_uri()}?mode=rw", uri=True, timeout=BUSY_S)

@@ -8,7 +8,7 @@ import os
 import shlex
 import sqlite3
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass
 from itertools import pairwise
 from pathlib import Path
@@ -33,19 +33,15 @@ from helios_desktop.core.journal.errors import (
 )
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX
 from helios_desktop.core.journal.reader import JournalReader, RunRow
-from helios_desktop.core.journal.writer import Writer
+from helios_desktop.core.journal.schema import VERSION
 from helios_desktop.core.model.observation import Int64
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.system.files import PARTS, WAL_SUFFIX, beside, has_put_back, is_locked, move_existing, remove
 
 MANIFEST: Final = "manifest"
 """Its key in `meta`. A journal has no manifest, because it grows."""
-ANONYMISED: Final = "anonymised"
-"""The key in `meta` of recordings with invented host names and addresses."""
 BETWEEN_RUNS: Final = "not recording"
 """The reason of a gap between two runs. Programs read it, so it never changes."""
-_FILE_KEYS: Final = frozenset({MANIFEST, "indexed"})
-"""Files of version 1 have the second one."""
 LET_GO: Final = "let go"
 """The reason of a gap that retention left within a run. Programs read it, so it never changes."""
 _encode: Final = msgspec.json.Encoder().encode
@@ -74,7 +70,6 @@ class Manifest(Struct, frozen=True):
     notes:         number of bookmarks and notes
     program:       the version that wrote it; for a journal, in its last run
     created_ns:    when it was saved; for a journal, when its first run began
-    is_anonymised: host names and addresses are invented
     """
 
     format: int
@@ -90,7 +85,6 @@ class Manifest(Struct, frozen=True):
     notes: int
     program: str
     created_ns: Int64
-    is_anonymised: bool = False
 
 
 _decode: Final = msgspec.json.Decoder(Manifest).decode
@@ -110,15 +104,12 @@ def read_manifest(reader: JournalReader) -> Manifest:
 def find_manifest(reader: JournalReader) -> Manifest:
     """Compute the manifest from the tables."""
     meta, runs, extent = reader.meta(), reader.runs(), reader.extent()
-    with reader.snapshot() as blocks:
-        facets = {facet for block in blocks for facet, count in zip(block.facets, block.counts, strict=True) if count}
-    (version,) = reader.connection.execute("PRAGMA user_version").fetchone()
     return Manifest(
-        version,
+        VERSION,
         meta.get("cluster", ""),
         meta.get("environment", ""),
         tuple(meta.get("sources", "").split()),
-        tuple(sorted({facet.observer for facet in facets if facet.observer})),
+        tuple(sorted(reader.observers())),
         extent.first_ns,
         extent.last_ns,
         extent.observations,
@@ -127,13 +118,12 @@ def find_manifest(reader: JournalReader) -> Manifest:
         len(reader.notes()),
         runs[-1].program if runs else "",
         runs[0].started_ns if runs else 0,
-        is_anonymised=ANONYMISED in meta,
     )
 
 
 def cluster_meta(meta: Mapping[str, str]) -> dict[str, str]:
     """Return the facts about the cluster from `meta`, without those about the file."""
-    return {key: value for key, value in meta.items() if key not in _FILE_KEYS}
+    return {key: value for key, value in meta.items() if key != MANIFEST}
 
 
 def decode_manifest(stored: str) -> Manifest | None:
@@ -153,8 +143,8 @@ def _missing_spans(reader: JournalReader, runs: Sequence[RunRow]) -> tuple[Missi
     gaps = reader.gaps()
     spans = [MissingSpan(gap.since_ns, gap.until_ns, gap.reason, gap.lost) for gap in gaps]
     begins = {run.first_seq for run in runs}
-    with reader.snapshot() as blocks:
-        for before, after in pairwise(blocks):
+    with reader.snapshot():
+        for before, after in pairwise(reader.chunks()):
             if before.last_seq + 1 == after.first_seq and after.first_seq not in begins:
                 continue
             run = next((run for run in runs if before.last_seq < run.first_seq <= after.first_seq), None)
@@ -164,7 +154,7 @@ def _missing_spans(reader: JournalReader, runs: Sequence[RunRow]) -> tuple[Missi
                 continue
             # If the clock was set, no time is missing. If the previous run was killed, a gap already covers this time.
             is_covered = any(gap.covers(before.last_ns, max(before.last_ns, run.started_ns)) for gap in gaps)
-            # In a merged recording, one recorder can follow another that it ran beside. Both have a tick per second.
+            # One gateway can follow another that it ran beside. Both have a tick per second.
             is_seamless = run.started_ns <= before.last_ns and after.first_ns - before.last_ns <= NS
             if run.clock_change_ns is None and after.first_ns > before.last_ns and not (is_covered or is_seamless):
                 spans.append(MissingSpan(before.last_ns, after.first_ns, BETWEEN_RUNS))
@@ -194,15 +184,14 @@ def open_reader(path: Path) -> JournalReader:
     """Open a recording or a journal. Raises `RecordingError`. Some damage shows only when the rows are read."""
     try:
         _check_header(path)
-        reader = JournalReader(path)
-        try:
-            _check_tables(reader)
-        except BaseException:
-            reader.close()
-            raise
+        with ExitStack() as stack:
+            reader = stack.enter_context(JournalReader(path))
+            reader.meta()  # these are always needed, and their texts can be invalid
+            reader.runs()
+            stack.pop_all()
+            return reader
     except FAILURES as error:
         raise unreadable(path, error) from error
-    return reader
 
 
 def check_recording(path: Path) -> None:
@@ -333,12 +322,6 @@ class NewFile:
     path: Path
     connection: sqlite3.Connection
 
-    def pack(self, step: Callable[[int], None]) -> None:
-        """Compress everything for good. `step` is called with 0 regularly; it may raise to cancel."""
-        writer = Writer(self.connection)
-        while writer.pack(is_ending=True):
-            step(0)
-
     def finish(self, program: str, now_ns: int) -> Manifest:
         """Write the manifest."""
         with closing(JournalReader(self.path)) as reader:
@@ -425,16 +408,3 @@ def _min_size(header: bytes) -> int:
     # 64 KiB is stored as 1, since two bytes cannot hold it.
     size = (page_size if page_size > 1 else 65_536) * int.from_bytes(header[28:32])
     return 0 if is_logged or not is_count_valid else size
-
-
-def _check_tables(reader: JournalReader) -> None:
-    """Read a little of each table that is always needed."""
-    try:
-        reader.extent()
-        reader.runs()
-        reader.meta()
-    except sqlite3.OperationalError as error:
-        if not is_damage(error) and error.sqlite_errorcode == sqlite3.SQLITE_ERROR:
-            is_missing = str(error).startswith("no such table")
-            raise DamagedError("a table is missing" if is_missing else str(error)) from error
-        raise

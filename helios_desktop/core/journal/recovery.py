@@ -5,19 +5,25 @@ those, too.
 """
 
 import sqlite3
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from contextlib import closing, suppress
 from itertools import pairwise
 from pathlib import Path
 from typing import Any, Final
 
-from helios_desktop.core.journal.block import KINDS, MAX_ROWS, KindNumber, encode_block, readable_observations
+from helios_desktop.core.journal.chunk import PUT_CHUNK, ChunkBuilder, line_of, readable_observations
 from helios_desktop.core.journal.copying import copy_gaps
-from helios_desktop.core.journal.database import GuardedConnection, check_types, open_damaged, open_recording
+from helios_desktop.core.journal.database import (
+    GuardedConnection,
+    check_cancelled,
+    check_types,
+    open_damaged,
+    open_recording,
+)
 from helios_desktop.core.journal.errors import DamagedError
 from helios_desktop.core.journal.recording import MANIFEST, Manifest, decode_manifest
 from helios_desktop.core.journal.schema import unaltered_tables
-from helios_desktop.core.journal.writer import INSERT_BLOCK, RecordingGap
+from helios_desktop.core.journal.writer import RecordingGap
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.system.files import size_of
 
@@ -25,24 +31,18 @@ DAMAGED: Final = "damaged"
 """The reason of gaps that stand for lost observations. Programs read it, so it never changes."""
 
 _TABLES: Final[dict[str, tuple[str, Any]]] = {
-    "name": ("id, text", tuple[int, str]),
     "run": (
-        "id, started_ns, ended_ns, first_seq, first_event, program, fold",
-        tuple[int, int, int | None, int, int, str, int],
+        "id, started_ns, ended_ns, first_seq, first_event, program, fold, clock_change_ns",
+        tuple[int, int, int | None, int, int, str, int, int | None],
     ),
-    "block": ("first_seq, last_seq", tuple[int, int]),
+    "chunk": ("first_seq, last_seq", tuple[int, int]),
     "gap": ("id, since_ns, until_ns, reason, lost", tuple[int, int, int, str, int]),
     "note": ("id, at_ns, until_ns, event, text, written_ns", tuple[int, int, int | None, int | None, str, int]),
-    "observation": (
-        "seq, received_ns, observer, epoch, kind, text, source, status",
-        tuple[int, int, int, int, KindNumber, str, int | None, int | None],
-    ),
 }
 """The tables that are copied, with their columns, the key first, and the types of a row. The rest follows from them."""
 _MAX_KEY: Final = 2**63 - 1
 _PROBES: Final = 200
 """After this many keys that cannot be read, every other key is tried, then every fourth, and so on."""
-_STEP_ROWS: Final = 1_000
 _BLOB_STEP: Final = 1_024
 
 
@@ -68,10 +68,9 @@ class _Recovery:
         self._step = step
         self._read_size = 0
         self._tables: set[str] = set()
-        self._names: dict[int, str] = {}
         self._losses: list[RecordingGap] = []
-        self._waiting: list[Observation] = []
-        self._first_seq = self._count = 0
+        self._chunk: ChunkBuilder | None = None
+        self._count = 0
         self._last_seq: int | None = None
         self._last_ns: int | None = None
 
@@ -84,14 +83,9 @@ class _Recovery:
                 if table in tables:
                     for row, _is_after_damage in self._rows(table):
                         self._insert(table, row)
-            if "name" in tables:
-                self._read_names()
             self._last_seq, self._last_ns = self._start()
-            # A journal that was updated from version 1 has both, the old rows first.
-            for table in ("observation", "block"):
-                if table in tables:
-                    self._copy_observations(table)
-            self._write_block()
+            if "chunk" in tables:
+                self._copy_observations()
             self._add_missing_runs()
             return self._write_losses()
 
@@ -127,6 +121,7 @@ class _Recovery:
                 if row is not None:
                     self._check(row, first, kind)
             except (sqlite3.DatabaseError, DamagedError):
+                check_cancelled()
                 failures, is_after_damage = failures + 1, True
                 distance = 1 << failures // _PROBES
                 first += distance
@@ -158,40 +153,23 @@ class _Recovery:
                 for row in self._source.execute(f"SELECT key, value FROM meta ORDER BY key {order}"):  # noqa: S608 - ours
                     self._target.execute("INSERT OR IGNORE INTO meta VALUES (?, ?)", check_types(tuple[str, str], row))
 
-    def _read_names(self) -> None:
-        """Read the names of gateways and sources in a file of version 1, from the table and from its index."""
-        with suppress(sqlite3.DatabaseError, DamagedError):
-            for row in self._source.execute("SELECT id, text FROM name ORDER BY text"):
-                self._names.update((check_types(tuple[int, str], row),))
-        self._names.update(row for row, _is_after_damage in self._rows("name"))
-
-    def _copy_observations(self, table: str) -> None:
+    def _copy_observations(self) -> None:
         is_after_damage = False
-        for count, (row, is_row_after_damage) in enumerate(self._rows(table)):
+        for (first_seq, last_seq), is_row_after_damage in self._rows("chunk"):
             is_after_damage |= is_row_after_damage
-            found: Sequence[tuple[int, Observation | None]]
-            if table == "observation":
-                seq, received_ns, observer, epoch, kind, text, source, status = row
-                name, source = self._names.get(observer, f"unknown-{observer}"), self._names.get(source, "")
-                found = [(seq, Observation(name, epoch, received_ns, KINDS[kind], text, source, status or 0))]
-                self._read_size += len(text)
-            else:
-                first_seq, last_seq = row
-                found = list(enumerate(readable_observations(self._read_blob(first_seq)), first_seq))
-                found += [(last_seq, None)] if len(found) <= last_seq - first_seq else []
-            for seq, observation in found:
-                if observation is None:
-                    is_after_damage = True
-                else:
+            seq = first_seq - 1
+            for seq, observation in enumerate(readable_observations(self._read_blob(first_seq)), first_seq):
+                if observation is not None and (not self._count or seq > (self._last_seq or 0)):
                     self._add(seq, observation, is_after_damage=is_after_damage)
-                    is_after_damage = False
-            if count % _STEP_ROWS == 0:
-                self._report_progress()
+                is_after_damage = observation is None
+            is_after_damage |= seq < last_seq
+            self._write_chunk()
+            self._report_progress()
 
     def _read_blob(self, first_seq: int) -> bytes:
-        """Return the compressed observations of a block, up to the first page that cannot be read."""
+        """Return the compressed observations of a chunk, up to the first page that cannot be read."""
         parts: list[bytes] = []
-        with suppress(sqlite3.Error), self._source.blobopen("block", "observations", first_seq, readonly=True) as blob:
+        with suppress(sqlite3.Error), self._source.blobopen("chunk", "observations", first_seq, readonly=True) as blob:
             while part := blob.read(_BLOB_STEP):
                 parts.append(part)
                 self._read_size += len(part)
@@ -202,17 +180,17 @@ class _Recovery:
         if is_after_damage and last_seq is not None and seq > last_seq + 1:
             since_ns = min(self._last_ns or received_ns, received_ns)
             self._losses.append(RecordingGap(since_ns, received_ns, DAMAGED, seq - last_seq - 1))
-        if seq != self._first_seq + len(self._waiting) or len(self._waiting) >= MAX_ROWS:
-            self._write_block()
-            self._first_seq = seq
-        self._waiting.append(observation)
+        if self._chunk is None or self._chunk.next_seq != seq:
+            self._write_chunk()
+            self._chunk = ChunkBuilder(seq, 0)
+        self._chunk.add(line_of(observation))
         self._count += 1
         self._last_seq, self._last_ns = seq, received_ns
 
-    def _write_block(self) -> None:
-        if self._waiting:
-            self._target.execute(INSERT_BLOCK, encode_block(self._first_seq, 0, self._waiting, ()))
-            self._waiting = []
+    def _write_chunk(self) -> None:
+        if self._chunk is not None:
+            self._target.execute(PUT_CHUNK, self._chunk.row())
+            self._chunk = None
 
     def _start(self) -> tuple[int | None, int | None]:
         """Return the number before the first observation, and when the recording began, if they are known."""
@@ -239,7 +217,7 @@ class _Recovery:
             "INSERT INTO run (id, started_ns, first_seq, first_event, program, fold) "
             "SELECT coalesce((SELECT min(id) FROM run), 1) - 1, first_ns, first_seq, "
             "min(first_ns / 1000, coalesce((SELECT min(first_event) FROM run), first_ns)), '', 0 "
-            "FROM (SELECT first_seq, first_ns FROM block ORDER BY first_seq LIMIT 1) "
+            "FROM (SELECT first_seq, first_ns FROM chunk ORDER BY first_seq LIMIT 1) "
             "WHERE first_seq < coalesce((SELECT min(first_seq) FROM run), first_seq + 1)"
         )
 
@@ -264,12 +242,12 @@ class _Recovery:
         return lost
 
     def _lost_at_end(self) -> int:
-        """Return how many observations are missing after the last one, as far as the last event or checkpoint shows."""
-        last_seq = self._last_seq or 0
-        for table, key in (("event", "id"), ("checkpoint", "seq")):
+        """Return how many observations are missing after the last one, as far as any table shows."""
+        last_seq, lost = self._last_seq or 0, 0
+        for table, column in (("chunk", "last_seq"), ("checkpoint", "seq"), ("event", "seq")):
             if table in self._tables:
                 with suppress(sqlite3.DatabaseError, DamagedError):
-                    row = self._source.execute(f"SELECT seq FROM {table} ORDER BY {key} DESC LIMIT 1").fetchone()  # noqa: S608 - ours
+                    row = self._source.execute(f"SELECT {column} FROM {table} ORDER BY rowid DESC LIMIT 1").fetchone()  # noqa: S608 - ours
                     if row is not None:
-                        return max(0, check_types(tuple[int], row)[0] - last_seq)
-        return 0
+                        lost = max(lost, check_types(tuple[int], row)[0] - last_seq)
+        return lost

@@ -18,6 +18,7 @@ import msgspec
 
 from helios_desktop.core.journal.age import Span, count_expired
 from helios_desktop.core.journal.errors import LowDiskSpaceError
+from helios_desktop.core.journal.writer import delete_chunks
 from helios_desktop.core.model.formatting import amount_text
 from helios_desktop.core.model.timestamps import NS
 
@@ -163,7 +164,7 @@ def read_segments(connection: sqlite3.Connection) -> list[Segment]:
     states = _states(connection.execute(_STATES).fetchone()[0])
     notes = _notes(connection.execute(_NOTES).fetchone()[0])
     last = connection.execute(
-        "SELECT coalesce((SELECT last_seq FROM block ORDER BY first_seq DESC LIMIT 1), 0)"
+        "SELECT coalesce((SELECT last_seq FROM chunk ORDER BY first_seq DESC LIMIT 1), 0)"
     ).fetchone()[0]
     total = max(1, last - states[0][0]) if states else 1
     return [
@@ -178,7 +179,7 @@ def last_received_ns(connection: sqlite3.Connection, segment: Segment) -> int:
     if not segment.ends_run:
         return segment.end_ns
     found = connection.execute(
-        "SELECT last_ns FROM block WHERE first_seq > ? AND first_seq <= ? ORDER BY first_seq DESC LIMIT 1",
+        "SELECT last_ns FROM chunk WHERE first_seq > ? AND first_seq <= ? ORDER BY first_seq DESC LIMIT 1",
         (segment.after_seq, segment.until_seq),
     ).fetchone()
     return segment.begin_ns if found is None else int(found[0])
@@ -208,7 +209,7 @@ def _is_near(note: _Note, begin: _State, end: _State) -> bool:
 
 def _has_rows(connection: sqlite3.Connection, begin: _State, end: _State) -> bool:
     (found,) = connection.execute(
-        "SELECT EXISTS (SELECT 1 FROM block WHERE first_seq > ? AND first_seq <= ?)", (begin[0], end[0])
+        "SELECT EXISTS (SELECT 1 FROM chunk WHERE first_seq > ? AND first_seq <= ?)", (begin[0], end[0])
     ).fetchone()
     return bool(found)
 
@@ -223,7 +224,7 @@ def _read_spans(connection: sqlite3.Connection, segments: Sequence[Segment]) -> 
     spans = [Span(one.begin_ns, last_received_ns(connection, one), corrections.get(one.run, 0)) for one in segments]
     after_seq, begin_ns, *_rest = _states(connection.execute(_STATES).fetchone()[0])[-1]
     last = connection.execute(
-        "SELECT last_ns FROM block WHERE first_seq > ? ORDER BY first_seq DESC LIMIT 1", (after_seq,)
+        "SELECT last_ns FROM chunk WHERE first_seq > ? ORDER BY first_seq DESC LIMIT 1", (after_seq,)
     ).fetchone()
     return [*spans, Span(begin_ns, begin_ns if last is None else last[0])]
 
@@ -231,18 +232,16 @@ def _read_spans(connection: sqlite3.Connection, segments: Sequence[Segment]) -> 
 def _delete_from(connection: sqlite3.Connection, segment: Segment) -> None:
     """Delete a segment and its checkpoint, gaps that are older than all observations, and runs without any data."""
     with connection:
-        connection.execute(
-            "DELETE FROM block WHERE first_seq > ? AND first_seq <= ?", (segment.after_seq, segment.until_seq)
-        )
+        delete_chunks(connection, segment.after_seq + 1, segment.until_seq)
         if segment.has_checkpoint:
             connection.execute("DELETE FROM checkpoint WHERE seq = ?", (segment.after_seq,))
-        connection.execute("DELETE FROM gap WHERE until_ns < (SELECT first_ns FROM block ORDER BY first_seq LIMIT 1)")
+        connection.execute("DELETE FROM gap WHERE until_ns < (SELECT first_ns FROM chunk ORDER BY first_seq LIMIT 1)")
         connection.execute(
             "DELETE FROM run WHERE id IN ("
             "SELECT id FROM ("
             "SELECT id, first_seq, lead(first_seq) OVER (ORDER BY first_seq) AS end_seq FROM run) AS old "
             "WHERE end_seq IS NOT NULL "
-            "AND NOT EXISTS (SELECT 1 FROM block WHERE first_seq >= old.first_seq AND first_seq < end_seq) "
+            "AND NOT EXISTS (SELECT 1 FROM chunk WHERE first_seq >= old.first_seq AND first_seq < end_seq) "
             "AND NOT EXISTS (SELECT 1 FROM checkpoint WHERE run = old.id))"
         )
 

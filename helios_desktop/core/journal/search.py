@@ -1,38 +1,63 @@
-"""Searches a journal with an event filter, page by page in either direction, and finds the next or previous event.
+"""Finds the events and observations that a filter selects: page by page for lists, all in order for exports.
 
-All calls belong to the reader's thread and raise the same errors.
+Notable events come from SQLite's indexes. Periodic messages are decoded from the chunks, and only if the filter admits
+one of their types. All calls belong to the reader's thread and raise the same errors.
 """
 
-import itertools
-from bisect import bisect_left, bisect_right
-from collections.abc import Sequence
+import heapq
+import json
+from collections import Counter
+from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
+from contextlib import closing
 from dataclasses import dataclass
+from itertools import islice, pairwise
 from operator import attrgetter
-from typing import Final
+from typing import Final, TypeVar
 
 import numpy as np
 import numpy.typing as npt
 
-from helios_desktop.core.journal.block import BlockEvent, severity_of_facet
+from helios_desktop.core.journal.chunk import ChunkHeader
+from helios_desktop.core.journal.database import check_cancelled, check_types
+from helios_desktop.core.journal.events import PERIODIC_TYPES, StoredEvent, periodic_events
 from helios_desktop.core.journal.reader import LAST, JournalReader
-from helios_desktop.core.journal.selection import Selection
-from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.event_filter import EventFilter, Finder, may_begin, phrases, seen_text, with_synonyms
+from helios_desktop.core.model.event_types import severity_of
+from helios_desktop.core.model.observation import Observation
 
-_EVENTS_PER_PAGE: Final = 20_000
+T = TypeVar("T")
+BATCH: Final = 250
+"""So many events are checked for one batch of an export."""
+_EVENTS_PER_PAGE: Final = 2_000
 """A page that reads texts ends after so many events, to report its progress: about 50 ms."""
-_LEADING: Final = EventFilter(types=frozenset({"leader_change"}))
+_LEADER_CHANGES: Final = EventFilter(types=frozenset({"leader_change"}))
 _BACK_AT_ONCE: Final = 64
 """An observation reports only a few events, so this many rows usually contain one of an earlier observation."""
+
+
+@dataclass(frozen=True)
+class RecordingCounts:
+    """Number of events by type (or observations by kind), and the time of the first and the last one."""
+
+    by_type: Mapping[str, int]
+    first_ns: int | None
+    last_ns: int | None
+
+    @property
+    def total(self) -> int:
+        """Total of all types."""
+        return sum(self.by_type.values())
 
 
 @dataclass(frozen=True)
 class SearchPage:
     """Matching events, oldest first, and which events were searched.
 
-    repeats:   whether an event has the same type, node, gateway and summary as the one before it in the page
+    repeats:    whether an event has the same type, node, gateway and summary as the one before it in the page
     first, end: all events with numbers in [first, end) were searched
-    is_last:   there are no more events in the direction of the search
-    looked_ns: time of the farthest block that was searched, even if nothing in it matches; None if there was none
+    is_last:    there are no more events in the direction of the search
+    searched_ns: the time of the last event that was checked, if there are more
     """
 
     numbers: npt.NDArray[np.int64]
@@ -42,67 +67,221 @@ class SearchPage:
     first: int
     end: int
     is_last: bool
-    looked_ns: int | None = None
+    searched_ns: int | None = None
 
 
 class Search:
-    """A filter applied to the file as it is when the search is created. Older pages can be read at any later time.
+    """A filter applied to the events that the file has when the search is created.
 
     Raises `PatternError` if the pattern is invalid, and in each call if it takes too long on a row.
     """
 
     def __init__(self, reader: JournalReader, event_filter: EventFilter) -> None:
         self._reader = reader
-        self._selection = Selection(reader, event_filter)
+        self._filter = event_filter
+        self._finder = Finder(event_filter)
         self._end = reader.end_event()
+        self._since_ns = -LAST if event_filter.since_ns is None else max(-LAST, min(event_filter.since_ns, LAST))
+        self._until_ns = LAST if event_filter.until_ns is None else max(-LAST, min(event_filter.until_ns, LAST))
+
+    # Page by page
 
     def older(self, before: int, limit: int) -> SearchPage:
         """Return the newest matches below `before`, at most `limit`. The page can be empty although there are more."""
-        end, found, looked_ns, read = min(before, self._end), list[BlockEvent](), None, 0
-        with self._reader.snapshot() as blocks:
-            older = blocks[: bisect_left(blocks, end, key=attrgetter("first_event"))]
-            for block in self._selection.blocks(reversed(older)):
-                read += sum(block.counts)
-                found = self._selection.events(block, end=end, limit=limit - len(found), is_newest=True) + found
-                looked_ns = block.first_ns
-                if len(found) >= limit:
-                    return self._page(found, found[0].number, before, looked_ns, is_last=False)
-                if read >= _EVENTS_PER_PAGE and self._selection.reads_texts:
-                    return self._page(found, block.first_event, before, looked_ns, is_last=False)
-            return self._page(found, blocks[0].first_event if blocks else 0, before, looked_ns, is_last=True)
+        with self._reader.snapshot():
+            found, stopped_at = self._scan(0, before, limit, is_backwards=True)
+            first = self._reader.first_event() if stopped_at is None else stopped_at.id
+        return _page(found[::-1], first, before, stopped_at)
 
     def newer(self, first: int, limit: int) -> SearchPage:
         """Return the oldest matches from `first` on, at most `limit`. The page can be empty although there are more."""
-        found, looked_ns, read = list[BlockEvent](), None, 0
-        with self._reader.snapshot() as blocks:
-            newer = blocks[bisect_right(blocks, first, key=attrgetter("end_event")) :]
-            for block in self._selection.blocks(newer):
-                read += sum(block.counts)
-                found += self._selection.events(block, first, self._end, limit - len(found))
-                looked_ns = block.last_ns
-                if len(found) >= limit:
-                    return self._page(found, first, found[-1].number + 1, looked_ns, is_last=False)
-                if read >= _EVENTS_PER_PAGE and self._selection.reads_texts:
-                    return self._page(found, first, block.end_event, looked_ns, is_last=False)
-            return self._page(found, first, max(first, self._end), looked_ns, is_last=True)
+        with self._reader.snapshot():
+            found, stopped_at = self._scan(first, LAST, limit, is_backwards=False)
+        end = max(first, self._end) if stopped_at is None else stopped_at.id + 1
+        return _page(found, first, end, stopped_at)
 
-    def _page(
-        self, events: Sequence[BlockEvent], first: int, end: int, looked_ns: int | None, *, is_last: bool
-    ) -> SearchPage:
-        repeats = [
-            before.facet == after.facet and self._reader.summary(before) == self._reader.summary(after)
-            for before, after in itertools.pairwise(events)
+    def _scan(
+        self, first: int, end: int, limit: int, *, is_backwards: bool
+    ) -> tuple[list[StoredEvent], StoredEvent | None]:
+        """Return the matches of one page, and the last event that was checked; None if all were."""
+        found: list[StoredEvent] = []
+        with closing(self._candidates(first, end, is_backwards=is_backwards)) as candidates:
+            for count, stored in enumerate(candidates, 1):
+                if self._has_text(stored):
+                    found.append(stored)
+                if len(found) >= limit or (count >= _EVENTS_PER_PAGE and not self._finder.is_idle):
+                    return found, stored
+        return found, None
+
+    # Everything, oldest first. Call these within the reader's `snapshot`
+
+    def events(self) -> Iterator[list[Event]]:
+        """Yield the events in batches, which can be empty. Events in a format of a later version are left out."""
+        for batch in self._matches():
+            yield [event for stored in batch if (event := stored.event()) is not None]
+
+    def count(self) -> Iterator[RecordingCounts]:
+        """Yield growing counts of what `events` returns. The last one is the total."""
+        by_type: Counter[str] = Counter()
+        if self._finder.is_idle and self._filter.nodes is None and not self._filter.hidden_nodes:
+            by_type.update(stored.type for stored in self._notable(0, self._end, is_backwards=False))
+            for chunk in self._chunks(0, self._end):
+                by_type.update(self._count_periodic(chunk))
+        else:
+            for batch in self._matches():
+                by_type.update(stored.type for stored in batch)
+                yield RecordingCounts(by_type, None, None)
+        yield RecordingCounts(by_type, self._end_ns(is_backwards=False), self._end_ns(is_backwards=True))
+
+    def observations(self) -> Iterator[list[Observation]]:
+        """Yield the observations from the selected gateways and time range, in batches.
+
+        If the filter has other conditions, yield only those that reported a matching event.
+        """
+        chosen, reader = self._filter, self._reader
+        if chosen == EventFilter(
+            observers=chosen.observers,
+            hidden_observers=chosen.hidden_observers,
+            since_ns=chosen.since_ns,
+            until_ns=chosen.until_ns,
+        ):
+            for chunk in reader.chunks("last_ns >= ? AND first_ns < ?", self._since_ns, self._until_ns):
+                yield from _batches(
+                    line.observation()
+                    for line in reader.lines(chunk)
+                    if chosen.admits_time(line.received_ns) and chosen.admits_names("", line.observer)
+                )
+            return
+        # An event that was completed later has a later observation than the events after it, so sort the numbers.
+        numbers: set[int] = set()
+        for batch in self._matches():
+            numbers.update(stored.seq for stored in batch)
+            yield []
+        yield from _batches(seen for seq in sorted(numbers) if (seen := reader.observation(seq)) is not None)
+
+    def count_observations(self) -> Iterator[RecordingCounts]:
+        """Count what `observations` returns, like `count`."""
+        by_kind: Counter[str] = Counter()
+        first_ns = last_ns = None
+        yield RecordingCounts(by_kind, None, None)
+        for batch in self.observations():
+            by_kind.update(observation.kind.value for observation in batch)
+            if batch:
+                first_ns, last_ns = first_ns or batch[0].received_ns, batch[-1].received_ns
+            yield RecordingCounts(by_kind, first_ns, last_ns)
+
+    def _matches(self) -> Iterator[list[StoredEvent]]:
+        for batch in _batches(self._candidates(0, LAST, is_backwards=False)):
+            yield [stored for stored in batch if self._has_text(stored)]
+
+    def _end_ns(self, *, is_backwards: bool) -> int | None:
+        """Return the time of the first match in this direction, None if there is none."""
+        candidates = self._candidates(0, LAST, is_backwards=is_backwards)
+        return next((stored.at_ns for stored in candidates if self._has_text(stored)), None)
+
+    def _count_periodic(self, chunk: ChunkHeader) -> Counter[str]:
+        if self._since_ns <= chunk.first_ns and chunk.last_ns < self._until_ns:
+            return self._admitted_counts(chunk)
+        return Counter(stored.type for stored in self._periodic_of(chunk))
+
+    # The events that match everything except the text and the pattern
+
+    def _candidates(self, first: int, end: int, *, is_backwards: bool) -> Generator[StoredEvent]:
+        end = min(end, self._end)
+        notable = self._notable(first, end, is_backwards=is_backwards)
+        periodic = self._periodic(first, end, is_backwards=is_backwards)
+        yield from heapq.merge(notable, periodic, key=attrgetter("id"), reverse=is_backwards)
+
+    def _notable(self, first: int, end: int, *, is_backwards: bool) -> Iterator[StoredEvent]:
+        chosen = self._filter
+        where = "id >= ? AND id < ? AND at_ns >= ? AND at_ns < ?"
+        values: list[object] = [first, end, self._since_ns, self._until_ns]
+        if chosen.types is not None or chosen.severities is not None:
+            types = check_types(list[tuple[str]], self._reader.select("SELECT DISTINCT type FROM event"))
+            where += " AND id IN (SELECT id FROM event WHERE type IN (SELECT value FROM json_each(?)))"
+            values.append(json.dumps([name for (name,) in types if chosen.admits_type(name)]))
+        if query := _full_text_query(chosen.text):
+            where += " AND id IN (SELECT rowid FROM event_text(?))"
+            values.append(query)
+        for stored in self._reader.notable_events(where, *values, is_backwards=is_backwards):
+            if chosen.admits_type(stored.type) and chosen.admits_names(stored.node, stored.observer):
+                yield stored
+
+    def _periodic(self, first: int, end: int, *, is_backwards: bool) -> Iterator[StoredEvent]:
+        chunks = self._chunks(first, end)
+        for chunk in reversed(chunks) if is_backwards else chunks:
+            found = [stored for stored in self._periodic_of(chunk) if first <= stored.id < end]
+            yield from reversed(found) if is_backwards else found
+
+    def _chunks(self, first: int, end: int) -> list[ChunkHeader]:
+        """Return the chunks that can have matching periodic messages with numbers in [first, end)."""
+        if not any(map(self._filter.admits_type, PERIODIC_TYPES)):
+            return []
+        # Without the plus sign, SQLite would use the index, and sort afterwards.
+        where = "periodic != '{}' AND end_event > ? AND +first_event < ? AND last_ns >= ? AND first_ns < ?"
+        return self._reader.chunks(where, first, end, self._since_ns, self._until_ns)
+
+    def _periodic_of(self, chunk: ChunkHeader) -> list[StoredEvent]:
+        if not self._admitted_counts(chunk):
+            return []
+        chosen = self._filter
+        return [
+            stored
+            for stored in periodic_events(self._reader.lines(chunk), chunk)
+            if chosen.admits_type(stored.type)
+            and chosen.admits_names(stored.node, stored.observer)
+            and chosen.admits_time(stored.at_ns)
         ]
-        return SearchPage(
-            np.array([event.number for event in events], dtype=np.int64),
-            np.array([event.at_ns for event in events], dtype=np.int64),
-            np.array([severity_of_facet(event.facet) for event in events], dtype=np.int8),
-            np.array([False, *repeats] if events else [], dtype=np.bool_),
-            first,
-            end,
-            is_last,
-            looked_ns,
+
+    def _admitted_counts(self, chunk: ChunkHeader) -> Counter[str]:
+        """Return the number of periodic messages in a chunk by type, of the selected types and gateways."""
+        chosen, counts = self._filter, Counter[str]()
+        for observer, by_type in self._reader.periodic_counts(chunk).items():
+            if observer not in chosen.hidden_observers and (chosen.observers is None or observer in chosen.observers):
+                counts.update({name: count for name, count in by_type.items() if chosen.admits_type(name)})
+        return counts
+
+    def _has_text(self, stored: StoredEvent) -> bool:
+        """Return whether an event has the text and the pattern of the filter."""
+        if self._finder.is_idle:
+            return True
+        check_cancelled()
+        return self._finder.finds(
+            seen_text(stored.row().summary, stored.type, stored.node, stored.observer), stored.raw
         )
+
+
+def _full_text_query(text: str) -> str:
+    """Return the FTS5 query for the words of a filter, "" if it has none. Tokens never contain quotes."""
+
+    def quoted(phrase: Sequence[str]) -> str:
+        return f'"{" ".join(phrase)}"{"*" if may_begin(phrase[-1]) else ""}'
+
+    return " AND ".join(f"({' OR '.join(map(quoted, with_synonyms(phrase)))})" for phrase in phrases(text))
+
+
+def _batches(items: Iterable[T]) -> Iterator[list[T]]:
+    rest = iter(items)
+    while batch := list(islice(rest, BATCH)):
+        yield batch
+
+
+def _page(events: Sequence[StoredEvent], first: int, end: int, stopped_at: StoredEvent | None) -> SearchPage:
+    repeats = [
+        (before.type, before.node, before.observer) == (after.type, after.node, after.observer)
+        and before.row().summary == after.row().summary
+        for before, after in pairwise(events)
+    ]
+    return SearchPage(
+        np.array([event.id for event in events], dtype=np.int64),
+        np.array([event.at_ns for event in events], dtype=np.int64),
+        np.array([severity_of(event.type) for event in events], dtype=np.int8),
+        np.array([False, *repeats] if events else [], dtype=np.bool_),
+        first,
+        end,
+        is_last=stopped_at is None,
+        searched_ns=None if stopped_at is None else stopped_at.at_ns,
+    )
 
 
 def next_of(search: Search, number: int, step: int) -> int | None:
@@ -145,6 +324,6 @@ def event_before(reader: JournalReader, end: int, seq: int, event_filter: EventF
 
 def first_led_ns(reader: JournalReader) -> int | None:
     """Return when a leader was first known, None if there never was one."""
-    number = event_after(reader, 0, _LEADING)
+    number = event_after(reader, 0, _LEADER_CHANGES)
     row = None if number is None else reader.rows((number,)).get(number)
     return None if row is None else row.at_ns

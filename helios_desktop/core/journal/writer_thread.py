@@ -1,7 +1,7 @@
 """The thread that writes a journal, and the queue from which it reads.
 
-The thread owns the connection: it opens the file, writes batches, packs and deletes old data when there is time, and
-tries again after disk errors.
+The thread owns the connection: it opens the file, writes batches, deletes old data, and tries again after any
+error.
 """
 
 import logging
@@ -22,13 +22,14 @@ from helios_desktop.core.journal.errors import (
     FAILURES,
     AlreadyRecordingError,
     AlteredSchemaError,
+    EarlierFormatError,
     Failure,
     SchemaError,
     is_damage,
     reason_of,
 )
 from helios_desktop.core.journal.notes import PutNote, RemoveNote
-from helios_desktop.core.journal.paths import quarantine
+from helios_desktop.core.journal.paths import set_aside
 from helios_desktop.core.journal.retention import Retention
 from helios_desktop.core.journal.writer import Checkpoint, Item, NewRun, RecordingGap, Writer
 from helios_desktop.core.model.event import RecordedObservation
@@ -45,12 +46,10 @@ second."""
 BATCH_ITEMS: Final = 8_192
 RETRY_S: Final = 2.0
 IDLE_S: Final = 1.0
-_TICK: Final = Kind.TICK  # by itself, since each batch asks, and Python 3.11 looks members of an enum up slowly
-FLOOD_HZ: Final = 5_000
-"""Above this rate of observations per second, packing waits."""
 RETENTION_INTERVAL_S: Final = 10.0
-PACK_AT_END_S: Final = 1.0
-"""What is not packed by then is packed in the next run."""
+_MAX_ATTEMPTS: Final = 2
+"""How often a batch is tried if writing it raises an unexpected error."""
+_INTERNAL_ERROR: Final = "internal error"
 
 
 class _Batch(NamedTuple):
@@ -117,7 +116,7 @@ class WriteQueue:
         self._put_count += len(recorded)
         self._batches.append(_Batch(recorded, len(recorded), size))
         # A tick without events says only that time goes by, so it can wait for the next message, or for `IDLE_S`.
-        if len(recorded) > 1 or recorded[0].events or recorded[0].observation.kind is not _TICK:
+        if len(recorded) > 1 or recorded[0].events or recorded[0].observation.kind is not Kind.TICK:
             self._announce()
 
     def put_checkpoint(self, checkpoint: Checkpoint) -> None:
@@ -202,7 +201,8 @@ class RecordingStatus:
     """What is on the disk after the last batch.
 
     problem:     why nothing can be written now, a clause like “disk full”; "" if there is no problem
-    set_aside:   the new path of a damaged file, if there was one
+    set_aside:   the new path of a file that could not be continued, if there was one
+    had_earlier_format: that file has an earlier format; otherwise it is damaged
     last_event:  events up to this number are on the disk
     until_ns:    when the last observation on the disk was received
     size_bytes:  size of the file and its log
@@ -216,6 +216,7 @@ class RecordingStatus:
     until_ns: int | None = None
     size_bytes: int = 0
     started_ns: int | None = None
+    had_earlier_format: bool = False
 
 
 @dataclass(frozen=True)
@@ -250,6 +251,8 @@ class WriterThread:
         self.first_event = run.started_ns // 1_000
         """The number for the first event of this run: by the clock, but larger than each number in the journal."""
         self.needs_checkpoint = False
+        self.lost = 0
+        """How many observations were given up after an unexpected error."""
         self._path = path
         self._run = run
         self._queue = queue
@@ -261,8 +264,8 @@ class WriterThread:
         self._writer: Writer | None = None
         self._inode: tuple[int, int] | None = None
         self._unwritten: Sequence[Item] = ()
-        self._wrote_at = self._retain_at = 0.0
-        self._is_flooded = False
+        self._attempts = 0
+        self._retain_at = 0.0
         self._is_opened = False
         self._started_ns: int | None = None
         self._last_seq = 0
@@ -275,19 +278,12 @@ class WriterThread:
             if how is Opening.BUSY:
                 return
             while not self._is_ending.is_set():
-                if self._queue.wait(0.0 if self._has_chores() else IDLE_S):
-                    self._collect_batch()
-                else:
-                    self._do_chore()
+                if self._queue.wait(0.0 if self._is_retention_due() else IDLE_S):
+                    self._is_ending.wait(max(0.0, self._queue.waiting_since + BATCH_INTERVAL_S - time.monotonic()))
+                self._delete_old_data()
                 if not self._write_waiting():
                     self._is_ending.wait(RETRY_S)
             self._write_rest()
-        except BaseException:
-            self.status = replace(
-                self.status, is_recording=False, problem="the recorder failed: restart Helios Desktop"
-            )
-            opened(Opening.FAILED)
-            raise
         finally:
             self._disconnect()
             self._lock.release()
@@ -303,22 +299,22 @@ class WriterThread:
                 return Opening.BUSY
             self._open()
             self._update_status()
-        except FAILURES as error:
+        except Exception as error:  # noqa: BLE001 - logged, and recording starts again
             self._fail(error)
         finally:
             self._is_opened = True
         return Opening.FAILED if self.status.problem else Opening.RECORDING
 
     def _open(self) -> None:
-        """Open the file, and begin or continue a run. A damaged file is renamed, and a new one created."""
+        """Open the file, and begin or continue a run. A file that cannot be used is renamed, and replaced."""
         if not self._lock.acquire():
             raise AlreadyRecordingError
         try:
             self._begin_run(self._connect(self._path))
         except FAILURES as error:
-            if not (is_damage(error) or isinstance(error, AlteredSchemaError)):
+            if not (is_damage(error) or isinstance(error, AlteredSchemaError | EarlierFormatError)):
                 raise
-            self._quarantine()
+            self._set_aside(error)
             self._begin_run(self._connect(self._path))
         self._inode = inode_of(self._path)
 
@@ -347,32 +343,32 @@ class WriterThread:
             self.needs_checkpoint = True
         self._writer, self._started_ns, self._last_seq = writer, started_ns, writer.last_seq
 
-    def _collect_batch(self) -> None:
-        """Wait for more items, and meanwhile pack or delete: at least one step, unless a whole batch is waiting."""
-        until = self._queue.waiting_since + BATCH_INTERVAL_S
-        while self._queue.waiting < BATCH_ITEMS:
-            if self._has_chores():
-                self._do_chore()
-            else:
-                self._is_ending.wait(max(0.0, until - time.monotonic()))
-            if time.monotonic() >= until or self._is_ending.is_set():
-                return
-
     def _write_waiting(self) -> bool:
-        """Write one batch. Return False if the disk cannot be used."""
-        before, self._wrote_at = self._wrote_at, time.monotonic()
+        """Write one batch. Return False if that failed; the next call tries the same batch again."""
         if not self._unwritten:
-            self._unwritten = self._queue.pop(BATCH_ITEMS)
-            self._is_flooded = len(self._unwritten) > FLOOD_HZ * (self._wrote_at - before)
+            self._unwritten, self._attempts = self._queue.pop(BATCH_ITEMS), 0
         try:
             self._write()
-        except FAILURES as error:
+            written, self._unwritten = self._unwritten, ()
+            self._queue.mark_written()
+            self._update_status(written)
+        except Exception as error:  # noqa: BLE001 - logged, and recording starts again
             self._fail(error)
+            if not isinstance(error, FAILURES):
+                self._attempts += 1
+                if self._attempts >= _MAX_ATTEMPTS:
+                    self._give_up_batch()
             return False
-        written, self._unwritten = self._unwritten, ()
-        self._queue.mark_written()
-        self._update_status(written)
         return True
+
+    def _give_up_batch(self) -> None:
+        """Replace the observations of a batch that fails again and again with a gap, so that later ones are written."""
+        times = [item.observation.received_ns for item in self._unwritten if isinstance(item, RecordedObservation)]
+        if times:
+            rest = [item for item in self._unwritten if not isinstance(item, RecordedObservation)]
+            self._unwritten = [RecordingGap(min(times), max(times), _INTERNAL_ERROR, len(times)), *rest]
+            self.lost += len(times)
+            self.needs_checkpoint = True
 
     def _write(self) -> None:
         for _attempt in range(2):
@@ -396,9 +392,6 @@ class WriterThread:
         if self._writer is not None:
             with suppress(*FAILURES):
                 self._writer.end_run(time.time_ns())
-                until = time.monotonic() + PACK_AT_END_S
-                while time.monotonic() < until and self._writer.pack(is_ending=True):
-                    pass
 
     def _write_notes(self) -> None:
         """Write the notes even if there is too little disk space for everything else: they are small."""
@@ -410,44 +403,38 @@ class WriterThread:
                 if self._writer is not None:
                     self._writer.write(notes)
 
-    def _has_chores(self) -> bool:
-        return self._writer is not None and (self._has_backlog() or time.monotonic() >= self._retain_at)
+    def _is_retention_due(self) -> bool:
+        return self._writer is not None and time.monotonic() >= self._retain_at
 
-    def _do_chore(self) -> None:
-        """Pack some observations, or delete some old data."""
-        if self._writer is None or self._connection is None:
+    def _delete_old_data(self) -> None:
+        """Take one step of retention, if it is due."""
+        if self._connection is None or not self._is_retention_due():
             return
+        self._retain_at = time.monotonic() + RETENTION_INTERVAL_S
         try:
-            if self._has_backlog():
-                if not self._writer.pack():
-                    self._writer.convert()
-            elif not self._retention.step(self._connection):
-                self._retain_at = time.monotonic() + RETENTION_INTERVAL_S
-            self._update_status()
-        except FAILURES as error:
-            self._retain_at = time.monotonic() + RETENTION_INTERVAL_S
+            if self._retention.step(self._connection):
+                self._retain_at = 0.0
+        except Exception as error:  # noqa: BLE001 - logged, and recording starts again
             self._fail(error)
 
-    def _has_backlog(self) -> bool:
-        """Return whether there is something to pack, and time for it: at a high rate, writing comes first."""
-        writer = self._writer
-        return writer is not None and not self._is_flooded and (writer.has_old_rows or writer.can_pack())
-
-    def _fail(self, error: Failure) -> None:
+    def _fail(self, error: Exception) -> None:
         # After an error, always open a new connection, because the file may have changed.
         self._disconnect()
-        self._queue.reason = reason = reason_of(error)
+        self._queue.reason = reason = reason_of(error) if isinstance(error, FAILURES) else _INTERNAL_ERROR
         if reason != self.status.problem:
-            _log.warning("recording to %s failed: %s", self._path, reason)
-        if is_damage(error):
+            unexpected = None if isinstance(error, FAILURES) else error
+            _log.warning("recording to %s failed: %s", self._path, reason, exc_info=unexpected)
+        if isinstance(error, FAILURES) and is_damage(error):
             with suppress(OSError):
-                self._quarantine()
+                self._set_aside(error)
         self.status = replace(self.status, is_recording=False, problem=reason)
 
-    def _quarantine(self) -> None:
+    def _set_aside(self, error: Failure) -> None:
         self._disconnect()
-        self.status = replace(self.status, set_aside=quarantine(self._path))
-        _log.error("%s is damaged and was moved to %s", self._path, self.status.set_aside)
+        is_earlier = isinstance(error, EarlierFormatError)
+        aside = set_aside(self._path, "earlier-format" if is_earlier else "damaged")
+        self.status = replace(self.status, set_aside=aside, had_earlier_format=is_earlier)
+        _log.error("%s was renamed to %s, and a new one is started: %s", self._path, aside, reason_of(error))
 
     def _update_status(self, written: Sequence[Item] = ()) -> None:
         writer = self._writer
@@ -463,6 +450,7 @@ class WriterThread:
             is_recording=True,
             started_ns=self._started_ns,
             set_aside=self.status.set_aside,
+            had_earlier_format=self.status.had_earlier_format,
             last_event=writer.last_event,
             until_ns=self.status.until_ns if last is None else last.received_ns,
             size_bytes=size_of(self._path),

@@ -11,6 +11,7 @@ from typing import Final
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.journal.errors import EarlierFormatError
 from helios_desktop.core.journal.paths import DEMO, SUFFIX, journal_path
 from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.journal.recording import RecordingError, opened
@@ -127,12 +128,17 @@ def remove_old_demos(folder: Path) -> None:
     with suppress(OSError):
         paths = sorted(folder.glob(f"{DEMO}*{SUFFIX}"), key=lambda path: path.stat().st_mtime, reverse=True)
         for path in paths[KEPT_DEMOS:]:
-            with suppress(RecordingError), opened(path) as reader:
-                if reader.notes():
-                    continue
-            if not is_locked(path):
+            if not (_may_have_notes(path) or is_locked(path)):
                 remove(path)
                 remove_lock(path)
+
+
+def _may_have_notes(path: Path) -> bool:
+    try:
+        with opened(path) as reader:
+            return bool(reader.notes())
+    except RecordingError as error:
+        return isinstance(error.__cause__, EarlierFormatError)
 
 
 def _is_own_demo(target: ClusterConfig) -> bool:

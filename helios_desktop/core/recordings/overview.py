@@ -1,5 +1,6 @@
 """An overview of a whole recording: leaders, missing periods, number of events, and critical events."""
 
+import json
 import time
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -9,27 +10,30 @@ from pathlib import Path
 from typing import Final
 
 import numpy as np
+import numpy.typing as npt
 
 from helios_desktop.core.cluster.role_history import LeadershipInterval, leads
 from helios_desktop.core.cluster.state import MAX_SPANS, ClusterState
-from helios_desktop.core.journal.event_counts import Ints, counts_by_minute, event_times, latest_critical_events
+from helios_desktop.core.journal.chunk import ChunkHeader
+from helios_desktop.core.journal.database import select_integers
 from helios_desktop.core.journal.notes import Note
-from helios_desktop.core.journal.reader import JournalReader, RunRow
+from helios_desktop.core.journal.reader import LAST, JournalReader, RunRow
+from helios_desktop.core.model.event_types import EVENT_TYPES, Severity
 from helios_desktop.core.recordings.state_at import EmptyError, state_at
+
+Ints = npt.NDArray[np.int64]
 
 STRETCHES: Final = 1_500
 """Number of bins in the visible range: more than the strip has pixels."""
 COUNTED_EVENTS: Final = 50_000
-"""Up to this number, events are counted one by one; otherwise per minute."""
+"""Up to this number, events are counted one by one; otherwise those of each chunk are spread evenly over it."""
 MAX_CRITICAL_EVENTS: Final = 10_000
 MAX_SCAN_S: Final = 0.3
 """Time limit of one call for finished runs. The next call continues with the rest."""
 _MIN_WIDTH_NS: Final = 100_000_000
-_MINUTE_NS: Final = 60_000_000_000
-_MAX_MINUTES: Final = 1_000_000
-"""Nearly two years."""
-_UNSETTLED_MINUTES: Final = 10
-"""A count that is not older can still change, because later observations complete events."""
+_CRITICAL_TYPES: Final = json.dumps(
+    [name for name, known in EVENT_TYPES.items() if known.severity is Severity.CRITICAL]
+)
 
 
 class Missing(StrEnum):
@@ -96,8 +100,7 @@ class Surveyor:
         self._reader = JournalReader(path)
         self._over: dict[int, _RunSummary] = {}
         self._latest: tuple[int, ClusterState, int] | None = None
-        self._minutes: dict[int, tuple[int, int]] = {}
-        self._problems: list[tuple[int, int]] = []
+        self._event_times: dict[ChunkHeader, Ints] = {}
 
     def close(self) -> None:
         """Close the file."""
@@ -119,13 +122,14 @@ class Surveyor:
         known = [self._over[run.id] for run in runs[:-1] if run.id in self._over]
         intervals = [lead for run in known for lead in run.leads] + list(latest)
         since_ns, until_ns = (first_ns, last_ns + 1) if view is None else view
+        problems = self._critical_times(first_ns)
         return Survey(
             first_ns,
             last_ns,
             tuple(lead for lead in intervals if lead.is_known and lead.until_ns > first_ns),
             tuple(sorted(self._blinds(runs, intervals, first_ns), key=lambda blind: (blind.since_ns, blind.until_ns))),
-            self._density(since_ns, max(until_ns, since_ns + 1)),
-            self._critical_times(first_ns),
+            self._density(since_ns, until_ns, problems),
+            problems,
             is_whole=len(known) == len(runs) - 1,
         )
 
@@ -151,7 +155,7 @@ class Surveyor:
             self._over[run.id] = _RunSummary(intervals, last.received_ns)
 
     def _leads_of_active_run(self, run: RunRow) -> tuple[LeadershipInterval, ...]:
-        last_seq = self._reader.seq_at(2**63 - 1)
+        last_seq = self._reader.seq_at(LAST)
         previous = self._latest
         known = (previous[1], previous[2]) if previous is not None and previous[0] == run.id else None
         state = state_at(self._reader, run, last_seq, known)
@@ -194,47 +198,52 @@ class Surveyor:
 
     # Number of events
 
-    def _density(self, since_ns: int, until_ns: int) -> EventDensity:
-        self._count_minutes()
-        first, end = since_ns // _MINUTE_NS, -(-until_ns // _MINUTE_NS)
-        minutes = self._minutes
-        span = range(first, end) if end - first < len(minutes) else sorted(minutes)
-        counted = [(minute - first, *minutes[minute]) for minute in span if minute in minutes and first <= minute < end]
-        if sum(count for _minute, count, _problems in counted) > COUNTED_EVENTS:
-            # Bins are longer than a minute only if the times in the file are absurd.
-            each = -(-(end - first) // _MAX_MINUTES)
-            at, counts, problems = np.array(counted, dtype=np.int64).T
-            bins = -(-(end - first) // each)
-            return EventDensity(
-                first * _MINUTE_NS,
-                each * _MINUTE_NS,
-                np.bincount(at // each, counts, bins).astype(np.int64),
-                np.bincount(at // each, problems, bins).astype(np.int64),
-            )
+    def _density(self, since_ns: int, until_ns: int, problems: Ints) -> EventDensity:
         # A view can have a margin around absurd times, which are 64-bit numbers.
-        since_ns = min(max(since_ns, -(2**63)), 2**63 - 1)
-        until_ns = max(min(until_ns, 2**63), since_ns + 1)
+        since_ns = min(max(since_ns, -LAST - 1), LAST)
+        until_ns = max(min(until_ns, LAST + 1), since_ns + 1)
         width_ns = max(_MIN_WIDTH_NS, (until_ns - since_ns) // STRETCHES)
         bins = -(-(until_ns - since_ns) // width_ns)
-        times, critical = event_times(self._reader, since_ns, until_ns)
-        return EventDensity(
-            since_ns,
-            width_ns,
-            _binned(times - since_ns, width_ns, bins),
-            _binned(critical - since_ns, width_ns, bins),
+
+        def binned(times: Ints) -> Ints:
+            # The differences are below 2**64, so absurd ones look negative.
+            after_ns = (times[(times >= since_ns) & (times <= until_ns - 1)] - since_ns).view(np.uint64)
+            return np.bincount((after_ns // width_ns).astype(np.int64), minlength=bins)
+
+        with self._reader.snapshot():
+            chunks = self._reader.chunks(
+                "end_event > first_event AND last_ns >= ? AND first_ns <= ?", since_ns, until_ns - 1
+            )
+            if sum(chunk.end_event - chunk.first_event for chunk in chunks) > COUNTED_EVENTS:
+                counts = _spread(chunks, since_ns, width_ns, bins)
+            else:
+                self._event_times = {chunk: self._times_of(chunk) for chunk in chunks}
+                counts = binned(np.concatenate([np.zeros(0, dtype=np.int64), *self._event_times.values()]))
+        critical = binned(problems)
+        return EventDensity(since_ns, width_ns, np.maximum(counts, critical), critical)
+
+    def _times_of(self, chunk: ChunkHeader) -> Ints:
+        """Return when each event of a chunk was reported."""
+        if chunk in self._event_times:
+            return self._event_times[chunk]
+        lines = self._reader.lines(chunk)
+        return np.repeat(
+            np.array([line.received_ns for line in lines], dtype=np.int64), [line.events for line in lines]
         )
 
-    def _count_minutes(self) -> None:
-        since = max(self._minutes) - _UNSETTLED_MINUTES if self._minutes else 0
-        self._minutes |= counts_by_minute(self._reader, since)
-
     def _critical_times(self, first_ns: int) -> Ints:
-        last = self._problems[-1][0] if self._problems else -1
-        found = self._problems + latest_critical_events(self._reader, last, MAX_CRITICAL_EVENTS)
-        self._problems = found[-MAX_CRITICAL_EVENTS:]
-        return np.array(sorted(at_ns for _number, at_ns in self._problems if at_ns >= first_ns), dtype=np.int64)
+        select = "SELECT at_ns FROM event WHERE type IN (SELECT value FROM json_each(?)) ORDER BY id DESC LIMIT ?"
+        rows = select_integers(self._reader.connection, select, 1, _CRITICAL_TYPES, MAX_CRITICAL_EVENTS)
+        return np.array(sorted(at_ns for (at_ns,) in rows if at_ns >= first_ns), dtype=np.int64)
 
 
-def _binned(after_ns: Ints, width_ns: int, bins: int) -> Ints:
-    """Count times after the begin of the first bin. They are below 2**64, so absurd ones look negative."""
-    return np.bincount((after_ns.view(np.uint64) // width_ns).astype(np.int64), minlength=bins)
+def _spread(chunks: list[ChunkHeader], since_ns: int, width_ns: int, bins: int) -> Ints:
+    """Return the number of events per bin, as if those of each chunk had come at regular intervals."""
+    counts = np.zeros(bins)
+    for chunk in chunks:
+        begin, duration_ns = chunk.first_ns - since_ns, max(1, chunk.last_ns - chunk.first_ns)
+        per_ns = min(chunk.end_event - chunk.first_event, 2**31) / duration_ns
+        for at in range(max(0, begin // width_ns), min(bins, (begin + duration_ns) // width_ns + 1)):
+            counts[at] += per_ns * (min(begin + duration_ns, (at + 1) * width_ns) - max(begin, at * width_ns))
+    # Rounding the running total keeps the sum.
+    return np.diff(np.rint(np.cumsum(counts)), prepend=0).astype(np.int64)

@@ -14,6 +14,7 @@ from helios_desktop.core.cluster.projection import Listener
 from helios_desktop.core.cluster.series import SeriesBook
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.journal.errors import FAILURES, Failure
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import event_after, event_before
 from helios_desktop.core.journal.writer_thread import RecordingStatus
@@ -78,7 +79,7 @@ class Replay:
         self.speed = 1.0
         self.jumped: Callable[[], None] = lambda: None
         self.moved: Callable[[], None] = lambda: None
-        self.failed: Callable[[sqlite3.Error], None] = lambda _error: None
+        self.failed: Callable[[Failure], None] = lambda _error: None
         self._reader = reader
         self._position = place
         self._seq = place.seq
@@ -199,7 +200,7 @@ class Replay:
                     if self._playing is playing:
                         until_ns = min(self.last_ns, self._at_ns + passed_ns)
                         self._apply(await self._read(partial(self._plan_advance, until_ns)))
-        except sqlite3.Error as error:
+        except FAILURES as error:
             self.failed(error)
         finally:
             if self._playing is playing:

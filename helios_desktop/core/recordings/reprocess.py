@@ -5,10 +5,7 @@ A slice that begins in the middle of a run needs the state before it: from a che
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from dataclasses import replace as with_other
 from typing import Final
-
-from msgspec.structs import replace
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, CheckpointError, restore, store
 from helios_desktop.core.cluster.event_log import EventLog
@@ -159,47 +156,26 @@ class RunWriter:
         return checkpoint
 
 
-@dataclass(frozen=True)
-class Rewriting:
-    """How to change each text, and a state that was folded from the original texts."""
-
-    text: Callable[[str], str]
-    state: Callable[[ClusterState], ClusterState]
-
-
-UNCHANGED = Rewriting(lambda text: text, lambda state: state)
-
-
-def write_again(
-    writer: Writer, reader: JournalReader, slices: Sequence[TimeSlice], within: Within, rewriting: Rewriting, step: Step
-) -> None:
+def write_again(writer: Writer, reader: JournalReader, slices: Sequence[TimeSlice], within: Within, step: Step) -> None:
     """Write these slices, and the gaps and notes in the time range. `step` gets the number of observations."""
     for time_slice in slices:
         for part in unbroken(reader, time_slice):
-            _write(writer, reader, part, rewriting, step)
-    text = rewriting.text
-    writer.write([with_other(gap, reason=text(gap.reason)) for gap in gaps_within(reader, within)])
-    writer.write([PutNote(replace(note, text=text(note.text))) for note in notes_within(reader, within)])
+            _write(writer, reader, part, step)
+    writer.write(gaps_within(reader, within))
+    writer.write([PutNote(note) for note in notes_within(reader, within)])
 
 
-def _write(writer: Writer, reader: JournalReader, part: TimeSlice, rewriting: Rewriting, step: Step) -> None:
+def _write(writer: Writer, reader: JournalReader, part: TimeSlice, step: Step) -> None:
     run = part.run
     projection = blank_projection(run.started_ns, run.first_event)
     if part.is_begun:
-        start = beginning_of(reader, part, step)
-        projection = with_other(start, state=rewriting.state(start.state)).projection()
-    program = rewriting.text(run.program)
-    writer.begin_run(run.started_ns, projection.log.start, program, FOLD_VERSION, part.first_seq)
+        projection = beginning_of(reader, part, step).projection()
+    writer.begin_run(run.started_ns, projection.log.start, run.program, FOLD_VERSION, part.first_seq)
     refold = RunWriter(writer, projection, step)
     if part.is_begun:
         refold.add_checkpoint()
-    refold.add(_rewritten(reader.observations(part.first_seq - 1, part.last_seq), rewriting.text))
+    refold.add(observation for _seq, observation in reader.observations(part.first_seq - 1, part.last_seq))
     refold.finish()
     ended_ns = run.ended_ns if part.is_ended else part.last_ns
     if ended_ns is not None:
         writer.end_run(ended_ns)
-
-
-def _rewritten(observations: Iterable[tuple[int, Observation]], text: Callable[[str], str]) -> Iterable[Observation]:
-    for _seq, seen in observations:
-        yield replace(seen, observer=text(seen.observer), text=text(seen.text), source=text(seen.source))

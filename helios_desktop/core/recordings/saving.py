@@ -1,31 +1,22 @@
-"""Saves, trims, merges and rebuilds recordings. Each call can take a long time, so run it in a thread.
+"""Saves, trims, joins and rebuilds recordings. Each call can take a long time, so run it in a thread.
 
 A new recording gets its name only when it is complete. After an error, nothing is left of it.
 
 `rebuild` derives the events again, of a recording that is damaged or that an older version made.
 """
 
-import zlib
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, replace
-from enum import StrEnum
 from functools import partial
-from itertools import groupby
 from pathlib import Path
-from types import ModuleType
 from typing import Final
 
-from msgspec import Struct
-from msgspec.structs import fields
 from msgspec.structs import replace as replace_fields
 
-from helios_desktop.core.cluster import state
-from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, restore, store
+from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.cluster.series import SamplesError, longest_samples, split_samples
-from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.journal.anonymise import Anonymiser, HostFinder
-from helios_desktop.core.journal.block import inflated
+from helios_desktop.core.journal.chunk import inflate
 from helios_desktop.core.journal.copying import (
     CopyPart,
     TimeSlice,
@@ -33,12 +24,9 @@ from helios_desktop.core.journal.copying import (
     copy_gaps,
     copy_notes,
     copy_part,
-    find_observation,
     gaps_within,
     insert_part,
     notes_within,
-    slice_before,
-    slice_from,
     stretches,
 )
 from helios_desktop.core.journal.database import open_journal
@@ -46,7 +34,6 @@ from helios_desktop.core.journal.errors import FAILURES, AlteredSchemaError, is_
 from helios_desktop.core.journal.notes import put
 from helios_desktop.core.journal.reader import CheckpointRow, JournalReader
 from helios_desktop.core.journal.recording import (
-    ANONYMISED,
     Manifest,
     NewFile,
     NothingRecordedError,
@@ -62,75 +49,14 @@ from helios_desktop.core.journal.recording import (
 )
 from helios_desktop.core.journal.recovery import copy_readable
 from helios_desktop.core.journal.writer import Writer
-from helios_desktop.core.model import event, messages, observation, topics
-from helios_desktop.core.model.event_types import EVENT_TYPES
 from helios_desktop.core.recordings.reprocess import (
-    UNCHANGED,
-    Rewriting,
     Step,
-    beginning_of,
     start_checkpoints,
     write_again,
 )
-from helios_desktop.core.sources.helios import codec, subscription
 from helios_desktop.core.system.files import beside, remove
 
-_PROTOCOL_MODULES: Final = (event, observation, codec, messages, topics, subscription, state)
-_REWRITE_STEP: Final = 1_000
 _COPY_STEPS: Final = 1_000
-
-
-def build_anonymiser(reader: JournalReader, slices: Sequence[TimeSlice], step: Step) -> Anonymiser:
-    """Find the hosts and addresses in everything that is saved. `step` is called with the number of observations."""
-    finder = HostFinder(protocol_words())
-    for text in (*cluster_meta(reader.meta()).values(), *(gap.reason for gap in reader.gaps())):
-        finder.scan(text)
-    for note in reader.notes():
-        finder.scan(note.text)
-    names: set[str] = set()
-    for time_slice in slices:
-        if time_slice.is_begun:
-            finder.scan(_state_json(beginning_of(reader, time_slice, step).state))
-        for count, (_seq, seen) in enumerate(reader.observations(time_slice.first_seq - 1, time_slice.last_seq), 1):
-            finder.scan(seen.text)
-            if seen.observer not in names or seen.source not in names:
-                names.update((seen.observer, seen.source))
-                finder.scan(seen.observer)
-                finder.scan(seen.source)
-            if count % _REWRITE_STEP == 0:
-                step(_REWRITE_STEP)
-    return finder.anonymiser()
-
-
-def anonymising(anonymiser: Anonymiser) -> Rewriting:
-    """Return functions that replace the names in a text, and in the state at the start of a slice."""
-
-    def in_state(known: ClusterState) -> ClusterState:
-        return restore(zlib.compress(anonymiser.rewrite(_state_json(known)).encode()))
-
-    return Rewriting(anonymiser.rewrite, in_state)
-
-
-def protocol_words() -> set[str]:
-    """Return the words of the protocol, which are never taken for a host name."""
-    words = set(EVENT_TYPES)
-    for module in _PROTOCOL_MODULES:
-        words |= _module_words(module)
-    return words
-
-
-def _module_words(module: ModuleType) -> set[str]:
-    words: set[str] = set()
-    for known in vars(module).values():
-        if isinstance(known, type) and issubclass(known, Struct):
-            words.update(name for field in fields(known) for name in (field.name, field.encode_name))
-        elif isinstance(known, type) and issubclass(known, StrEnum):
-            words.update(known)
-    return words
-
-
-def _state_json(known: ClusterState) -> str:
-    return zlib.decompress(store(known)).decode()
 
 
 @dataclass(frozen=True)
@@ -148,7 +74,6 @@ def save(
     *,
     since_ns: int | None = None,
     until_ns: int | None = None,
-    is_anonymised: bool = False,
     progress: Callable[[float], None] = lambda _done: None,
     is_cancelled: Callable[[], bool] = lambda: False,
 ) -> Manifest:
@@ -164,51 +89,46 @@ def save(
         if not slices:
             raise NothingRecordedError(_empty(source, has_bounds=since_ns is not None or until_ns is not None))
         work = Progress(_size(slices), progress, is_cancelled)
-        if is_anonymised:
-            anonymiser = build_anonymiser(reader, slices, work.advance)
-            new = stack.enter_context(new_recording(target))
-            writer = Writer(new.connection)
-            write_again(writer, reader, slices, within, anonymising(anonymiser), work.advance)
-            about = {key: anonymiser.rewrite(value) for key, value in cluster_meta(reader.meta()).items()}
-            writer.describe({**about, ANONYMISED: "1"})
-        else:
-            parts = [copy_part_of(reader, one, work.advance) for one in slices]
-            new = stack.enter_context(new_recording(target))
-            _copy(new, reader, parts, work)
-            _copy_remarks(new, reader, parts, within)
-            Writer(new.connection).describe(cluster_meta(reader.meta()))
+        parts = [copy_part_of(reader, one, work.advance) for one in slices]
+        new = stack.enter_context(new_recording(target))
+        _copy(new, reader, parts, work)
+        _copy_remarks(new, reader, parts, within)
+        Writer(new.connection).describe(cluster_meta(reader.meta()))
         return _finished(new, maker, work)
 
 
-def merge(
+def concatenate(
     sources: Sequence[Path],
     target: Path,
     maker: Maker,
     *,
-    is_one_cluster: bool = False,
     progress: Callable[[float], None] = lambda _done: None,
     is_cancelled: Callable[[], bool] = lambda: False,
 ) -> Manifest:
-    """Merge recordings of one cluster. Raises the same errors as `save`.
+    """Join parts of one cluster's history, which were saved for time ranges that do not overlap, in any order.
 
-    Where they overlap, only one is used: that of the recorder that started first.
-
-    is_one_cluster: the recordings belong together although their clusters have different names
+    Raises the same errors as `save`.
     """
     with ExitStack() as stack:
-        readers = {source: stack.enter_context(_reading(source, target)) for source in dict.fromkeys(sources)}
-        about = merged_meta(list(readers.values()), is_one_cluster=is_one_cluster)
-        slices = [one for reader in readers.values() for one in all_slices(reader)]
-        work = Progress(_size(slices), progress, is_cancelled)
-        parts = merge_parts(list(readers.values()), slices, work.advance)
-        if not parts:
-            raise RecordingError("Nothing to merge: these recordings are empty. Choose others.")
+        readers = [stack.enter_context(_reading(source, target)) for source in sources]
+        slices = [(reader, one) for reader in readers for one in all_slices(reader)]
+        if not slices:
+            raise NothingRecordedError("Nothing to save: the fetched parts have no data.")
+        # If the clock was set, only the recorder's own numbers have the order.
+        was_clock_set = any(one.run.clock_change_ns is not None for _reader, one in slices)
+        slices.sort(key=lambda found: found[1].first_seq if was_clock_set else found[1].first_ns)
+        work = Progress(_size([one for _reader, one in slices]), progress, is_cancelled)
         new = stack.enter_context(new_recording(target))
-        for path, of_path in groupby(parts, key=lambda part: part.time_slice.path):
-            _copy(new, readers[path], list(of_path), work)
-        for reader in readers.values():
-            _copy_remarks(new, reader, [part for part in parts if part.time_slice.path == reader.path], Within())
-        Writer(new.connection).describe(about)
+        copied: list[tuple[JournalReader, CopyPart]] = []
+        for reader, time_slice in slices:
+            part = copy_part_of(reader, time_slice, work.advance)
+            if copied:
+                part = _place_after(*copied[-1], part)
+            _copy(new, reader, [part], work)
+            copied.append((reader, part))
+        for reader in readers:
+            _copy_remarks(new, reader, [part for source, part in copied if source is reader], Within())
+        Writer(new.connection).describe(cluster_meta(copied[-1][0].meta()))
         return _finished(new, maker, work)
 
 
@@ -256,7 +176,6 @@ def _copy_remarks(new: NewFile, reader: JournalReader, parts: Sequence[CopyPart]
 
 
 def _finished(new: NewFile, maker: Maker, work: Progress) -> Manifest:
-    new.pack(work.advance)
     manifest = new.finish(maker.program, maker.now_ns)
     work.finish()
     return manifest
@@ -273,113 +192,14 @@ def _empty(source: Path, *, has_bounds: bool) -> str:
     return f"Nothing to save: {source} has no data yet."
 
 
-def merged_meta(readers: Sequence[JournalReader], *, is_one_cluster: bool) -> Mapping[str, str]:
-    """Return the facts about the cluster for the merged recording, with the addresses of all.
-
-    Raises `RecordingError` if the clusters differ, or if invented host names could stand for different hosts.
-    """
-    metas = [cluster_meta(reader.meta()) for reader in readers]
-    names = sorted({_cluster_name(about) for about in metas if about.get("cluster")})
-    if len(names) > 1 and not is_one_cluster:
-        sentence = (
-            f"These recordings are from different clusters: {', '.join(names)}. "
-            "If this is one cluster with several names, add --one-cluster."
-        )
-        raise RecordingError(sentence)
-    for reader, about in zip(readers, metas, strict=True):
-        if ANONYMISED in about and len(metas) > 1:
-            sentence = (
-                f"{reader.path} has invented host names, which can stand for other hosts in another recording. "
-                "Merge the original recordings first, then anonymise the result."
-            )
-            raise RecordingError(sentence)
-    sources = dict.fromkeys(address for about in metas for address in about.get("sources", "").split())
-    merged: dict[str, str] = {}
-    for about in reversed(metas):
-        merged.update({key: value for key, value in about.items() if value})
-    return {**merged, "sources": "\n".join(sources)}
-
-
-def _cluster_name(about: Mapping[str, str]) -> str:
-    """Return the name of a cluster. Each start of the demo is another cluster, at an address of its own."""
-    is_demo = about.get("environment") == "DEMO"
-    return f"{about['cluster']} ({about.get('sources', '')})" if is_demo else about["cluster"]
-
-
 def all_slices(reader: JournalReader) -> list[TimeSlice]:
     """Return all slices of a recording. Raises `RecordingError` if it is damaged."""
     with reading(reader.path):
         return stretches(reader, Within())
 
 
-def merge_parts(readers: Sequence[JournalReader], slices: Sequence[TimeSlice], step: Step) -> list[CopyPart]:
-    """Return the parts of the new file in order, with their new numbers. `found` are all slices. `step` may raise.
-
-    Raises `RecordingError` if a file is damaged.
-    """
-    by_path = {reader.path: reader for reader in readers}
-    in_order = sorted(slices, key=lambda one: (*_run_key(one), one.first_ns, -one.last_ns))
-    parts: list[CopyPart] = []
-    used: list[TimeSlice] = []
-    for _run, of_run in groupby(in_order, key=_run_key):
-        for whole, is_cut in _without_overlap(by_path, list(of_run)):
-            for time_slice in _outside(by_path[whole.path], whole, used):
-                part = copy_part_of(by_path[time_slice.path], time_slice, step)
-                is_next = is_cut and time_slice.first_seq == whole.first_seq
-                parts.append(_place_after(parts[-1], part, by_path, is_cut=is_next) if parts else part)
-        used = [part.time_slice for part in parts]
-    return parts
-
-
-def _outside(reader: JournalReader, time_slice: TimeSlice, used: Sequence[TimeSlice]) -> list[TimeSlice]:
-    """Return the parts of a slice at times that no other recorder covers: otherwise all that happened would be doubled.
-
-    The runs of one recorder can overlap too, if its clock was set back. They are different times.
-    """
-    if time_slice.run.clock_change_ns is not None:
-        return [time_slice]
-    for other in used:
-        if other.path == time_slice.path or other.last_ns < time_slice.first_ns or other.first_ns > time_slice.last_ns:
-            continue
-        with reading(reader.path):
-            begin = reader.first_from(time_slice.first_seq, time_slice.last_seq, other.first_ns)
-            rest = slice_before(reader, time_slice, begin), slice_from(reader, time_slice, other.last_ns + 1)
-        return [part for one in rest if one is not None for part in _outside(reader, one, used)]
-    return [time_slice]
-
-
 def _run_key(time_slice: TimeSlice) -> RunKey:
     return time_slice.run.started_ns, time_slice.run.program
-
-
-def _without_overlap(
-    readers: Mapping[Path, JournalReader], slices: Sequence[TimeSlice]
-) -> list[tuple[TimeSlice, bool]]:
-    """Shorten the slices of one run so that they do not overlap: each ends where a longer one begins.
-
-    Each slice is returned with whether the one before it was shortened for this reason.
-    """
-    taken: list[tuple[TimeSlice, bool]] = []
-    for time_slice in slices:
-        if not taken:
-            taken.append((time_slice, False))
-            continue
-        earlier, was_cut = taken[-1]
-        at = _find_start(readers, earlier, time_slice)
-        if at is None:
-            taken.append((time_slice, False))
-        elif time_slice.last_ns > earlier.last_ns:
-            rest = slice_before(readers[earlier.path], earlier, at)
-            taken[-1:] = [(time_slice, was_cut)] if rest is None else [(rest, was_cut), (time_slice, True)]
-    return taken
-
-
-def _find_start(readers: Mapping[Path, JournalReader], earlier: TimeSlice, time_slice: TimeSlice) -> int | None:
-    """Return the number in `earlier` of the first observation of `time_slice`, None if it is not there."""
-    with reading(time_slice.path):
-        first = readers[time_slice.path].observation(time_slice.first_seq)
-    with reading(earlier.path):
-        return None if first is None else find_observation(readers[earlier.path], earlier, first)
 
 
 def copy_part_of(reader: JournalReader, time_slice: TimeSlice, step: Step) -> CopyPart:
@@ -391,17 +211,16 @@ def copy_part_of(reader: JournalReader, time_slice: TimeSlice, step: Step) -> Co
     return CopyPart(time_slice, states[0].next_event, states=states)
 
 
-def _place_after(earlier: CopyPart, part: CopyPart, readers: Mapping[Path, JournalReader], *, is_cut: bool) -> CopyPart:
-    """Return the same part with the numbers that it gets after another one."""
+def _place_after(reader: JournalReader, earlier: CopyPart, part: CopyPart) -> CopyPart:
+    """Return the same part with the numbers that it gets after `earlier`, which is from `reader`."""
     time_slice, last = part.time_slice, earlier.time_slice
     used_seq, used_event = last.last_seq + earlier.seq_shift, last.end_event + earlier.event_shift
-    if _is_same_run(last, time_slice) and part.states and (is_cut or _is_adjacent(last, part)):
-        event_shift = max(earlier.event_shift, used_event - part.first_event)
-        states = _without_known_samples(part.states, *_last_samples(readers[last.path], earlier))
+    if _is_same_run(last, time_slice) and part.states and _is_adjacent(last, part):
+        states = _without_known_samples(part.states, *_last_samples(reader, earlier))
         return replace(
             part,
-            seq_shift=used_seq + 1 - time_slice.first_seq,
-            event_shift=event_shift,
+            seq_shift=earlier.seq_shift,
+            event_shift=earlier.event_shift,
             is_continued=True,
             states=states,
         )
@@ -431,7 +250,7 @@ def _last_samples(reader: JournalReader, part: CopyPart) -> tuple[int, bytes]:
         "SELECT at_ns, samples FROM checkpoint WHERE run = ? AND seq >= ? AND seq <= ? ORDER BY seq DESC LIMIT 1",
         (time_slice.run.id, time_slice.first_seq - 1, time_slice.last_seq),
     ).fetchone()
-    in_part = [] if last is None else [(int(last[0]), inflated(last[1]))]
+    in_part = [] if last is None else [(int(last[0]), inflate(last[1]))]
     return max([*in_part, *((state.at_ns, state.samples) for state in part.states)], default=(0, b""))
 
 
@@ -498,10 +317,9 @@ def _rebuild_whole(
             slices = stretches(reader, Within())
             work = Progress(sum(one.observations for one in slices), progress, is_cancelled)
             writer = Writer(new.connection)
-            write_again(writer, reader, slices, Within(), UNCHANGED, work.advance)
+            write_again(writer, reader, slices, Within(), work.advance)
             writer.describe(cluster_meta(reader.meta()))
         _detach_notes(new)
-        new.pack(lambda _count: None)
         manifest = new.finish(maker.program, maker.now_ns)
         work.finish()
         return manifest

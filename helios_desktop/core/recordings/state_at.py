@@ -117,11 +117,11 @@ def state_at(
 
 def state_before(reader: JournalReader) -> ClusterState:
     """Return the state before the first observation. It is blank unless the recording is a part of another one."""
-    with reader.snapshot() as blocks:
-        if not blocks:
+    with reader.snapshot():
+        chunk = reader.first_chunk()
+        if chunk is None:
             return ClusterState()
-        first = blocks[0].first_seq
-        return state_at(reader, run_of(reader.runs(), first), first - 1)
+        return state_at(reader, run_of(reader.runs(), chunk.first_seq), chunk.first_seq - 1)
 
 
 def state_then(reader: JournalReader, at_ns: int) -> ClusterState:
@@ -179,7 +179,7 @@ class EventContext:
 def event_context(reader: JournalReader, number: int) -> EventContext | None:
     """Return the context of an event; None if it is not stored. Raises as `JournalReader` does. Takes about 0.1 s."""
     row = reader.rows((number,)).get(number)
-    event = None if row is None else reader.event_of(row)
+    event = None if row is None else reader.event(number)
     if row is None or event is None:
         return None
     before = state_at(reader, run_of(reader.runs(), row.seq), row.seq - 1)
@@ -191,8 +191,8 @@ def _nearby_events(reader: JournalReader, number: int, event: Event) -> list[tup
     nearby = replace(NOTABLE, since_ns=event.at_ns - AROUND_NS, until_ns=event.at_ns + AROUND_NS)
     search = Search(reader, nearby)
     pages = search.older(number, MAX_EXAMINED), search.newer(number + 1, MAX_EXAMINED)
-    rows = reader.rows(found for page in pages for found in page.numbers.tolist())
-    return [(other, found) for other, row in rows.items() if (found := reader.event_of(row)) is not None]
+    numbers = [other for page in pages for other in page.numbers.tolist()]
+    return [(other, found) for other in numbers if (found := reader.event(other)) is not None]
 
 
 # The difference of two times

@@ -253,7 +253,7 @@ def _read_period(reader: JournalReader, since_ns: int, until_ns: int, length_ns:
         if len(line.x):
             series[key] = Samples(line.x, line.y, line.x[1:][~line.joins[:-1]])
     within = EventFilter(types=_INCIDENTS.types, since_ns=max(first_ns, since_ns), until_ns=end_ns)
-    rows = reader.rows(latest_events(reader, within, _MAX_INCIDENTS))
-    events = ((number, reader.event_of(row)) for number, row in sorted(rows.items()))
+    numbers = latest_events(reader, within, _MAX_INCIDENTS)
+    events = ((number, reader.event(number)) for number in reversed(numbers))
     incidents = incidents_of((number, event) for number, event in events if event is not None)
     return Period(first_ns, end_ns, state, series, incidents)

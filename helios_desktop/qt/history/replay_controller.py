@@ -1,6 +1,5 @@
 """Going through what is recorded: opening it, and moving in it, one move at a time, of several the latest."""
 
-import sqlite3
 from collections.abc import Callable, Coroutine
 from functools import partial
 from pathlib import Path
@@ -9,7 +8,7 @@ from typing import Any, Final
 from PySide6.QtCore import QMimeData
 from PySide6.QtWidgets import QDialog, QWidget
 
-from helios_desktop.core.journal.errors import FAILURES
+from helios_desktop.core.journal.errors import FAILURES, Failure
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX, SUFFIX
 from helios_desktop.core.journal.recording import unreadable
 from helios_desktop.core.model.event_filter import EventFilter
@@ -194,7 +193,7 @@ class ReplayController:
         if self._live is not None and self._live.history == replay.history:
             await replay.refresh_end()
 
-    def _fail(self, replay: Replay, error: sqlite3.Error) -> None:
+    def _fail(self, replay: Replay, error: Failure) -> None:
         if replay is self._replay:
             self._show_error(error, replay)
 

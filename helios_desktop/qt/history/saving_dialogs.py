@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from PySide6.QtCore import Qt
-from PySide6.QtWidgets import QButtonGroup, QCheckBox, QRadioButton, QWidget
+from PySide6.QtWidgets import QButtonGroup, QRadioButton, QWidget
 
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX
 from helios_desktop.core.journal.recording import CancelledError, Manifest, RecordingError
@@ -56,23 +56,14 @@ class TimeSpanOption:
 
 @dataclass(frozen=True)
 class Product:
-    """The kind of file: its texts, its file extension, and whether names can be replaced in it."""
+    """The kind of file: its texts and its file extension."""
 
     title: str
     explanation: str
     suffix: str
-    can_disguise: bool
 
 
-@dataclass(frozen=True)
-class Order:
-    """The user's selection."""
-
-    span: Span
-    is_disguised: bool
-
-
-Make = Callable[[Order, Path, Progress, IsCancelled], Awaitable[str]]
+Make = Callable[[Span, Path, Progress, IsCancelled], Awaitable[str]]
 """Makes it, as a `Write` does."""
 
 
@@ -93,17 +84,13 @@ class SaveDialog(WritingDialog):
         self._make = make
         self._spans = choices
         self.spans = QButtonGroup(self)
-        self.disguise = QCheckBox("Replace host names and addresses")
         self._build()
 
     def _write_chosen(self) -> Write:
         span = self._spans[self.spans.checkedId()].span
-        return partial(self._make, Order(span, self.disguise.isChecked()))
+        return partial(self._make, span)
 
     def _build(self) -> None:
-        self.disguise.setToolTip(
-            "Replaces each name and address with the same made-up one throughout, so that you can share the file"
-        )
         rows = []
         for row, choice in enumerate(self._spans):
             span = QRadioButton(choice.text)
@@ -116,16 +103,14 @@ class SaveDialog(WritingDialog):
         self.body.addWidget(make_note(self._product.explanation))
         form = make_form()
         add_row(form, "Time range", self.spans.button(0), radio_rows(rows))
-        if self._product.can_disguise:
-            add_row(form, "Options", self.disguise)
-        self.lay_out(form, choices=(*self.spans.buttons(), self.disguise))
+        self.lay_out(form, choices=tuple(self.spans.buttons()))
 
 
 REPORT_SUFFIX: Final = ".html"
 _MINUTE_NS: Final = 60 * NS
 
 Range = tuple[int, int]
-_MakeFrom = Callable[[Path, Order, Path, Progress, IsCancelled], Awaitable[str]]
+_MakeFrom = Callable[[Path, Span, Path, Progress, IsCancelled], Awaitable[str]]
 """Creates a file from the recording."""
 
 
@@ -157,7 +142,6 @@ class SaveController:
             "Save a recording",
             "One file with all recorded data, bookmarks and notes. It never contains passwords or tokens.",
             RECORDING_SUFFIX,
-            can_disguise=True,
         )
         return self._open(product, self._save, chosen, view)
 
@@ -167,12 +151,11 @@ class SaveController:
             "Incident report",
             "One HTML page with a summary, leaders, graphs, gaps and notes. It opens and prints in any browser.",
             REPORT_SUFFIX,
-            can_disguise=False,
         )
         return self._open(product, partial(_report, zone_of(self._style)), chosen, view)
 
-    async def _save(self, source: Path, order: Order, path: Path, progress: Progress, is_cancelled: IsCancelled) -> str:
-        sentence = await _save(source, order, path, progress, is_cancelled)
+    async def _save(self, source: Path, span: Span, path: Path, progress: Progress, is_cancelled: IsCancelled) -> str:
+        sentence = await _save(source, span, path, progress, is_cancelled)
         self._saved(path)
         return sentence
 
@@ -218,19 +201,18 @@ def choices_of(
     return tuple(found)
 
 
-async def _save(source: Path, order: Order, path: Path, progress: Progress, is_cancelled: IsCancelled) -> str:
+async def _save(source: Path, span: Span, path: Path, progress: Progress, is_cancelled: IsCancelled) -> str:
     def work(report_progress: Progress, is_unwanted: IsCancelled) -> tuple[Manifest, int]:
         if path.resolve() == source.resolve():
             raise WritingError("This is the open recording. Choose another name.")
         maker = Maker(program_version(), time.time_ns())
-        since_ns, until_ns = order.span
+        since_ns, until_ns = span
         made = save(
             source,
             path,
             maker,
             since_ns=since_ns,
             until_ns=until_ns,
-            is_anonymised=order.is_disguised,
             progress=report_progress,
             is_cancelled=is_unwanted,
         )
@@ -250,13 +232,13 @@ async def _save(source: Path, order: Order, path: Path, progress: Progress, is_c
 
 
 async def _report(
-    zone: tzinfo | None, source: Path, order: Order, path: Path, progress: Progress, is_cancelled: IsCancelled
+    zone: tzinfo | None, source: Path, span: Span, path: Path, progress: Progress, is_cancelled: IsCancelled
 ) -> str:
     def work(report_progress: Progress, is_unwanted: IsCancelled) -> None:
         # What makes the page takes long to load, and few ask for one.
         from helios_desktop.core.export.report import write_report  # noqa: PLC0415 - see above
 
-        since_ns, until_ns = order.span
+        since_ns, until_ns = span
         write_report(
             path,
             source,

@@ -64,6 +64,8 @@ class Feed(QObject):
         self._revision = 0
         self._turn = 0  # responses to earlier ones are ignored
         self._goal = AHEAD
+        self.searched_ns: int | None = None
+        """How far back the file was searched; None if not at all."""
         self._step = QTimer(self)
         self._step.setSingleShot(True)
         self._step.timeout.connect(self._go_on)
@@ -161,6 +163,7 @@ class Feed(QObject):
         self._revision = self.log.revision
         self._has_newer = self._is_stopped = self._is_given_up = False
         self._has_older = not source.is_empty
+        self.searched_ns = None
         self._goal = ahead if self.searcher is not None else HELD
         end = NEWEST if self.reads_all else self.log.end if self._held_end is None else self._held_end
         self._low = self._high = end
@@ -300,7 +303,7 @@ class Feed(QObject):
         self._go_on()
 
     def _take_older(self, page: SearchPage) -> None:
-        self._low = page.first
+        self._low, self.searched_ns = page.first, page.searched_ns
         if page.is_last:
             self._has_older = False
         model = self._model
@@ -435,7 +438,7 @@ class TimelineSource:
     def _boundary_of(self, watched: ClusterSource | None) -> int:
         if watched is None or watched.history is None or watched.recording is None or not phrases(self.chosen.text):
             return 0
-        # The file knows which of its events have a word, so it is faster than memory.
+        # Searching texts takes long, and the file can be searched in another thread.
         return min(watched.recording.last_event + 1, watched.log.end)
 
 

@@ -13,7 +13,7 @@ from PySide6.QtWidgets import QMenu, QWidget
 
 from helios_desktop.core.export.event_json import event_record
 from helios_desktop.core.export.events_file import json_line
-from helios_desktop.core.journal.reader import JournalRow
+from helios_desktop.core.journal.events import JournalRow
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.formatting import count_text, plain_numbers

@@ -11,7 +11,7 @@ from PySide6.QtCore import QAbstractListModel, QModelIndex, QObject, Qt
 from PySide6.QtGui import QColor
 
 from helios_desktop.core.cluster.event_log import EventLog
-from helios_desktop.core.journal.reader import JournalRow
+from helios_desktop.core.journal.events import JournalRow
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import TimeStyle, count_text, date_time_text, row_time_text
@@ -299,7 +299,7 @@ class TimelineModel(QAbstractListModel):
             if began is not None:
                 since = date_time_text(began.at_ns, self._style, digits=9, with_zone=True)
                 lines.append(f"{count_text(count)} times since {since}")
-        if (event.has_payload or event.is_derived) and (whole := self.event_at(row)) is not None:
+        if (whole := self.event_at(row)) is not None and whole.evidence:
             lines += (origin_text(whole), happened_text(whole, self._style))
         return "\n".join(line for line in lines if line)
 

@@ -9,7 +9,7 @@ from PySide6.QtCore import QAbstractItemModel, QModelIndex, QObject, QPersistent
 from PySide6.QtGui import QColor
 
 from helios_desktop.core.cluster.event_log import EventLog
-from helios_desktop.core.journal.reader import JournalRow
+from helios_desktop.core.journal.events import JournalRow
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter, Finder
 from helios_desktop.core.model.formatting import count_text, duration_text, row_time_text, signed_text

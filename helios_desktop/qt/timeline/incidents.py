@@ -7,7 +7,8 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.journal.reader import JournalReader, JournalRow
+from helios_desktop.core.journal.events import JournalRow
+from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import Search
 from helios_desktop.core.model.event import PROBLEMS, Event, Incident, IncidentCause, MonitorSuspended
 from helios_desktop.core.model.event_filter import EventFilter, Finder, PatternError, finds_event

@@ -10,7 +10,7 @@ from PySide6.QtWidgets import QMenu, QStackedWidget, QVBoxLayout, QWidget
 from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.export.source import EVERYTHING
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.model.formatting import count_text
+from helios_desktop.core.model.formatting import count_text, date_time_text
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.commands.actions import Action, MenuSection, something_shown
 from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for
@@ -205,7 +205,8 @@ class TimelinePanel(QWidget):
         count = len(self.model.rows.numbers) if is_events else len(self.incidents.entries)
         text = f"{count_text(count)} match" if count == 1 else f"{count_text(count)} matches"
         if is_events and feed.is_searching:
-            text = f"{text}, searching…"
+            at_ns = feed.searched_ns
+            text += ", searching…" if at_ns is None else f", searching {date_time_text(at_ns, self._view.times)}…"
         elif is_events and not feed.has_no_older:
             text = f"more than {text}"
         header.show_count(text)

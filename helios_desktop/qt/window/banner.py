@@ -90,7 +90,7 @@ class Banner(QWidget):
         recording = None if source is None else source.recording
         if recording is not None and recording.set_aside not in (None, self._set_aside):
             self._set_aside = recording.set_aside
-            self._notice = set_aside_words(recording.set_aside)
+            self._notice = set_aside_words(recording.set_aside, had_earlier_format=recording.had_earlier_format)
         trouble = self._find_trouble()
         if self._notice:
             self._show(Health.CRITICAL, self._notice, "", self.dismiss)

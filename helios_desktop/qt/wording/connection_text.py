@@ -265,8 +265,13 @@ def recording_text(source: ClusterSource) -> str:
     return f"{size_text(status.size_bytes)} recorded in {path}"
 
 
-def set_aside_words(aside: Path) -> str:
-    """Return what happened to a damaged journal."""
+def set_aside_words(aside: Path, *, had_earlier_format: bool) -> str:
+    """Return what happened to a journal that could not be continued."""
+    if had_earlier_format:
+        return (
+            "The recording of this cluster has an earlier format, which this version cannot read. "
+            f"It is kept unchanged as {aside}, and a new recording was started."
+        )
     return (
         f"The recording of this cluster was damaged. It was moved to {aside}, and a new recording was started. "
         "To see what is still readable, choose “Open a recording…”."

@@ -33,8 +33,6 @@ def record(path: Path, *runs: Sequence[Observation], about: dict[str, str] | Non
         writer.begin_run(run[0].received_ns, first, "0.1.0", FOLD_VERSION)
         fold_into(writer, blank_projection(run[0].received_ns, first), run)
         writer.end_run(run[-1].received_ns)
-    while writer.pack(is_ending=True):
-        pass
     connection.close()
     return path
 

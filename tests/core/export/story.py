@@ -56,7 +56,7 @@ def story(seconds: int, *, elections: Sequence[int] = ()) -> list[Observation]:
     return observations
 
 
-def write_journal(path: Path, *runs: Iterable[Observation], index: bool = True) -> list[Event]:
+def write_journal(path: Path, *runs: Iterable[Observation]) -> list[Event]:
     """Write one session per sequence of observations, as the recorder does, and return their final events."""
     events: dict[int, Event] = {}
     connection = open_journal(path)
@@ -74,8 +74,6 @@ def write_journal(path: Path, *runs: Iterable[Observation], index: bool = True) 
         writer.write(
             [Checkpoint(picture.state.now_ns, picture.log.end, FOLD_VERSION, store(picture.state), b"")],
         )
-        while index and writer.pack(is_ending=True):
-            pass
         writer.end_run(observations[-1].received_ns)
     connection.close()
     return [events[number] for number in sorted(events)]

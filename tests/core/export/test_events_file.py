@@ -14,7 +14,7 @@ import pytest
 
 from helios_desktop.core.export.events_file import Format, Wanted, meta_path, write_export, zone_name
 from helios_desktop.core.export.source import EVERYTHING, EventSource
-from helios_desktop.core.journal.bulk_reader import BLOCK
+from helios_desktop.core.journal.search import BATCH
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import Severity
@@ -47,7 +47,7 @@ def names_in(folder: Path) -> list[str]:
 
 @pytest.fixture
 def many(events_of: EventsOf) -> list[Event]:
-    return events_of(*({"type": "error", "data": {"error": f"number {number}"}} for number in range(3 * BLOCK)))
+    return events_of(*({"type": "error", "data": {"error": f"number {number}"}} for number in range(3 * BATCH)))
 
 
 def test_json_lines_begin_with_the_metadata(tmp_path: Path, many: list[Event]) -> None:
@@ -68,7 +68,6 @@ def test_json_lines_begin_with_the_metadata(tmp_path: Path, many: list[Event]) -
         "cluster": "Demo",
         "source": "http://a:8080",
         "sources": ["http://a:8080", "http://b:8081"],
-        "anonymised": False,
         "range": {"from": "2024-01-15T10:30:00.123456789Z", "to": "2024-01-15T10:34:09.123456789Z"},
         "filter": {
             "types": None,
@@ -144,7 +143,7 @@ def test_progress_rises_to_one(tmp_path: Path, many: list[Event], file_format: F
     reported: list[float] = []
     write(tmp_path / "out", many, file_format, progress=reported.append)
     assert reported == sorted(reported)
-    assert len(reported) >= len(many) // BLOCK
+    assert len(reported) >= len(many) // BATCH
     assert reported[-1] == 1.0
 
 

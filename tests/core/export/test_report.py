@@ -2,7 +2,6 @@
 
 import re
 import sqlite3
-import zlib
 from contextlib import closing
 from datetime import UTC
 from pathlib import Path
@@ -199,7 +198,7 @@ def test_events_of_an_older_version_are_derived_again(stopped: Path, tmp_path: P
     with closing(sqlite3.connect(old)) as connection, connection:
         connection.execute("UPDATE run SET fold = 1")
         connection.execute("DELETE FROM checkpoint")
-        connection.execute("UPDATE block SET facets = '[]', counts = '[]', events = ?", (zlib.compress(b""),))
+        connection.execute("DELETE FROM event")
     before = old.read_bytes()
     page = report(old)
     assert sentences(page) == sentences(report(stopped))

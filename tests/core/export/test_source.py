@@ -11,8 +11,8 @@ from hypothesis import strategies as st
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.export.meta import meta_record, read_meta
 from helios_desktop.core.export.source import EVERYTHING, EventSource, source_of
-from helios_desktop.core.journal.bulk_reader import BLOCK, RecordingCounts
 from helios_desktop.core.journal.recording import RecordingError
+from helios_desktop.core.journal.search import BATCH, RecordingCounts
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter, Finder, finds_event
 from helios_desktop.core.model.event_types import Severity
@@ -83,7 +83,7 @@ def test_all_events_are_read_with_their_evidence(
     recorded: tuple[Path, list[Event], list[Observation]],
 ) -> None:
     path, events, seen = recorded
-    assert len(events) > BLOCK // 2
+    assert len(events) > BATCH // 2
     assert any(event.evidence for event in events)
     assert list(map(plain, events_in(EventSource(path)))) == list(map(plain, events))
     assert observations_in(EventSource(path)) == seen
@@ -122,7 +122,7 @@ def test_filter_selects_and_counts_the_same_events(
 
 
 def test_text_filter_finds_events_that_are_not_indexed_yet(tmp_path: Path) -> None:
-    events = write_journal(tmp_path / "journal", story(20, elections=(10,)), index=False)
+    events = write_journal(tmp_path / "journal", story(20, elections=(10,)))
     chosen = EventFilter(text="node2")
     assert len(events_in(EventSource(tmp_path / "journal"), chosen)) == sum(passes(chosen, event) for event in events)
 

@@ -7,19 +7,8 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Final
 
-from helios_desktop.core.journal.block import (
-    BLOCK_COLUMNS,
-    MAX_ROWS,
-    MINUTE_NS,
-    Block,
-    decode_block,
-    decode_header,
-    may_have,
-    phrase_keys,
-)
-from helios_desktop.core.journal.writer import Writer
-from helios_desktop.core.model.event_filter import may_begin, seen_text, tokens
-from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.journal.chunk import MAX_LINES, ChunkHeader, Line, decode_counts, decode_lines
+from helios_desktop.core.journal.events import periodic_events
 
 PAGE: Final = 4_096
 """The size of a page of a journal, in bytes."""
@@ -38,84 +27,47 @@ def damage_page_of(path: Path, table: str, *, is_root: bool) -> None:
     path.write_bytes(content)
 
 
-def blocks_of(connection: sqlite3.Connection) -> list[Block]:
-    """Return the contents of all blocks."""
-    rows = connection.execute(f"SELECT {BLOCK_COLUMNS} FROM block ORDER BY first_seq").fetchall()  # noqa: S608 - ours
-    return [decode_block(row) for row in rows]
+def chunks_of(connection: sqlite3.Connection) -> list[tuple[ChunkHeader, list[Line]]]:
+    """Return the headers and lines of all chunks."""
+    rows = connection.execute("SELECT * FROM chunk ORDER BY first_seq").fetchall()
+    return [(header := ChunkHeader(*row[:6]), decode_lines(row[-1], header)) for row in rows]
 
 
 def observation_numbers(connection: sqlite3.Connection) -> list[int]:
     """Return the numbers of all observations, in order."""
-    return [
-        seq
-        for block in blocks_of(connection)
-        for seq, observation in enumerate(block.observations, block.first_seq)
-        if observation is not None
-    ]
+    return [seq for header, _lines in chunks_of(connection) for seq in range(header.first_seq, header.last_seq + 1)]
 
 
 def event_numbers(connection: sqlite3.Connection) -> list[int]:
-    """Return the numbers of all events, in order."""
-    return [event.number for block in blocks_of(connection) for event in block.events]
-
-
-def pack_all(connection: sqlite3.Connection) -> None:
-    """Pack all blocks, also the latest ones."""
-    writer = Writer(connection)
-    while writer.pack(is_ending=True):
-        pass
+    """Return the numbers of all events, in order: those with a row, and periodic messages."""
+    periodic = [stored.id for header, lines in chunks_of(connection) for stored in periodic_events(lines, header)]
+    return sorted(periodic + [number for (number,) in connection.execute("SELECT id FROM event")])
 
 
 def check_whole(connection: sqlite3.Connection) -> None:
-    """Pack the file, and check it: with SQLite, and the headers and word filters of its blocks with their contents."""
+    """Check the file with SQLite, its full-text index against the events, and the headers of its chunks."""
     assert connection.execute("PRAGMA integrity_check").fetchall() == [("ok",)]
+    with connection:
+        connection.execute("INSERT INTO event_text (event_text, rank) VALUES ('integrity-check', 1)")
     check_headers(connection)
-    pack_all(connection)
-    check_headers(connection)
-    check_words(connection)
 
 
 def check_headers(connection: sqlite3.Connection) -> None:
-    """Check that the headers say what is in the blocks, and that blocks end at checkpoints and runs."""
-    rows = connection.execute(f"SELECT {BLOCK_COLUMNS} FROM block ORDER BY first_seq").fetchall()  # noqa: S608 - ours
-    headers = [decode_header(row) for row in rows]
-    for header, block in zip(headers, blocks_of(connection), strict=True):
-        times = [one.received_ns for one in block.observations if one is not None]
-        assert (header.first_ns, header.last_ns) == (times[0], times[-1])
-        assert len(block.observations) <= MAX_ROWS
-        counted = Counter(event.facet for event in block.events)
-        assert dict(zip(header.facets, header.counts, strict=True)) == counted
-        minutes = Counter(event.at_ns // MINUTE_NS for event in block.events)
-        critical = Counter(e.at_ns // MINUTE_NS for e in block.events if e.facet.severity >= Severity.CRITICAL)
-        assert header.minutes == tuple((minute, minutes[minute], critical[minute]) for minute in sorted(minutes))
+    """Check that the headers say what is in the chunks, and that chunks end at checkpoints and runs."""
+    chunks = chunks_of(connection)
+    headers = [header for header, _lines in chunks]
+    all_counts = connection.execute("SELECT periodic FROM chunk ORDER BY first_seq").fetchall()
+    for (header, lines), (counts,) in zip(chunks, all_counts, strict=True):
+        assert (header.first_ns, header.last_ns) == (lines[0].received_ns, lines[-1].received_ns)
+        assert len(lines) <= MAX_LINES
+        assert Counter((stored.observer, stored.type) for stored in periodic_events(lines, header)) == {
+            (observer, name): count
+            for observer, by_type in decode_counts(counts).items()
+            for name, count in by_type.items()
+        }
     for before, after in pairwise(headers):
         assert before.last_seq < after.first_seq
         assert before.end_event <= after.first_event
+    assert event_numbers(connection) == [number for one in headers for number in range(one.first_event, one.end_event)]
     ends = connection.execute("SELECT seq FROM checkpoint UNION SELECT first_seq - 1 FROM run").fetchall()
     assert not [end for (end,) in ends for header in headers if header.first_seq <= end < header.last_seq]
-
-
-def check_words(connection: sqlite3.Connection) -> None:
-    """Check that the word filters have each word of each event."""
-    found = connection.execute("SELECT first_seq, words FROM block")
-    filters = {first_seq: words for first_seq, words in found.fetchall() if words is not None}
-    rows = connection.execute(f"SELECT {BLOCK_COLUMNS} FROM block ORDER BY first_seq").fetchall()  # noqa: S608 - ours
-    texts = {
-        seq: one.text
-        for block in blocks_of(connection)
-        for seq, one in enumerate(block.observations, block.first_seq)
-        if one is not None
-    }
-    for row in rows:
-        header, block = decode_header(row), decode_block(row)
-        words: set[tuple[int, str]] = set()
-        for event in block.events:
-            facet = event.facet
-            assert event.summary is not None
-            row_text = seen_text(event.summary, facet.type, facet.node, facet.observer)
-            place = header.facets.index(facet)
-            words.update((place, word) for word in tokens(f"{row_text} {texts.get(event.seq, '')}"))
-        for place, word in words:
-            assert may_have(filters[block.first_seq], place, phrase_keys((word,)))
-            if may_begin(word[:4]):
-                assert may_have(filters[block.first_seq], place, phrase_keys((word[:4],)))

@@ -15,7 +15,8 @@ from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.cluster.projection import blank_projection
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.database import open_journal
-from helios_desktop.core.journal.reader import JournalReader, JournalRow
+from helios_desktop.core.journal.events import JournalRow
+from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import latest_events
 from helios_desktop.core.journal.writer import Writer
 from helios_desktop.core.model.event_filter import EventFilter
@@ -90,8 +91,6 @@ def record(path: Path, *lives: Sequence[Observation], states_every: int = 40, ab
         writer = Writer(connection)
         for observations in lives:
             append(writer, observations, states_every)
-        while writer.pack(is_ending=True):
-            pass
         writer.describe(about)
 
 

@@ -13,7 +13,7 @@ import pytest
 from msgspec.structs import fields
 
 from helios_desktop.core.journal.recording import Manifest, MissingSpan
-from helios_desktop.core.journal.schema import APPLICATION_ID, create, version
+from helios_desktop.core.journal.schema import APPLICATION_ID, VERSION, create
 from helios_desktop.core.recordings.saving import save
 from tests.core.journal.life import MAKER, life, record
 
@@ -26,7 +26,9 @@ def tables() -> Iterator[tuple[str, str]]:
     """Yield each column of each table and view."""
     with closing(sqlite3.connect(":memory:")) as connection:
         create(connection)
-        names = connection.execute("SELECT name FROM sqlite_schema WHERE type = 'table'")
+        names = connection.execute(
+            "SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT LIKE 'event_text%'"
+        )
         for (table,) in names.fetchall():
             for (column,) in connection.execute("SELECT name FROM pragma_table_info(?)", (table,)).fetchall():
                 yield table, column
@@ -36,7 +38,7 @@ def tables() -> Iterator[tuple[str, str]]:
 def recording(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("format")
     record(folder / "prod.journal", list(life(1, 400)))
-    save(folder / "prod.journal", folder / "prod.helios", MAKER, is_anonymised=True)
+    save(folder / "prod.journal", folder / "prod.helios", MAKER)
     return folder / "prod.helios"
 
 
@@ -56,16 +58,16 @@ def test_each_documented_column_exists() -> None:
 
 def test_documented_application_id_and_version_are_correct(recording: Path) -> None:
     assert f"`0x{APPLICATION_ID:X}`" in DOCUMENT
-    assert f"the version of these tables, {version()}\n" in DOCUMENT
+    assert f"the version of these tables, {VERSION}\n" in DOCUMENT
     with closing(sqlite3.connect(recording)) as connection:
         assert connection.execute("PRAGMA application_id").fetchone() == (APPLICATION_ID,)
-        assert connection.execute("PRAGMA user_version").fetchone() == (version(),)
+        assert connection.execute("PRAGMA user_version").fetchone() == (VERSION,)
 
 
 def test_each_key_of_meta_and_manifest_is_documented(recording: Path) -> None:
     with closing(sqlite3.connect(recording)) as connection:
         keys = {key for (key,) in connection.execute("SELECT key FROM meta")}
-    assert keys == {"anonymised", "cluster", "environment", "manifest", "sources"}
+    assert keys == {"cluster", "environment", "manifest", "sources"}
     facts = {field.name for kind in (Manifest, MissingSpan) for field in fields(kind)}
     assert [key for key in keys | facts if f"`{key}`" not in DOCUMENT] == []
 
@@ -91,4 +93,4 @@ def test_each_documented_program_prints_lines_without_none(recording: Path, prog
 
 
 def test_queries_and_programs_are_documented() -> None:
-    assert (len(EXAMPLES), len(PROGRAMS)) == (3, 2)
+    assert (len(EXAMPLES), len(PROGRAMS)) == (3, 1)

@@ -27,20 +27,18 @@ ENDLESS = "WITH RECURSIVE n (x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM n) SELE
 WRONG_VALUES = (
     "run.started_ns 'x'",
     "run.first_seq -9223372036854775808",
-    "block.first_seq 9223372036854775807",
-    "block.last_seq 9223372036854775807",
-    "block.first_ns 'x'",
-    "block.first_event -9223372036854775808",
-    "block.end_event 9223372036854775807",
-    "block.facets '[]'",
-    "block.counts '[-1]'",
-    "block.minutes '[[1e99,1,1]]'",
-    "block.minutes 5",
-    "block.is_packed 'x'",
-    "block.words 'x'",
-    "block.words x''",
-    "block.events 'x'",
-    "block.observations NULL",
+    "chunk.first_seq 9223372036854775807",
+    "chunk.last_seq 9223372036854775807",
+    "chunk.first_ns 'x'",
+    "chunk.first_event -9223372036854775808",
+    "chunk.end_event 9223372036854775807",
+    "chunk.periodic '[]'",
+    "chunk.periodic 5",
+    "chunk.observations NULL",
+    "event.at_ns 'x'",
+    "event.type x'00'",
+    "event.details '{}'",
+    "event.raw NULL",
     "checkpoint.state 'x'",
     "checkpoint.at_ns 1.5",
     "gap.since_ns 'x'",
@@ -91,9 +89,9 @@ async def test_journal_with_an_altered_schema_is_set_aside_for_a_new_one(recordi
 
 def test_overview_of_a_recording_over_centuries_has_a_bounded_size(recording: Path) -> None:
     with closing(sqlite3.connect(recording)) as connection, connection:
-        connection.execute("UPDATE block SET first_ns = -9000000000000000000 WHERE first_seq = 1")
-        connection.execute("UPDATE block SET last_ns = 9000000000000000000 WHERE first_seq > 1")
-        connection.execute("UPDATE block SET minutes = '[[-150000000,1000000,0],[150000000,1000000,0]]'")
+        connection.execute("UPDATE chunk SET first_ns = -9000000000000000000 WHERE first_seq = 1")
+        connection.execute("UPDATE chunk SET last_ns = 9000000000000000000 WHERE first_seq > 1")
+        connection.execute("UPDATE chunk SET end_event = end_event + 2000000 WHERE first_seq > 1")
     with closing(Surveyor(recording)) as surveyor:
         density = surveyor.read().density
     assert len(density.counts) <= 1_000_000
@@ -116,7 +114,7 @@ def test_format_version_below_one_is_refused(recording: Path, version: int) -> N
             opening(recording)
 
 
-@pytest.mark.parametrize("table", ["run", "block"])
+@pytest.mark.parametrize("table", ["run", "chunk"])
 def test_query_of_pages_that_refer_to_each_other_ends(recording: Path, table: str) -> None:
     hostile.branching(table, recording)
     with pytest.raises(RecordingError, match="damaged"), opened(recording) as reader:
@@ -129,14 +127,14 @@ def test_checkpoint_that_inflates_to_a_gigabyte_is_ignored(whole: Path, recordin
         assert place_at(changed, 100).picture.state == place_at(reader, 100).picture.state
 
 
-@pytest.mark.parametrize("name", [name for name in hostile.CONTENTS if "observations" in name or "events" in name])
-def test_block_that_inflates_too_much_is_damage(recording: Path, name: str) -> None:
+@pytest.mark.parametrize("name", [name for name in hostile.CONTENTS if "observations" in name or "MiB" in name])
+def test_chunk_that_inflates_too_much_is_damage(recording: Path, name: str) -> None:
     hostile.CONTENTS[name](recording)
-    with pytest.raises(RecordingError, match="it contains an impossible size"), opened(recording) as reader:
-        assert reader.event(reader.first_event()) and list(reader.observations())  # noqa: PT018 - only one is damaged
+    with pytest.raises(RecordingError, match="impossible size"), opened(recording) as reader:
+        list(reader.observations())
 
 
-@pytest.mark.parametrize("name", [*hostile.SCHEMAS, *(name for name in hostile.CONTENTS if "gigabyte" not in name)])
+@pytest.mark.parametrize("name", [*hostile.SCHEMAS, *(name for name in hostile.CONTENTS if "inflate" not in name)])
 def test_recovery_of_a_hostile_recording_ends(recording: Path, tmp_path: Path, name: str) -> None:
     {**hostile.SCHEMAS, **hostile.CONTENTS}[name](recording)
     with suppress(RecordingError):
@@ -154,7 +152,7 @@ def test_wrong_values_are_damage(recording: Path, wrong: str) -> None:
             for seq, _observation in reader.observations():
                 place_at(reader, seq)
             reader.rows(range(reader.first_event(), min(reader.end_event(), reader.first_event() + 1_000)))
-            latest_events(reader, EventFilter(text="leader"), 10)
+            latest_events(reader, EventFilter(text="leader"), 1_000)
     except RecordingError as error:
         assert "is damaged" in str(error)  # noqa: PT017 - some are harmless
 
@@ -177,3 +175,21 @@ def test_query_that_takes_more_steps_than_the_file_allows_is_damage(recording: P
     with JournalReader(recording) as reader, pytest.raises(sqlite3.OperationalError) as raised:
         reader.connection.execute(ENDLESS).fetchone()
     assert is_damage(raised.value)
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        "UPDATE event_text_data SET block = x'ffffffffffffffffff7f7f7f7f'",
+        "UPDATE event_text_data SET block = substr(block, 1, 20) WHERE id > 10",
+        "UPDATE event_text_config SET v = 99",
+    ],
+)
+def test_damaged_full_text_index_is_damage_and_can_be_rebuilt(recording: Path, tmp_path: Path, change: str) -> None:
+    hostile.run_sql(change, recording)
+    elections = EventFilter(text="leader", types=frozenset({"leader_change"}))
+    with pytest.raises(RecordingError, match="is damaged"), opened(recording) as reader:
+        latest_events(reader, elections, 10)
+    rebuild(recording, tmp_path / "new.helios", Maker("test", 1))
+    with opened(tmp_path / "new.helios") as reader:
+        assert latest_events(reader, elections, 10)

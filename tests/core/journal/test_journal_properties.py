@@ -9,14 +9,13 @@ from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule
 
-from helios_desktop.core.journal.block import moved_observation
 from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.retention import GIB, NOTE_MARGIN_NS, Retention, RetentionLimits
 from helios_desktop.core.journal.writer import Item, RecordingGap, Writer
 from helios_desktop.core.model.event import RecordedObservation
 from helios_desktop.core.model.observation import Observation
-from tests.core.journal.checks import blocks_of, check_headers, check_whole, event_numbers, observation_numbers
+from tests.core.journal.checks import check_headers, check_whole, event_numbers, observation_numbers
 from tests.core.journal.stream import NS, START_NS, ObservationStream
 from tests.examples import IS_FUZZING
 
@@ -69,11 +68,13 @@ class _JournalMachine(RuleBasedStateMachine):
                 items.append(getattr(self.stream, kind)())
         self.write(items)
 
-    @precondition(lambda self: self.stream.next_event > self.run_events)
+    def notable(self) -> list[int]:
+        return [number for number, event in self.stream.events.items() if number >= self.run_events and event.evidence]
+
+    @precondition(lambda self: self.notable())
     @rule(data=st.data())
     def complete(self, data: st.DataObject) -> None:
-        number = data.draw(st.integers(self.run_events, self.stream.next_event - 1))
-        self.write([self.stream.completing(number)])
+        self.write([self.stream.completing(data.draw(st.sampled_from(self.notable())))])
 
     @rule(seconds=st.integers(1, 200))
     def wait(self, seconds: int) -> None:
@@ -86,10 +87,6 @@ class _JournalMachine(RuleBasedStateMachine):
         frames = ObservationStream(self.stream.next_event, self.stream.now_ns).frames(3)
         with pytest.raises(OverflowError):
             self.writer.write([*frames, broken])
-
-    @rule(is_ending=st.booleans())
-    def pack(self, is_ending: bool) -> None:
-        self.writer.pack(is_ending=is_ending)
 
     @rule()
     def end_and_open(self) -> None:
@@ -163,11 +160,8 @@ class _JournalMachine(RuleBasedStateMachine):
         check_headers(self.connection)
 
     @invariant()
-    def events_are_read_with_their_observations(self) -> None:
+    def events_are_kept_until_they_are_deleted(self) -> None:
         assert self.event_ids() == self.stream.events.keys() - self.gone_events
-        seqs = set(self.seqs())
-        events = [event for block in blocks_of(self.connection) for event in block.events]
-        assert all(event.seq in seqs or moved_observation(event) is not None for event in events)
 
     def teardown(self) -> None:
         check_whole(self.connection)

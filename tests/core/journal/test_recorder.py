@@ -36,8 +36,6 @@ from tests.core.journal.stream import APART_NS, NS, START_NS, ObservationStream
 
 ROOM: Final = 40 * (2 * ITEM_BYTES + 200)
 
-FIXTURES: Final = Path(__file__).parents[2] / "fixtures" / "journals"
-
 
 @pytest.fixture(autouse=True)
 def impatience(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -97,24 +95,21 @@ async def test_second_run_continues_the_same_file(tmp_path: Path) -> None:
         assert reader.extent().events == 30
 
 
-async def test_journal_of_version_1_is_packed_while_it_is_recorded(tmp_path: Path) -> None:
-    path = Path(shutil.copy(FIXTURES / "release_0_1.journal", tmp_path))
-    with JournalReader(path) as reader:
-        before = [one for _seq, one in reader.observations()]
-        events = len(reader.rows(range(reader.first_event(), reader.end_event())))
-    async with recording(Recorder(path, a_run())) as live:
-        live.record(*live.stream.frames(10))
+@pytest.mark.parametrize("failures", [1, 2])
+async def test_recording_starts_again_after_an_unexpected_error(tmp_path: Path, failures: int) -> None:
+    path, errors = tmp_path / "a.journal", list[Exception]()
+    async with recording(Recorder(path, a_run(), connect=faulty(lambda: errors.pop() if errors else None))) as live:
+        errors += [RuntimeError("a bug")] * failures
+        live.recorder.record(*live.stream.frames(3))
+        await until(lambda: not errors)
+        live.record(*live.stream.frames(4))
         await live.recorded()
-        await until(lambda: not has_old_tables(path))
+    # A batch that fails twice would block everything after it, so it becomes a gap.
+    lost = 0 if failures == 1 else 3
+    assert live.recorder.lost == lost
+    assert read(path) == [one.observation for one in live.stream.seen[lost:]]
     with JournalReader(path) as reader:
-        assert [one for _seq, one in reader.observations()] == before + [one.observation for one in live.stream.seen]
-        assert reader.extent().events == events + 10
-
-
-def has_old_tables(path: Path) -> bool:
-    """Return whether a journal still has rows of version 1."""
-    with closing(sqlite3.connect(f"{path.as_uri()}?mode=ro", uri=True)) as connection:
-        return bool(connection.execute("SELECT count(*) FROM sqlite_schema WHERE name = 'observation'").fetchone()[0])
+        assert [(gap.reason, gap.lost) for gap in reader.gaps()] == [("internal error", 3)] * bool(lost)
 
 
 async def test_observations_wait_in_memory_while_the_disk_is_full(tmp_path: Path) -> None:
@@ -270,7 +265,7 @@ async def test_random_disk_errors_neither_lose_nor_duplicate_observations(tmp_pa
     turns = failures = 0
     while turns < 30 or not failures:  # a busy machine writes less often, with fewer errors
         turns += 1
-        for one in (*stream.frames(20), stream.derived(), stream.completing(stream.next_event - 5)):
+        for one in (*stream.frames(20), stream.derived(), stream.completing(stream.next_event - 1)):
             recorder.record(one)
         if recorder.wants_checkpoint:
             recorder.put_checkpoint(stream.checkpoint())
@@ -438,7 +433,7 @@ async def test_foreign_or_later_file_is_not_changed(tmp_path: Path) -> None:
         connection.execute("PRAGMA user_version = 99")
     for path, clause in (
         (foreign, "it is a database of another program"),
-        (later, "a later version of this program wrote it (format 99, this one reads up to 2)"),
+        (later, "a later version of this program wrote it (format 99, this one reads 3)"),
     ):
         before = path.read_bytes()
         async with recording(Recorder(path, a_run()), how=Opening.FAILED) as live:
@@ -471,11 +466,11 @@ async def test_close_has_a_timeout_if_the_disk_hangs(tmp_path: Path, monkeypatch
 @pytest.mark.filterwarnings(
     "ignore::pytest.PytestUnhandledThreadExceptionWarning"
 )  # the error is also written to stderr
-async def test_status_reports_a_crash_of_the_writer_thread(tmp_path: Path) -> None:
+async def test_status_reports_an_unexpected_error_while_opening(tmp_path: Path) -> None:
     switch = _Switch(lambda: ZeroDivisionError("as if"))
     async with recording(Recorder(tmp_path / "a.journal", a_run(), connect=faulty(switch)), how=Opening.FAILED) as live:
         assert not live.recorder.status.is_recording
-        assert live.problem == "the recorder failed: restart Helios Desktop"
+        assert live.problem == "internal error"
 
 
 async def test_journal_stays_within_its_size_limit(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -483,7 +478,7 @@ async def test_journal_stays_within_its_size_limit(tmp_path: Path, monkeypatch: 
     monkeypatch.setattr("helios_desktop.core.journal.writer_thread.RETENTION_INTERVAL_S", 0.05)
     path = tmp_path / "a.journal"
     async with recording(
-        Recorder(path, a_run(), limits=lambda: RetentionLimits(age_s=1e9, size_bytes=200_000))
+        Recorder(path, a_run(), limits=lambda: RetentionLimits(age_s=1e9, size_bytes=120_000))
     ) as live:
         for _ in range(200):
             live.record(*live.stream.frames(100))

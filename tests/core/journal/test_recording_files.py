@@ -10,11 +10,11 @@ from pathlib import Path
 
 import pytest
 
-from helios_desktop.core.journal.bulk_reader import Passage
 from helios_desktop.core.journal.database import open_journal, open_recording
 from helios_desktop.core.journal.errors import DamagedError
 from helios_desktop.core.journal.recording import RecordingError, check_recording, new_recording, open_reader, reading
-from helios_desktop.core.journal.schema import version
+from helios_desktop.core.journal.schema import VERSION
+from helios_desktop.core.journal.search import Search
 from helios_desktop.core.journal.writer import Writer
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.system.files import WriterLock
@@ -43,7 +43,7 @@ def foreign_database(path: Path) -> None:
 def later_version(path: Path) -> None:
     write(path)
     with closing(sqlite3.connect(path)) as connection:
-        connection.execute(f"PRAGMA user_version = {version() + 1}")
+        connection.execute(f"PRAGMA user_version = {VERSION + 1}")
 
 
 def without_its_end(path: Path) -> None:
@@ -131,14 +131,14 @@ def test_invalid_row_is_reported_as_damage_without_its_sql(tmp_path: Path, line:
     path = tmp_path / "some.helios"
     write(path)
     with closing(sqlite3.connect(path)) as connection, connection:
-        (count,) = connection.execute("SELECT last_seq - first_seq + 1 FROM block").fetchone()
-        connection.execute("UPDATE block SET observations = ?", (zlib.compress(b"\n".join([line] * count)),))
+        (count,) = connection.execute("SELECT last_seq - first_seq + 1 FROM chunk").fetchone()
+        connection.execute("UPDATE chunk SET observations = ?", (zlib.compress(b"\n".join([line] * count)),))
     with open_reader(path) as reader, pytest.raises(RecordingError) as raised, reading(path):
         list(reader.observations())
     assert raised.value.is_damaged
     assert str(raised.value).startswith(f"{path} is damaged (it has invalid text). Save what can still be read")
     with open_reader(path) as reader, pytest.raises(RecordingError, match="is damaged"), reading(path):
-        list(Passage(reader, EventFilter()).events())
+        list(Search(reader, EventFilter()).events())
 
 
 @pytest.mark.skipif(os.geteuid() == 0, reason="root may read everything")

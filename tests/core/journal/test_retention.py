@@ -272,7 +272,7 @@ def test_each_retention_step_deletes_one_segment(journal: JournalWithLimits) -> 
 
 
 def test_oldest_data_is_deleted_if_the_file_is_too_large(journal: JournalWithLimits) -> None:
-    journal.write_segments(40)
+    journal.write_segments(80)
     pages = (
         "SELECT (page_count - freelist_count) * page_size "
         "FROM pragma_page_count, pragma_freelist_count, pragma_page_size"
@@ -282,7 +282,7 @@ def test_oldest_data_is_deleted_if_the_file_is_too_large(journal: JournalWithLim
     (used_now,) = journal.connection.execute(pages).fetchone()
     assert 0.2 * used < used_now <= used // 2
     seqs = journal.seqs()
-    assert seqs == list(range(seqs[0], 40 * SEGMENT + 1))
+    assert seqs == list(range(seqs[0], 80 * SEGMENT + 1))
 
 
 def test_file_shrinks_except_for_spare_pages(journal: JournalWithLimits) -> None:
@@ -332,7 +332,8 @@ def test_one_minute_around_a_note_is_kept(journal: JournalWithLimits) -> None:
 
 def test_observation_of_a_completed_event_is_kept(journal: JournalWithLimits, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("helios_desktop.core.journal.retention.NOTE_MARGIN_NS", 0)
-    journal.write_segments(1)
+    journal.writer.write([*journal.stream.frames(6), journal.stream.derived(), *journal.stream.frames(SEGMENT - 7)])
+    journal.writer.write([journal.stream.checkpoint()])
     journal.note(START_NS + APART_NS)
     journal.writer.write([*journal.stream.frames(10), journal.stream.completing(7), journal.stream.checkpoint()])
     journal.write_segments(2)

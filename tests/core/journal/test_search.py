@@ -11,8 +11,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from helios_desktop.core.cluster.event_log import EventLog
-from helios_desktop.core.journal.block import plain_event
 from helios_desktop.core.journal.database import open_journal
+from helios_desktop.core.journal.events import plain_event
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import Search, SearchPage, next_of
 from helios_desktop.core.journal.writer import Writer
@@ -53,8 +53,8 @@ class SearchableJournal:
         self.log = EventLog(10_000, start=1)
         self._reader = JournalReader(path)
 
-    def add(self, events: Sequence[Event], *, is_packed: bool = True) -> None:
-        """Write events. If they must not be packed, others follow, so that there are several blocks."""
+    def add(self, events: Sequence[Event]) -> None:
+        """Write events."""
         for event in events:
             self.log.extend((event,))
         seen = [
@@ -62,14 +62,6 @@ class SearchableJournal:
             for at, event in enumerate(events)
         ]
         self._writer.write(seen)
-        if is_packed:
-            while self._writer.pack(is_ending=True):
-                pass
-        else:
-            for _block in range(30):
-                padding = error(0, "padding")
-                self.log.extend((padding,))
-                self._writer.write([RecordedObservation(padding.observation, (padding,), (self.log.end - 1,))])
 
     def begin_run(self, started_ns: int) -> None:
         """Begin a new run."""
@@ -161,9 +153,9 @@ def test_search_equals_filtering_in_memory(
         journal.close()
 
 
-def test_events_that_are_not_packed_yet_are_found(journal: SearchableJournal) -> None:
+def test_events_of_several_batches_are_found(journal: SearchableJournal) -> None:
     journal.add([error(1, "early broken"), error(2, "other")])
-    journal.add([error(3, "late broken"), error(4, "broken again")], is_packed=False)
+    journal.add([error(3, "late broken"), error(4, "broken again")])
     expected = [1, 3, 4]
     assert journal.log.select(EventFilter(text="broken"), 0) == expected
     assert numbers(older_pages(journal.search(EventFilter(text="broken")), 10)[::-1]) == expected
@@ -171,12 +163,11 @@ def test_events_that_are_not_packed_yet_are_found(journal: SearchableJournal) ->
     assert numbers(older_pages(journal.search(EventFilter(pattern="^(late|early)")), 10)[::-1]) == [1, 3]
 
 
-def test_synonyms_find_event_types_on_disk_also_by_their_stored_names(journal: SearchableJournal) -> None:
+def test_synonyms_find_event_types_on_disk(journal: SearchableJournal) -> None:
     journal.add(
         [error(1), make_event(2, "leader_lost", "node1", "gw1:80", "gone"), make_event(3, "split_brain", "", "", "")]
     )
-    journal.add([make_event(4, "two_leaders", "", "", "")])
-    for text, expected in (("quorum", [2]), ("outage gone", [2]), ("split", [3, 4]), ("outage other", [])):
+    for text, expected in (("quorum", [2]), ("outage gone", [2]), ("split", [3]), ("outage other", [])):
         assert numbers(older_pages(journal.search(EventFilter(text=text)), 10)) == expected, text
 
 
@@ -206,14 +197,13 @@ def test_prefix_finds_all_words_that_begin_with_it(journal: SearchableJournal, c
 def test_empty_page_says_how_far_it_searched(journal: SearchableJournal, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("helios_desktop.core.journal.search._EVENTS_PER_PAGE", 10)
     journal.add([error(1, "needle")])
-    journal.add([error(n) for n in range(2, 12)], is_packed=False)
+    journal.add([error(n) for n in range(2, 12)])
     search = journal.search(EventFilter(pattern="needle"))
     first = search.older(NEWEST, 10)
-    assert (len(first.numbers), first.is_last) == (0, False)
-    assert first.looked_ns is not None
+    assert (len(first.numbers), first.first, first.is_last) == (0, 2, False)
+    assert first.searched_ns == error(2).at_ns
     pages = older_pages(search, 10)
     assert numbers(pages) == [1]
-    assert pages[-1].looked_ns == START_NS + 1_000_000_000
 
 
 def test_endless_pattern_is_stopped_with_an_error(journal: SearchableJournal) -> None:
@@ -226,7 +216,7 @@ def test_endless_pattern_is_stopped_with_an_error(journal: SearchableJournal) ->
 
 def test_next_event_is_found_in_either_direction(journal: SearchableJournal) -> None:
     journal.add([error(1, "needle")])
-    journal.add([error(n) for n in range(2, 10)], is_packed=False)
+    journal.add([error(n) for n in range(2, 10)])
     journal.add([error(99, "needle")])
     last = journal.log.end - 1
     chosen = EventFilter(pattern="needle")

@@ -11,7 +11,7 @@ from helios_desktop.core.cluster.checkpoint import restore, store
 from helios_desktop.core.cluster.health import assess
 from helios_desktop.core.cluster.projection import blank_projection
 from helios_desktop.core.cluster.replication import find_links
-from helios_desktop.core.journal.block import payload_of
+from helios_desktop.core.journal.events import event_row
 from helios_desktop.core.model.event import summary
 from helios_desktop.core.model.observation import Kind, Observation, tick
 from tests.core.sources.helios.captured import captured_frames
@@ -49,7 +49,7 @@ def test_any_number_in_a_frame_is_accepted(number: int, captures: Path) -> None:
                 seen = picture.apply(Observation("gateway", 1, at_s * NS, Kind.FRAME, text))
                 for event in seen.events:
                     assert summary(event)
-                    payload_of(event)
+                    event_row(1, 1, event)
                 find_links(picture.state)
             picture.apply(tick(9 * NS))
             assess(picture.state, 9 * NS)

@@ -173,7 +173,7 @@ async def test_second_connect_to_a_gateway_leaves_one_gap(pair: Pair) -> None:
     [
         "UPDATE checkpoint SET samples = x'00'",
         "UPDATE checkpoint SET next_event = 'x'",
-        "UPDATE block SET first_seq = 9223372036854775807",
+        "UPDATE chunk SET first_seq = 9223372036854775807",
     ],
 )
 async def test_damaged_recording_of_a_gateway_is_refused(pair: Pair, change: str) -> None:

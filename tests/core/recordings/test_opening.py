@@ -82,7 +82,7 @@ async def test_an_intact_recording_is_opened_directly(recording: Path, opener: O
 
 
 async def test_a_damaged_recording_is_recovered_into_a_copy(recording: Path, opener: Opener) -> None:
-    damage_page_of(recording, "block", is_root=False)
+    damage_page_of(recording, "chunk", is_root=False)
     content = content_of(recording)
     replay, sentence = await opener.open(recording, BEGIN_NS)
     assert sentence.startswith(f"{recording} is damaged: ")
@@ -98,7 +98,7 @@ async def test_a_damaged_recording_is_recovered_into_a_copy(recording: Path, ope
 
 
 async def test_damage_in_the_middle_is_found_before_the_recording_is_shown(recording: Path, opener: Opener) -> None:
-    damage_page_of(recording, "block_packed", is_root=True)
+    damage_page_of(recording, "event_type", is_root=True)
     replay, sentence = await opener.open(recording, BEGIN_NS)
     assert "You see a temporary copy" in sentence
     with JournalReader(replay.history) as reader:

@@ -146,19 +146,20 @@ async def test_runs_are_read_in_parts_the_latest_first(path: Path, monkeypatch: 
     surveyor.close()
 
 
-async def test_many_events_are_counted_per_minute(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_many_events_are_spread_over_their_chunks(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("helios_desktop.core.recordings.overview.COUNTED_EVENTS", 10)
     surveyor = Surveyor(path)
     survey = surveyor.read()
     surveyor.close()
     with JournalReader(path) as reader:
         count = len(latest_events(reader, EventFilter(), 10_000))
-    assert survey.density.width_ns == 60 * NS
-    assert int(survey.density.counts.sum()) == count
+    assert survey.density.counts.max() < count / 10
+    # Critical events are counted at their own time, even if the even spread has none there.
+    assert count <= survey.density.counts.sum() <= count + survey.density.problems.sum()
 
 
 async def test_older_leaders_are_read_from_earlier_states(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    for module in ("cluster.merge", "monitor.recording_overview"):
+    for module in ("core.cluster.merge", "core.recordings.overview"):
         monkeypatch.setattr(f"helios_desktop.{module}.MAX_SPANS", 4)
     story = await begin(tmp_path / "a.journal")
     story.go_live()

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from helios_desktop.core.journal.database import open_recording
+from helios_desktop.core.journal.errors import Failure, is_damage
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import latest_events
 from helios_desktop.core.model.event import Event
@@ -217,14 +218,15 @@ async def test_playing_continues_into_new_observations(tmp_path: Path, story: St
 
 
 async def test_read_error_while_playing_is_reported(replay: Replay) -> None:
-    errors = asyncio.Queue[sqlite3.Error]()
+    errors = asyncio.Queue[Failure]()
     replay.failed = errors.put_nowait
     size = replay.history.stat().st_size
     replay.history.write_bytes(replay.history.read_bytes()[:100] + b"\xff" * (size - 100))
+    replay._reader.connection.execute("PRAGMA shrink_memory")  # SQLite has the small file in its cache
     replay.speed = 1000.0
     replay.play()
     async with asyncio.timeout(60):
-        assert isinstance(await errors.get(), sqlite3.Error)
+        assert is_damage(await errors.get())
     await replay.close()
     assert not replay.is_playing
 

@@ -1,4 +1,4 @@
-"""A saved range equals that part of its source, merged parts equal the whole, and states are the same at each time."""
+"""A saved range equals that part of its source, joined parts equal the whole, and states are the same at each time."""
 
 import sqlite3
 import tempfile
@@ -28,8 +28,8 @@ from helios_desktop.core.journal.recording import (
 from helios_desktop.core.journal.retention import Retention, RetentionLimits
 from helios_desktop.core.journal.schema import APPLICATION_ID
 from helios_desktop.core.journal.writer import RecordingGap, Writer
-from helios_desktop.core.recordings.saving import merge, save
-from helios_desktop.core.recordings.state_at import place_at
+from helios_desktop.core.recordings.saving import concatenate, save
+from helios_desktop.core.recordings.state_at import place_at, state_then
 from tests.core.journal.checks import check_whole
 from tests.core.journal.life import (
     ABOUT,
@@ -132,24 +132,22 @@ def has_saved(journal: Path, target: Path, within: Within) -> bool:
     return True
 
 
-@given(cut_ns=instants, overlap_s=st.integers(0, 40), is_second_first=st.booleans())
+@given(cut_ns=instants, is_second_first=st.booleans())
 @examples(4)
-def test_merged_slices_equal_the_whole_recording(
-    journal: Path, cut_ns: int, overlap_s: int, is_second_first: bool
-) -> None:
+def test_joined_slices_equal_the_whole_recording(journal: Path, cut_ns: int, is_second_first: bool) -> None:
     with tempfile.TemporaryDirectory() as made:
         sources = [
             path
             for path, within in (
                 (Path(made) / "a.helios", Within(None, cut_ns)),
-                (Path(made) / "b.helios", Within(cut_ns - overlap_s * NS, None)),
+                (Path(made) / "b.helios", Within(cut_ns, None)),
             )
             if has_saved(journal, path, within)
         ]
         if is_second_first:
             sources.reverse()
         target = Path(made) / "joined.helios"
-        manifest = merge(sources, target, MAKER)
+        manifest = concatenate(sources, target, MAKER)
         whole = kept_in(journal)
         assert kept_in(target) == whole
         assert manifest.observations == len(whole.observations)
@@ -203,14 +201,13 @@ def retained(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return path
 
 
-@pytest.mark.parametrize("is_anonymised", [False, True])
-def test_gaps_from_retention_are_saved(retained: Path, tmp_path: Path, is_anonymised: bool) -> None:
+def test_gaps_from_retention_are_saved(retained: Path, tmp_path: Path) -> None:
     path, target = retained, tmp_path / "all.helios"
     left = kept_in(path)
     assert 0 < len(left.observations) < 1_000
-    manifest = save(path, target, MAKER, is_anonymised=is_anonymised)
+    manifest = save(path, target, MAKER)
     assert manifest.observations == len(left.observations)
-    assert [gap.reason for gap in manifest.gaps] == 2 * ["not recording" if is_anonymised else "let go"]
+    assert [gap.reason for gap in manifest.gaps] == 2 * ["let go"]
     for gap in manifest.gaps:
         assert not [one for one in left.observations if gap.since_ns < one.received_ns < gap.until_ns]
     assert list(kept_in(target).events) == list(left.events)
@@ -218,7 +215,7 @@ def test_gaps_from_retention_are_saved(retained: Path, tmp_path: Path, is_anonym
         assert [seq for seq, _ in reader.observations()] == [seq for seq, _ in source.observations()]
         assert [gap.reason for gap in find_manifest(source).gaps] == ["let go", "let go"]
         seqs = [seq for seq, _observation in source.observations()]
-        for seq in () if is_anonymised else (*seqs[:3], *seqs[3::29], *seqs[-3:]):
+        for seq in (*seqs[:3], *seqs[3::29], *seqs[-3:]):
             assert state_after(target, seq) == state_after(path, seq)
 
 
@@ -243,15 +240,13 @@ def test_journal_can_be_saved_while_recording(tmp_path: Path) -> None:
 
 
 def test_save_reports_progress(journal: Path, tmp_path: Path) -> None:
-    for is_anonymised in (False, True):
-        steps: list[float] = []
-        save(journal, tmp_path / "all.helios", MAKER, is_anonymised=is_anonymised, progress=steps.append)
-        assert steps == sorted(steps)
-        assert steps[-1] == 1.0
+    steps: list[float] = []
+    save(journal, tmp_path / "all.helios", MAKER, progress=steps.append)
+    assert steps == sorted(steps)
+    assert steps[-1] == 1.0
 
 
-@pytest.mark.parametrize("is_anonymised", [False, True])
-def test_cancelled_save_keeps_the_existing_file(journal: Path, tmp_path: Path, is_anonymised: bool) -> None:
+def test_cancelled_save_keeps_the_existing_file(journal: Path, tmp_path: Path) -> None:
     target = tmp_path / "all.helios"
     target.write_text("what was there")
     begun: list[float] = []
@@ -260,7 +255,6 @@ def test_cancelled_save_keeps_the_existing_file(journal: Path, tmp_path: Path, i
             journal,
             target,
             MAKER,
-            is_anonymised=is_anonymised,
             progress=begun.append,
             is_cancelled=lambda: bool(begun),
         )
@@ -269,9 +263,8 @@ def test_cancelled_save_keeps_the_existing_file(journal: Path, tmp_path: Path, i
     assert target.read_text() == "what was there"
 
 
-@pytest.mark.parametrize("is_anonymised", [False, True])
 def test_full_disk_is_reported_and_leaves_no_file(
-    journal: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, is_anonymised: bool
+    journal: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def open_on_a_small_disk(path: Path) -> sqlite3.Connection:
         connection = open_recording(path)
@@ -280,7 +273,7 @@ def test_full_disk_is_reported_and_leaves_no_file(
 
     monkeypatch.setattr(recording, "open_recording", open_on_a_small_disk)
     with pytest.raises(RecordingError) as raised:
-        save(journal, tmp_path / "all.helios", MAKER, is_anonymised=is_anonymised)
+        save(journal, tmp_path / "all.helios", MAKER)
     sentence = "disk full. Choose another folder, or free some disk space, and try again."
     assert str(raised.value) == f"Cannot write {tmp_path / 'all.helios'}: {sentence}"
     assert list(tmp_path.iterdir()) == []
@@ -298,64 +291,31 @@ def test_recording_cannot_replace_its_source(journal: Path) -> None:
     with pytest.raises(RecordingError, match="is the source recording"):
         save(journal, journal, MAKER)
     with pytest.raises(RecordingError, match="is the source recording"):
-        merge([journal], journal, MAKER)
+        concatenate([journal], journal, MAKER)
     assert journal.read_bytes() == before
 
 
-def test_merge_refuses_recordings_of_different_clusters(journal: Path, tmp_path: Path) -> None:
-    other = tmp_path / "test.journal"
-    record(other, SECOND_LIFE, about={"cluster": "Test"})
-    with pytest.raises(RecordingError, match="different clusters: Prod, Test"):
-        merge([journal, other], tmp_path / "both.helios", MAKER)
-    assert not (tmp_path / "both.helios").exists()
-    merge([journal, other], tmp_path / "both.helios", MAKER, is_one_cluster=True)
-    with JournalReader(tmp_path / "both.helios") as reader:
-        assert read_manifest(reader).cluster == "Prod"
+def test_parts_of_alternating_gateways_are_joined_in_order_of_time(tmp_path: Path) -> None:
+    gateways = [tmp_path / "a.journal", tmp_path / "b.journal"]
+    for number, gateway in enumerate(gateways):
+        record(gateway, list(life(3, 400, BEGIN_NS + number * NS)))
+    parts = [tmp_path / f"{number}.helios" for number in range(3)]
+    for number, part in enumerate(parts):
+        since_ns = BEGIN_NS + number * 30 * NS
+        save(gateways[number % 2], part, MAKER, since_ns=since_ns, until_ns=since_ns + 30 * NS)
+    joined = tmp_path / "joined.helios"
+    concatenate(parts[::-1], joined, MAKER)
+    assert kept_in(joined).observations == [one for part in parts for one in kept_in(part).observations]
+    for number, part in enumerate(parts):
+        at_ns = BEGIN_NS + (number * 30 + 15) * NS
+        with JournalReader(joined) as whole, JournalReader(part) as source:
+            assert state_then(whole, at_ns) == state_then(source, at_ns)
 
 
-def test_merge_refuses_recordings_of_two_demo_clusters(tmp_path: Path) -> None:
-    paths = [tmp_path / f"{port}.journal" for port in (4001, 4002)]
-    for path in paths:
-        about = {"cluster": "Demo", "environment": "DEMO", "sources": f"http://127.0.0.1:{path.stem}"}
-        record(path, SECOND_LIFE, about=about)
-    with pytest.raises(RecordingError, match=r"127.0.0.1:4001\), Demo .* add --one-cluster"):
-        merge(paths, tmp_path / "both.helios", MAKER)
-
-
-def test_merge_uses_one_of_simultaneous_recorders_at_each_time(tmp_path: Path) -> None:
-    first, second, during = (tmp_path / f"{name}.journal" for name in ("first", "second", "during"))
-    record(first, list(life(3, 120, BEGIN_NS)))
-    record(second, list(life(3, 120, BEGIN_NS + 30 * NS)))
-    record(during, list(life(3, 20, BEGIN_NS + 10 * NS)))
-    add_note(second, Note(1, BEGIN_NS + 31 * NS, None, None, "elsewhere", LAST_NS))
-    later = kept_in(second).within(kept_in(first).observations[-1].received_ns + 1, LAST_NS)
-    assert 0 < len(later.observations) < len(kept_in(second).observations)
-    assert merge([during, second, first], tmp_path / "both.helios", MAKER).gaps == ()
-    both = kept_in(tmp_path / "both.helios")
-    assert both.observations == [*kept_in(first).observations, *later.observations]
-    assert len(both.events) == len(kept_in(first).events) + len(later.events)
-    with JournalReader(tmp_path / "both.helios") as reader:
-        assert [note.text for note in reader.notes()] == ["elsewhere"]
-        last, _observation = list(reader.observations())[-1]
-        assert state_after(reader.path, last) == state_after(second, len(kept_in(second).observations))
-
-
-def test_merge_ignores_a_recording_that_another_contains(journal: Path, tmp_path: Path) -> None:
-    save(
-        journal,
-        tmp_path / "part.helios",
-        MAKER,
-        since_ns=FIRST_LIFE[50].received_ns,
-        until_ns=FIRST_LIFE[90].received_ns,
-    )
-    merge([tmp_path / "part.helios", journal], tmp_path / "all.helios", MAKER)
-    assert kept_in(tmp_path / "all.helios") == kept_in(journal)
-
-
-def test_merge_reports_the_gap_between_two_slices(journal: Path, tmp_path: Path) -> None:
+def test_joining_reports_the_gap_between_two_slices(journal: Path, tmp_path: Path) -> None:
     save(journal, tmp_path / "a.helios", MAKER, until_ns=FIRST_LIFE[60].received_ns)
     save(journal, tmp_path / "b.helios", MAKER, since_ns=FIRST_LIFE[100].received_ns)
-    manifest = merge([tmp_path / "a.helios", tmp_path / "b.helios"], tmp_path / "c.helios", MAKER)
+    manifest = concatenate([tmp_path / "a.helios", tmp_path / "b.helios"], tmp_path / "c.helios", MAKER)
     parts = [kept_in(tmp_path / name) for name in ("a.helios", "b.helios")]
     assert kept_in(tmp_path / "c.helios").observations == [one for part in parts for one in part.observations]
     hole = MissingSpan(parts[0].observations[-1].received_ns, parts[1].observations[0].received_ns, "not recording")
@@ -367,15 +327,15 @@ def test_merge_reports_the_gap_between_two_slices(journal: Path, tmp_path: Path)
             assert state_after(joined.path, seq) == state_after(part.path, old)
 
 
-def test_merge_names_the_damaged_recording(journal: Path, tmp_path: Path) -> None:
+def test_joining_names_the_damaged_recording(journal: Path, tmp_path: Path) -> None:
     save(journal, tmp_path / "whole.helios", MAKER)
     content = bytearray((tmp_path / "whole.helios").read_bytes())
     with closing(sqlite3.connect(tmp_path / "whole.helios")) as connection:
-        root = connection.execute("SELECT rootpage FROM sqlite_schema WHERE name = 'block'").fetchone()[0]
+        root = connection.execute("SELECT rootpage FROM sqlite_schema WHERE name = 'chunk'").fetchone()[0]
     content[(root - 1) * 4_096 : root * 4_096] = bytes(4_096)
     (tmp_path / "damaged.helios").write_bytes(content)
     for sources in (["whole.helios", "damaged.helios"], ["damaged.helios", "whole.helios"]):
         with pytest.raises(RecordingError, match=r"/damaged\.helios is damaged") as raised:
-            merge([tmp_path / name for name in sources], tmp_path / "both.helios", MAKER)
+            concatenate([tmp_path / name for name in sources], tmp_path / "both.helios", MAKER)
         assert raised.value.is_damaged
     assert not (tmp_path / "both.helios").exists()

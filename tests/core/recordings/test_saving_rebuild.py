@@ -51,7 +51,7 @@ def test_recording_of_an_older_fold_version_is_detected_and_rebuilt(whole: Path,
     with closing(sqlite3.connect(older)) as connection, connection:
         connection.execute("UPDATE run SET fold = ?", (FOLD_VERSION - 1,))
         connection.execute("UPDATE checkpoint SET fold = ?, state = x'00'", (FOLD_VERSION - 1,))
-        connection.execute("UPDATE block SET events = ?", (zlib.compress(b""),))
+        connection.execute("DELETE FROM event")
     with JournalReader(older) as reader:
         assert needs_rebuild(reader)
     rebuild(older, target, MAKER)
@@ -67,8 +67,12 @@ def test_recovery_keeps_readable_observations_and_reports_the_missing_ones(
 ) -> None:
     folder = tmp_path_factory.mktemp("damaged")
     content = bytearray(whole.read_bytes())
+    with JournalReader(whole) as reader:
+        ((root,),) = reader.select("SELECT rootpage FROM sqlite_schema WHERE name = 'chunk'")
+    # Without the first page or this root, nothing can be found.
+    pages = [page for page in range(2, len(content) // PAGE + 1) if page != root]
     for place in places:
-        at = (1 + place % (len(content) // PAGE - 1)) * PAGE
+        at = (pages[place % len(pages)] - 1) * PAGE
         content[at : at + PAGE] = random.Random(at).randbytes(PAGE)
     damaged, target = folder / "damaged.helios", folder / "new.helios"
     damaged.write_bytes(content)
@@ -78,7 +82,7 @@ def test_recovery_keeps_readable_observations_and_reports_the_missing_ones(
     assert len(after) + rebuilt.lost == len(before)
     assert rebuilt.manifest.observations == len(after)
     rest = iter(before)
-    assert all(any(one == known for known in rest) or "unknown-" in one.observer for one in after)
+    assert all(any(one == known for known in rest) for one in after)
     assert sum(gap.lost for gap in rebuilt.manifest.gaps) == rebuilt.lost
     with closing(sqlite3.connect(target)) as connection:
         check_whole(connection)
@@ -88,25 +92,25 @@ def test_recovery_keeps_readable_observations_and_reports_the_missing_ones(
 def test_recovery_of_a_journal_counts_missing_observations_by_their_numbers(whole: Path, tmp_path: Path) -> None:
     journal, target = tmp_path / "prod.journal", tmp_path / "new.helios"
     record(journal, FIRST_LIFE, SECOND_LIFE)
-    damage_page_of(journal, "block", is_root=False)
+    damage_page_of(journal, "chunk", is_root=False)
     rebuilt = rebuild(journal, target, MAKER)
     before, after = kept_in(whole).observations, kept_in(target).observations
     assert rebuilt.lost == len(before) - len(after) > 0
     assert [gap.lost for gap in rebuilt.manifest.gaps if gap.reason == "damaged"] == [rebuilt.lost]
 
 
-@pytest.mark.parametrize("line", [b'[1,"a",1,0,"\xff"]', b'[1,"a",1,99]'])
+@pytest.mark.parametrize("line", [b'[1,"a",1,"frame","\xff","",0]', b'[1,"a",1,99]'])
 def test_recovery_skips_only_the_broken_row(whole: Path, tmp_path: Path, line: bytes) -> None:
     damaged, target = tmp_path / "damaged.helios", tmp_path / "new.helios"
     damaged.write_bytes(whole.read_bytes())
     with closing(sqlite3.connect(damaged)) as connection, connection:
         first_seq, packed = connection.execute(
-            "SELECT first_seq, observations FROM block WHERE first_seq <= 200 ORDER BY first_seq DESC LIMIT 1"
+            "SELECT first_seq, observations FROM chunk WHERE first_seq <= 200 ORDER BY first_seq DESC LIMIT 1"
         ).fetchone()
         lines = zlib.decompress(packed).split(b"\n")
         lines[200 - first_seq] = line
         changed = zlib.compress(b"\n".join(lines))
-        connection.execute("UPDATE block SET observations = ? WHERE first_seq = ?", (changed, first_seq))
+        connection.execute("UPDATE chunk SET observations = ? WHERE first_seq = ?", (changed, first_seq))
     assert rebuild(damaged, target, MAKER).lost == 1
     before = kept_in(whole).observations
     assert kept_in(target).observations == before[:199] + before[200:]

@@ -24,7 +24,9 @@ from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.journal.search import Search
 from helios_desktop.core.journal.writer import RecordingGap
+from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.clock import make_clock
@@ -104,8 +106,8 @@ def gaps_of(journal: Path) -> list[RecordingGap]:
 
 
 def types_of(reader: JournalReader) -> list[str]:
-    with reader.snapshot() as blocks:
-        return [event.facet.type for block in blocks for event in reader.events_of_block(block)]
+    with reader.snapshot():
+        return [event.type for batch in Search(reader, EventFilter()).events() for event in batch]
 
 
 @asynccontextmanager

@@ -96,7 +96,6 @@ async def test_the_range_of_the_strip_is_what_is_meant_where_there_is_one(
 async def test_a_report_is_one_page(window: MainWindow, tmp_path: Path, until: Until) -> None:
     window.commands["recording.report"].trigger()
     dialog = dialog_of(window)
-    assert not dialog.disguise.isVisible()
     dialog.path.setText(str(tmp_path / "report.html"))
     dialog.start()
     await until(lambda: not dialog.is_writing)

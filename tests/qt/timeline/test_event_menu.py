@@ -15,7 +15,7 @@ from PySide6.QtTest import QAbstractItemModelTester, QSignalSpy, QTest
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.journal.block import plain_event
+from helios_desktop.core.journal.events import plain_event
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.observation import Kind, Observation

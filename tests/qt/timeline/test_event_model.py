@@ -11,7 +11,7 @@ from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.cluster.event_log import EventLog
 from helios_desktop.core.export.source import EVERYTHING
-from helios_desktop.core.journal.reader import JournalRow
+from helios_desktop.core.journal.events import JournalRow
 from helios_desktop.core.model.event import Event, Fact
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import Severity

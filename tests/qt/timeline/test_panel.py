@@ -16,7 +16,7 @@ from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.cluster.event_log import EventLog
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.journal.block import plain_event
+from helios_desktop.core.journal.events import plain_event
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.formatting import TimeStyle

@@ -147,7 +147,7 @@ def test_damaged_journal_is_reported_once(qtbot: QtBot, story: Story) -> None:
     aside = Path("/recordings/demo-damaged-1.journal")
     monitor.status = RecordingStatus(True, set_aside=aside)
     banner = banner_of(qtbot, story)
-    assert banner.text == set_aside_words(aside)
+    assert banner.text == set_aside_words(aside, had_earlier_format=False)
     banner.dismiss.click()
     banner.refresh()
     assert banner.isHidden()

@@ -13,7 +13,7 @@ from nats.js.object_store import ObjectStore
 
 from helios_desktop.core.journal.recording import NothingRecordedError
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.recordings.saving import Maker, merge, save
+from helios_desktop.core.recordings.saving import Maker, concatenate, save
 from helios_desktop.core.system.version import program_version
 
 HOUR_NS: Final = 3600 * NS
@@ -72,10 +72,10 @@ class SharedRecordings:
                 paths.append(path)
             if not paths:
                 return False
-            merged, maker = Path(folder, "merged.helios"), _maker(until_ns)
-            await asyncio.to_thread(merge, paths, merged, maker)
+            joined, maker = Path(folder, "joined.helios"), _maker(until_ns)
+            await asyncio.to_thread(concatenate, paths, joined, maker)
             try:
-                await asyncio.to_thread(save, merged, target, maker, since_ns=since_ns, until_ns=until_ns)
+                await asyncio.to_thread(save, joined, target, maker, since_ns=since_ns, until_ns=until_ns)
             except NothingRecordedError:
                 return False
         return True

@@ -1,0 +1,179 @@
+"""The rows of `chunk`: consecutive observations, one JSON list per line, compressed with zlib.
+
+The lines have no numbers of their own, so a chunk can be copied into another file unread, and numbered again there.
+"""
+
+import zlib
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from typing import Annotated, Final, NamedTuple
+
+import msgspec
+from msgspec import Meta, Struct
+
+from helios_desktop.core.journal.errors import DamagedError, wrong_type_error
+from helios_desktop.core.model import compression
+from helios_desktop.core.model.observation import Int64, Kind, Observation
+
+MAX_LINES: Final = 500
+MAX_CHARACTERS: Final = 256 * 1024
+"""A chunk with texts of this length takes no more observations. The last chunk is written again with each batch."""
+_DAMAGED_STEP: Final = 64
+
+_Count = Annotated[int, Meta(ge=0, le=2**31)]
+PeriodicCounts = dict[str, dict[str, _Count]]
+"""The number of periodic messages by gateway and type."""
+
+
+class ChunkHeader(NamedTuple):
+    """What is known about a chunk without reading it. Its events have the numbers in [first_event, end_event)."""
+
+    first_seq: int
+    last_seq: int
+    first_ns: int
+    last_ns: int
+    first_event: int
+    end_event: int
+
+
+HEADER_COLUMNS: Final = ", ".join(ChunkHeader._fields)
+PUT_CHUNK: Final = "INSERT OR REPLACE INTO chunk VALUES (?, ?, ?, ?, ?, ?, ?, ?)"
+
+
+class Periodic(NamedTuple):
+    """Marks an observation as a periodic message. `offset` is the position of that event among the observation's."""
+
+    offset: _Count
+    type: str
+    node: str
+
+
+class Line(Struct, array_like=True, frozen=True, gc=False):
+    """An observation, the number of new events that it reported, and which of them is the message itself."""
+
+    received_ns: Int64
+    observer: str
+    epoch: int
+    kind: Kind
+    text: str
+    source: str
+    status: int
+    events: _Count = 0
+    periodic: Periodic | None = None
+
+    def observation(self) -> Observation:
+        """Return the observation."""
+        return Observation(self.observer, self.epoch, self.received_ns, self.kind, self.text, self.source, self.status)
+
+
+def line_of(seen: Observation, events: int = 0, periodic: Periodic | None = None) -> Line:
+    """Return the line for an observation."""
+    return Line(
+        seen.received_ns, seen.observer, seen.epoch, seen.kind, seen.text, seen.source, seen.status, events, periodic
+    )
+
+
+_encode: Final = msgspec.json.Encoder()
+_lines: Final = msgspec.json.Decoder(Line)
+_counts: Final = msgspec.json.Decoder(PeriodicCounts)
+
+
+class ChunkBuilder:
+    """Collects the lines of one chunk. `row` can be called at any time, and compresses only what was added since."""
+
+    def __init__(self, first_seq: int, first_event: int) -> None:
+        self.next_seq = first_seq
+        self.next_event = first_event
+        self._first_seq = first_seq
+        self._first_event = first_event
+        self._first_ns = self._last_ns = 0
+        self._characters = self._original_bytes = 0
+        self._periodic: defaultdict[str, Counter[str]] = defaultdict(Counter)
+        self._new_lines: list[Line] = []
+        self._compressor = zlib.compressobj()
+        self._stream = b""
+
+    @property
+    def is_full(self) -> bool:
+        """Whether the next observation needs another chunk."""
+        return self.next_seq - self._first_seq >= MAX_LINES or self._characters >= MAX_CHARACTERS
+
+    def add(self, line: Line) -> None:
+        """Append a line."""
+        if self.next_seq == self._first_seq:
+            self._first_ns = line.received_ns
+        self._last_ns = line.received_ns
+        self.next_seq += 1
+        self.next_event += line.events
+        self._characters += len(line.text)
+        if line.periodic is not None:
+            self._periodic[line.observer][line.periodic.type] += 1
+        self._new_lines.append(line)
+
+    def row(self) -> tuple[object, ...]:
+        """Return the values for `PUT_CHUNK`. There must be at least one line."""
+        data, self._new_lines = _encode.encode_lines(self._new_lines), []
+        self._original_bytes += len(data)
+        self._stream += self._compressor.compress(data)
+        # A copy ends the stream, so that the compressor itself can continue it.
+        packed = compression.pad(self._stream + self._compressor.copy().flush(), self._original_bytes)
+        header = self._first_seq, self.next_seq - 1, self._first_ns, self._last_ns, self._first_event, self.next_event
+        return *header, _encode.encode(self._periodic).decode(), packed
+
+
+def inflate(packed: object) -> bytes:
+    """Return the original bytes of a compressed column. Raises `DamagedError`."""
+    if not isinstance(packed, bytes):
+        raise wrong_type_error()
+    try:
+        return compression.decompress(packed)
+    except zlib.error:
+        raise DamagedError("compressed data in it is invalid, or has an impossible size") from None
+
+
+def decode_lines(packed: object, header: ChunkHeader) -> list[Line]:
+    """Return the lines of a chunk. Raises `DamagedError`."""
+    data, count = inflate(packed), header.last_seq - header.first_seq + 1
+    try:
+        lines = _lines.decode_lines(data)
+    except (msgspec.MsgspecError, UnicodeError) as error:
+        raise DamagedError("it has invalid text") from error
+    if len(lines) != count or sum(line.events for line in lines) != header.end_event - header.first_event:
+        raise DamagedError("a chunk of it has another length")
+    if any(line.periodic is not None and line.periodic.offset >= line.events for line in lines):
+        raise DamagedError("its rows are out of order")
+    return lines
+
+
+def decode_counts(text: str) -> PeriodicCounts:
+    """Return the contents of the column `periodic`. Raises `DamagedError`."""
+    try:
+        return _counts.decode(text)
+    except (msgspec.MsgspecError, UnicodeError, TypeError) as error:
+        raise DamagedError("it has invalid text") from error
+
+
+def numbered(lines: Sequence[Line], header: ChunkHeader) -> Iterator[tuple[int, int, Line]]:
+    """Yield the lines of a chunk, each after its own number and the number of its first event."""
+    event = header.first_event
+    for seq, line in enumerate(lines, header.first_seq):
+        yield seq, event, line
+        event += line.events
+
+
+def readable_observations(packed: bytes) -> Iterator[Observation | None]:
+    """Yield the observations of a damaged chunk up to the damage, None for each one that cannot be read."""
+    inflater, data = zlib.decompressobj(), bytearray()
+    max_bytes = min(compression.MAX_BYTES, compression.MAX_RATIO * len(packed))
+    with suppress(zlib.error):
+        for at in range(0, len(packed), _DAMAGED_STEP):
+            data += inflater.decompress(packed[at : at + _DAMAGED_STEP])
+            if inflater.eof or len(data) > max_bytes:
+                break
+    # The last line can be wrong before zlib notices the damage.
+    for line in data.split(b"\n", MAX_LINES)[: -1 if inflater.eof else -2]:
+        try:
+            yield _lines.decode(line).observation()
+        except (msgspec.MsgspecError, UnicodeError):
+            yield None

@@ -1,0 +1,165 @@
+"""Events as they are stored: notable ones as rows of `event`, periodic messages only as lines of their chunk."""
+
+import sqlite3
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+import msgspec
+from msgspec import Struct
+from msgspec.structs import replace
+
+from helios_desktop.core.journal.chunk import ChunkHeader, Line, line_of, numbered
+from helios_desktop.core.model.event import Event, StoredFact, restore_fact, store_fact, summary
+from helios_desktop.core.model.event_types import Severity, severity_of
+from helios_desktop.core.model.messages import Malformed, PeerChange, StateChange
+from helios_desktop.core.model.observation import Int64, Kind, Observation
+from helios_desktop.core.sources.registry import STREAM
+
+PERIODIC_TYPES: Final = frozenset({"status", "status_update", "latency", "uptime", "custom_metrics", "pong"})
+"""Messages that arrive every few seconds, whatever happens. No later observation completes them."""
+MAX_COPIED_CHARACTERS: Final = 64 * 1024
+"""So much of a message is copied into each event that follows from it. Its chunk has all of it."""
+EVENT_COLUMNS: Final = "id, at_ns, seq, type, node, observer, is_derived, summary, raw, details"
+EventRow = tuple[int, int, int, str, str, str, int, str, str, str]
+"""A row of `event` with these columns."""
+_ROWS_PER_INSERT: Final = 500
+
+
+class _Details(Struct, frozen=True, gc=False, omit_defaults=True):
+    """The column `details`.
+
+    observation: without its text, which is in the column `raw`
+    fact:        None if the event can be decoded from that text
+    evidence:    None stands for `observation`
+    """
+
+    observation: Line
+    fact: StoredFact | None = None
+    timestamp: str = ""
+    evidence: tuple[Line | None, ...] = ()
+    after_ns: Int64 | None = None
+    is_pushed: bool = False
+
+
+_encode: Final = msgspec.json.Encoder().encode
+_decode: Final = msgspec.json.Decoder(_Details).decode
+
+
+class JournalRow(Struct, frozen=True, gc=False):
+    """An event as the timeline lists it. `seq` is the number of its observation."""
+
+    id: int
+    at_ns: int
+    type: str
+    node: str
+    observer: str
+    severity: Severity
+    is_derived: bool
+    summary: str
+    seq: int
+
+
+class StoredEvent(Struct, array_like=True, frozen=True, gc=False):
+    """An event that was read, and is not decoded yet. The fields are the columns of `event`.
+
+    A periodic message has no `summary`, and its line instead of `details`.
+    """
+
+    id: int
+    at_ns: int
+    seq: int
+    type: str
+    node: str
+    observer: str
+    is_derived: int
+    summary: str | None
+    raw: str
+    details: str | Line
+
+    def event(self) -> Event | None:
+        """Return the whole event, None if it is in a format of a later version."""
+        if isinstance(self.details, Line):
+            return plain_event(self.details.observation(), self.node)
+        try:
+            details = _decode(self.details)
+            body = None if details.fact is None else restore_fact(details.fact)
+        except (msgspec.MsgspecError, RecursionError):
+            return None
+        observation = replace(details.observation.observation(), text=self.raw)
+        if body is None:
+            return plain_event(observation, self.node)
+        return Event(
+            self.type,
+            self.at_ns,
+            details.timestamp,
+            self.observer,
+            self.node,
+            body,
+            observation,
+            tuple(observation if line is None else line.observation() for line in details.evidence),
+            details.after_ns,
+            is_pushed=details.is_pushed,
+        )
+
+    def row(self) -> JournalRow:
+        """Return the event as the timeline lists it."""
+        text = self.summary or ""
+        if isinstance(self.details, Line):
+            text = summary(plain_event(self.details.observation(), self.node))
+        severity, is_derived = severity_of(self.type), bool(self.is_derived)
+        return JournalRow(
+            self.id, self.at_ns, self.type, self.node, self.observer, severity, is_derived, text, self.seq
+        )
+
+
+def is_periodic(event: Event) -> bool:
+    """Return whether an event is a periodic message, which gets no row."""
+    return event.type in PERIODIC_TYPES and _is_plain(event)
+
+
+def _is_plain(event: Event) -> bool:
+    """Return whether `plain_event` restores an event from its observation."""
+    # The fold adds what the gateway left out of these two bodies.
+    is_filled = isinstance(event.body, StateChange | PeerChange)
+    return event.observation.kind is Kind.FRAME and not (event.evidence or is_filled) and event.after_ns is None
+
+
+def plain_event(observation: Observation, node: str) -> Event:
+    """Return the event that is only this frame."""
+    message = STREAM.read_frame(observation.text)
+    event_type = "malformed" if isinstance(message.body, Malformed) else message.type
+    at_ns, observer = observation.received_ns, observation.observer
+    return Event(event_type, at_ns, message.timestamp, observer, node, message.body, observation)
+
+
+def periodic_events(lines: Sequence[Line], header: ChunkHeader) -> Iterator[StoredEvent]:
+    """Yield the periodic messages of a chunk, oldest first."""
+    for seq, first_event, line in numbered(lines, header):
+        if line.periodic is not None:
+            offset, event_type, node = line.periodic
+            number = first_event + offset
+            yield StoredEvent(number, line.received_ns, seq, event_type, node, line.observer, 0, None, line.text, line)
+
+
+def event_row(number: int, seq: int, event: Event) -> EventRow:
+    """Return the row of a notable event that observation `seq` reported."""
+    raw, details = event.observation.text, _Details(replace(line_of(event.observation), text=""))
+    if not _is_plain(event):
+        raw = raw[:MAX_COPIED_CHARACTERS]
+        evidence = tuple(
+            None if seen is event.observation else replace(line_of(seen), text=seen.text[:MAX_COPIED_CHARACTERS])
+            for seen in event.evidence
+        )
+        fact = store_fact(event.body)
+        details = _Details(details.observation, fact, event.timestamp, evidence, event.after_ns, event.is_pushed)
+    listed = number, event.at_ns, seq, event.type, event.node, event.observer, event.is_derived, summary(event)
+    return *listed, raw, _encode(details).decode()
+
+
+def insert_events(connection: sqlite3.Connection, rows: Sequence[EventRow]) -> None:
+    """Insert rows in the current transaction."""
+    # Many per statement: after each one, the thread waits for the interpreter lock, and FTS5 writes its index.
+    for at in range(0, len(rows), _ROWS_PER_INSERT):
+        some = rows[at : at + _ROWS_PER_INSERT]
+        places = ", ".join(["(?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"] * len(some))
+        connection.execute(f"INSERT INTO event VALUES {places}", [value for row in some for value in row])  # noqa: S608 - only placeholders

@@ -1,0 +1,31 @@
+"""zlib with a limit: nothing inflates to more than `MAX_RATIO` times its size, so a small file cannot fill the memory.
+
+Data that compresses better is padded with zeros, which zlib ignores after the end of a stream.
+"""
+
+import zlib
+from typing import Final
+
+MAX_RATIO: Final = 50
+"""The messages of a calm cluster compress about 20 times. zlib itself allows more than 1000."""
+MAX_BYTES: Final = 128 * 1024 * 1024
+"""The limit for any one value. A frame has at most 16 MiB, and JSON can make six characters of one."""
+
+
+def compress(data: bytes, level: int = zlib.Z_DEFAULT_COMPRESSION) -> bytes:
+    """Return a zlib stream that `decompress` accepts."""
+    return pad(zlib.compress(data, level), len(data))
+
+
+def pad(stream: bytes, original_bytes: int) -> bytes:
+    """Return a complete zlib stream, with as many zeros after it as `MAX_RATIO` requires."""
+    return stream.ljust(original_bytes // MAX_RATIO + 1, b"\0")
+
+
+def decompress(stream: bytes, max_bytes: int = MAX_BYTES) -> bytes:
+    """Return the original bytes. Raises `zlib.error` if the stream is invalid or truncated, or inflates too much."""
+    inflater = zlib.decompressobj()
+    data = inflater.decompress(stream, min(max_bytes, MAX_RATIO * len(stream) + 1))
+    if not inflater.eof:
+        raise zlib.error("it contains an impossible size")
+    return data

@@ -1,0 +1,113 @@
+"""Chunks grow with each batch, stay small even if their texts are long, and hold the periodic messages."""
+
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+from typing import Final, cast
+
+import pytest
+from msgspec.structs import replace
+
+from helios_desktop.core.journal.chunk import MAX_CHARACTERS
+from helios_desktop.core.journal.database import open_journal
+from helios_desktop.core.journal.events import MAX_COPIED_CHARACTERS, event_row
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.journal.search import Search, latest_events
+from helios_desktop.core.journal.writer import Item, Writer
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.observation import Observation
+from tests.core.journal.checks import check_whole
+from tests.core.journal.stream import START_NS, ObservationStream
+
+FRAMES: Final = 70
+LONG: Final = 40_000
+
+
+@pytest.fixture
+def stream() -> ObservationStream:
+    return ObservationStream()
+
+
+@pytest.fixture
+def path(tmp_path: Path, stream: ObservationStream) -> Path:
+    """A journal of long frames. One is longer than a chunk."""
+    path = tmp_path / "a.journal"
+    with closing(open_journal(path)) as connection:
+        writer = Writer(connection)
+        writer.begin_run(START_NS, 1, "test", 1)
+        writer.write([stream.frame(10 * LONG if number == 30 else LONG) for number in range(FRAMES)])
+    return path
+
+
+@pytest.fixture
+def reader(path: Path) -> Iterator[JournalReader]:
+    with JournalReader(path) as reader:
+        yield reader
+
+
+def test_observations_with_long_texts_are_read(reader: JournalReader, stream: ObservationStream) -> None:
+    assert [one for _seq, one in reader.observations()] == _observations(stream)
+
+
+def test_rows_with_long_texts_are_read(reader: JournalReader, stream: ObservationStream) -> None:
+    assert list(reader.rows(stream.events)) == list(stream.events)
+
+
+def test_events_with_long_texts_are_read(reader: JournalReader, stream: ObservationStream) -> None:
+    search = Search(reader, replace(EventFilter(), types=frozenset({"latency"})))
+    read = [event.observation for block in search.events() for event in block]
+    assert read == [event.observation for event in stream.events.values()]
+    assert [one for block in search.observations() for one in block] == _observations(stream)
+
+
+def test_pattern_searches_long_texts(reader: JournalReader, stream: ObservationStream) -> None:
+    page = Search(reader, replace(EventFilter(), pattern="latenc[y]")).older(2**63 - 1, 1_000)
+    assert page.numbers.tolist() == list(stream.events)
+
+
+def test_long_texts_end_a_chunk(reader: JournalReader, stream: ObservationStream) -> None:
+    assert max(chunk.last_seq - chunk.first_seq for chunk in reader.chunks()) * LONG < MAX_CHARACTERS
+    assert latest_events(reader, EventFilter(text="latency"), 1_000) == list(reversed(stream.events))
+
+
+def test_invalid_item_rolls_back_the_batch(path: Path, stream: ObservationStream) -> None:
+    with closing(open_journal(path)) as connection:
+        writer = Writer(connection)
+        with pytest.raises(AssertionError):
+            writer.write([stream.frame(), cast("Item", "of an unknown kind")])
+        assert writer.last_event == FRAMES
+
+
+def _observations(stream: ObservationStream) -> list[Observation]:
+    return [one.observation for one in stream.seen]
+
+
+def test_small_batches_grow_one_chunk_that_readers_see_at_once(tmp_path: Path, stream: ObservationStream) -> None:
+    path = tmp_path / "a.journal"
+    with closing(open_journal(path)) as connection, JournalReader(path) as reader:
+        writer = Writer(connection)
+        writer.begin_run(START_NS, 1, "test", 1)
+        for _batch in range(20):
+            writer.write([stream.frame(), stream.derived()])
+            assert [one for _seq, one in reader.observations()] == _observations(stream)
+        assert len(reader.chunks()) == 1
+        assert reader.select("SELECT type, count(*) FROM event GROUP BY 1") == [("node_unreachable", 20)]
+
+
+def test_completed_event_replaces_its_row_and_its_words(tmp_path: Path, stream: ObservationStream) -> None:
+    path = tmp_path / "a.journal"
+    with closing(open_journal(path)) as connection, JournalReader(path) as reader:
+        writer = Writer(connection)
+        writer.begin_run(START_NS, 1, "test", 1)
+        writer.write([stream.derived(), stream.checkpoint()])
+        assert latest_events(reader, EventFilter(text="node9"), 5) == []
+        writer.write([stream.completing(1)])
+        assert latest_events(reader, EventFilter(text="node9"), 5) == [1]
+        assert reader.event(1) == replace(stream.events[1], completes=None)
+        check_whole(connection)
+
+
+def test_long_message_is_not_copied_whole_into_inferred_events(stream: ObservationStream) -> None:
+    long = stream.frame(10 * MAX_COPIED_CHARACTERS).observation
+    event = replace(stream.derived().events[0], observation=long, evidence=(replace(long), long))
+    assert sum(len(str(value)) for value in event_row(1, 1, event)) < 3 * MAX_COPIED_CHARACTERS
