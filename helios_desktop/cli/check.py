@@ -15,7 +15,7 @@ from helios_desktop.cli import options as shared
 from helios_desktop.cli.exit_codes import CommandResult, ExitCode, StopReason
 from helios_desktop.cli.output import Output, is_utf_8, print_message
 from helios_desktop.cli.signals import caught_signals
-from helios_desktop.cli.source import Source, cluster_argument, open_cluster_config
+from helios_desktop.cli.source import GivenSource, cluster_argument, open_cluster_config
 from helios_desktop.cli.steps import step_lines, step_record
 from helios_desktop.cli.watch import exit_code_for
 from helios_desktop.core.config.cluster_config import ClusterConfig
@@ -34,7 +34,7 @@ CLOSING_S: Final = 4.0
 
 
 @dataclass(frozen=True)
-class CheckOptions:
+class CheckCommandOptions:
     """Options of `check`. It counts the received types of messages for `watch_s` seconds.
 
     compares_data: also compare the data of all members, which reads their whole databases
@@ -62,16 +62,16 @@ class CheckOptions:
     help="Also compare the data of all etcd members; each of them reads its whole database for that.",
 )
 @cluster_argument
-async def command(*, source: Source, watch_s: float, as_json: bool, compares_data: bool) -> int:
+async def command(*, source: GivenSource, watch_s: float, as_json: bool, compares_data: bool) -> int:
     """Test the connection to a cluster step by step."""
-    options = CheckOptions(watch_s, as_json, compares_data)
+    options = CheckCommandOptions(watch_s, as_json, compares_data)
     # It also works without credentials, up to the step that needs them.
     async with open_cluster_config(source, allows_anonymous=True) as target:
         return await check_all(target, options, now_ns=make_clock(), out=sys.stdout, err=sys.stderr)
 
 
 async def check_all(
-    target: ClusterConfig, options: CheckOptions, *, now_ns: Callable[[], int], out: TextIO, err: TextIO
+    target: ClusterConfig, options: CheckCommandOptions, *, now_ns: Callable[[], int], out: TextIO, err: TextIO
 ) -> int:
     """Check all gateways of `target`, one after the other, and write one line per step to `out`.
 
@@ -104,7 +104,7 @@ async def check_all(
 
 
 async def _check_gateways(
-    target: ClusterConfig, options: CheckOptions, now_ns: Callable[[], int], output: Output, *, has_unicode: bool
+    target: ClusterConfig, options: CheckCommandOptions, now_ns: Callable[[], int], output: Output, *, has_unicode: bool
 ) -> ExitCode:
     code = ExitCode.SUCCESS
     for address in target.addresses:

@@ -19,7 +19,7 @@ from helios_desktop.cli.options import WHOLE_RECORDING, TimeRange
 from helios_desktop.cli.output import print_message, run_job
 from helios_desktop.cli.record import record_live
 from helios_desktop.cli.recordings import resolve_range
-from helios_desktop.cli.source import Source, source_argument
+from helios_desktop.cli.source import GivenSource, source_argument
 from helios_desktop.cli.watch import LiveCluster, open_cluster
 from helios_desktop.core.export.events_file import Format, Wanted, write_export
 from helios_desktop.core.export.source import EventSource
@@ -84,7 +84,7 @@ export_options: Final = shared.combined(
 @export_options
 @source_argument
 async def command(
-    *, source: Source, file_format: str, since: Instant | None, until: Instant | None, **values: Any
+    *, source: GivenSource, file_format: str, since: Instant | None, until: Instant | None, **values: Any
 ) -> int:
     """Save the events of a recording or a cluster in a file."""
     options = ExportOptions(bounds=TimeRange(since, until), **values)
@@ -92,7 +92,7 @@ async def command(
         return await export(opened, options, Format(file_format), now_ns=make_clock(), err=sys.stderr)
 
 
-def open_source(source: Source, options: ExportOptions) -> AbstractAsyncContextManager[Path | LiveCluster]:
+def open_source(source: GivenSource, options: ExportOptions) -> AbstractAsyncContextManager[Path | LiveCluster]:
     """Give the recording or the live cluster. Raises `click.UsageError` if the times do not fit it."""
     source.check_times(options.bounds, options.for_s)
     if source.recording is not None:

@@ -18,7 +18,7 @@ from helios_desktop.cli.options import WHOLE_RECORDING, TimeRange
 from helios_desktop.cli.output import ProgressLine, run_job
 from helios_desktop.cli.recordings import SAVE_ERRORS, check_new_recording, print_saved
 from helios_desktop.cli.signals import caught_signals
-from helios_desktop.cli.source import Source, cluster_argument, open_cluster_config
+from helios_desktop.cli.source import GivenSource, cluster_argument, open_cluster_config
 from helios_desktop.cli.watch import exit_code_for
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.observation import Cause
@@ -65,7 +65,13 @@ def _time_ago(text: str) -> Instant:
 @shared.utc("Times of day are in UTC instead of local time.")
 @cluster_argument
 async def command(
-    *, source: Source, path: Path, overwrites: bool, since: Instant | None, until: Instant | None, zone: tzinfo | None
+    *,
+    source: GivenSource,
+    path: Path,
+    overwrites: bool,
+    since: Instant | None,
+    until: Instant | None,
+    zone: tzinfo | None,
 ) -> int:
     """Save what a gateway has recorded of a cluster."""
     if source.cluster.is_demo:

@@ -14,7 +14,7 @@ from helios_desktop.cli.exit_codes import ExitCode
 from helios_desktop.cli.options import WHOLE_RECORDING, TimeRange
 from helios_desktop.cli.output import Output, has_colours, is_utf_8, print_message, run_job, write_all
 from helios_desktop.cli.recordings import SAVE_ERRORS, resolve_range
-from helios_desktop.cli.source import Source, source_argument
+from helios_desktop.cli.source import GivenSource, source_argument
 from helios_desktop.cli.watch import Listener, open_cluster, print_live
 from helios_desktop.core.cluster.incidents import open_incident_events
 from helios_desktop.core.export.events_file import json_line
@@ -52,7 +52,7 @@ class IncidentsOptions:
 @shared.since_until
 @source_argument
 async def command(
-    *, source: Source, as_json: bool, for_s: float | None, since: Instant | None, until: Instant | None
+    *, source: GivenSource, as_json: bool, for_s: float | None, since: Instant | None, until: Instant | None
 ) -> int:
     """Print the incidents of a recording or a cluster, one line per incident."""
     options = IncidentsOptions(as_json, for_s, TimeRange(since, until))

@@ -12,7 +12,7 @@ from helios_desktop.cli import options as shared
 from helios_desktop.cli.exit_codes import CommandError, CommandResult, ExitCode
 from helios_desktop.cli.output import ProgressLine, print_message
 from helios_desktop.cli.recordings import check_new_recording, print_saved
-from helios_desktop.cli.source import Source, cluster_argument
+from helios_desktop.cli.source import GivenSource, cluster_argument
 from helios_desktop.cli.watch import EventCounters, LiveCluster, Watch, open_cluster
 from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.errors import FAILURES, reason_of
@@ -96,7 +96,7 @@ class RecordOptions:
 @shared.for_s("Stop after S seconds, or a time like 30m or 1h30m.")
 @shared.notify
 @cluster_argument
-async def command(*, source: Source, path: Path, overwrites: bool, for_s: float | None, notifies: bool) -> int:
+async def command(*, source: GivenSource, path: Path, overwrites: bool, for_s: float | None, notifies: bool) -> int:
     """Record a cluster in a file, until Ctrl-C or SIGTERM."""
     async with open_cluster(source, notifies=notifies) as cluster:
         return await record(cluster, RecordOptions(path, for_s, overwrites), sys.stderr)

@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import Any
 
 from helios_desktop.cli import options as shared
-from helios_desktop.cli.source import Source
+from helios_desktop.cli.source import GivenSource
 from helios_desktop.cli.window import open_window, window_options
 
 
@@ -14,4 +14,4 @@ from helios_desktop.cli.window import open_window, window_options
 @window_options
 def command(recording: Path, **options: Any) -> int | Coroutine[Any, Any, int]:
     """Show a recording in the window."""
-    return open_window(Source(recording=recording), **options)
+    return open_window(GivenSource(recording=recording), **options)

@@ -8,7 +8,7 @@ from helios_desktop.cli import options as shared
 from helios_desktop.cli.export import ExportOptions, WriteFile, export_options, open_source, write_file
 from helios_desktop.cli.options import TimeRange
 from helios_desktop.cli.output import print_message
-from helios_desktop.cli.source import Source, source_argument
+from helios_desktop.cli.source import GivenSource, source_argument
 from helios_desktop.cli.watch import LiveCluster
 from helios_desktop.core.export.report import write_report
 from helios_desktop.core.model.event_filter import EventFilter
@@ -19,7 +19,7 @@ from helios_desktop.core.system.atomic_file import IsCancelled, Progress
 @shared.command("report")
 @export_options
 @source_argument
-async def command(*, source: Source, since: Instant | None, until: Instant | None, **values: Any) -> int:
+async def command(*, source: GivenSource, since: Instant | None, until: Instant | None, **values: Any) -> int:
     """Save an incident report of a recording or a cluster as HTML."""
     options = ExportOptions(bounds=TimeRange(since, until), **values)
     async with open_source(source, options) as opened:

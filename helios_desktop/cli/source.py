@@ -32,7 +32,7 @@ _FILE_URL: Final = "file://"
 
 
 @dataclass(frozen=True)
-class Source:
+class GivenSource:
     """What SOURCE and its options stand for: a cluster, a recording, a `helios://` link, or nothing.
 
     environment: passwords and tokens from the environment, by the names of their variables
@@ -69,7 +69,7 @@ class Source:
 
 
 @asynccontextmanager
-async def open_cluster_config(source: Source, *, allows_anonymous: bool = False) -> AsyncIterator[ClusterConfig]:
+async def open_cluster_config(source: GivenSource, *, allows_anonymous: bool = False) -> AsyncIterator[ClusterConfig]:
     """Give the addresses and credentials of a live cluster. The demo runs meanwhile. Raises `ResolveError`.
 
     allows_anonymous: no credentials are needed without a username
@@ -141,7 +141,7 @@ def cluster_argument(callback: Callback) -> Callback:
     return _with_source(callback, _require_cluster, SOURCE_HELP)
 
 
-def _with_source(callback: Callback, check: Callable[[Source], None], explanation: str) -> Callback:
+def _with_source(callback: Callback, check: Callable[[GivenSource], None], explanation: str) -> Callback:
     @wraps(callback)
     def with_source(name: str | None, connect: str | None, **values: Any) -> Any:
         access = {one.name: values.pop(one.name) for one in fields(SourceOptions) if one.name != "name"}
@@ -155,7 +155,7 @@ def _with_source(callback: Callback, check: Callable[[Source], None], explanatio
     return _OPTIONS(with_source)
 
 
-def _source(argument: str | None, connect: str | None, access: SourceOptions, demo: DemoOptions | None) -> Source:
+def _source(argument: str | None, connect: str | None, access: SourceOptions, demo: DemoOptions | None) -> GivenSource:
     """Return what the values stand for. Raises `click.UsageError` for a combination that makes no sense."""
     if argument is not None and connect is not None:
         raise click.UsageError("use either SOURCE or --connect, not both.")
@@ -164,7 +164,7 @@ def _source(argument: str | None, connect: str | None, access: SourceOptions, de
         if access.is_demo and replace(access, allows_plain_text=False) != SourceOptions(is_demo=True):
             raise click.UsageError("--demo needs no authentication: leave out --user, the files and --tls-server-name.")
         # The options of the demo are allowed without --demo: the window has a button that starts it.
-        return Source(access, demo or DemoOptions())
+        return GivenSource(access, demo or DemoOptions())
     name = name.strip()
     if not name:
         raise click.UsageError("SOURCE is empty: enter a URL or the name of a saved cluster.")
@@ -176,18 +176,18 @@ def _source(argument: str | None, connect: str | None, access: SourceOptions, de
     if is_link(name):
         if has_access:
             raise click.UsageError("a link opens a dialog that asks for the login: leave out all other options.")
-        return Source(link=name)
+        return GivenSource(link=name)
     recording = None if argument is None else _recording(name)
     if recording is None:
-        return Source(replace(access, name=name))
+        return GivenSource(replace(access, name=name))
     if has_access:
         raise click.UsageError(
             f"{recording} is a recording, which needs no authentication. For a cluster of that name, use --connect."
         )
-    return Source(recording=recording)
+    return GivenSource(recording=recording)
 
 
-def _require_source(source: Source) -> None:
+def _require_source(source: GivenSource) -> None:
     if source.link:
         raise click.UsageError(
             "a link works only with the window: enter the address of the gateway, like localhost:8080."
@@ -198,7 +198,7 @@ def _require_source(source: Source) -> None:
         )
 
 
-def _require_cluster(source: Source) -> None:
+def _require_cluster(source: GivenSource) -> None:
     _require_source(source)
     if source.recording is not None:
         raise click.UsageError(

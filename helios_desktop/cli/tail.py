@@ -22,7 +22,7 @@ from helios_desktop.cli.options import WHOLE_RECORDING, TimeRange
 from helios_desktop.cli.output import Output, has_colours
 from helios_desktop.cli.recordings import resolve_range
 from helios_desktop.cli.signals import caught_signals
-from helios_desktop.cli.source import Source, source_argument
+from helios_desktop.cli.source import GivenSource, source_argument
 from helios_desktop.cli.watch import Listener, is_message, open_cluster, print_live
 from helios_desktop.core.export.source import EventSource, SourceReader
 from helios_desktop.core.journal.recording import RecordingError
@@ -77,7 +77,7 @@ class TailOptions:
 @source_argument
 async def command(
     *,
-    source: Source,
+    source: GivenSource,
     as_json: bool,
     is_raw: bool,
     types: frozenset[str] | None,

@@ -14,7 +14,7 @@ import click
 from helios_desktop.cli import options as shared
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
 from helios_desktop.cli.output import has_colours
-from helios_desktop.cli.source import Source, optional_source_argument
+from helios_desktop.cli.source import GivenSource, optional_source_argument
 from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.system.system_libraries import install_command, missing_libraries
 from helios_desktop.core.system.version import PROGRAM, print_version
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from helios_desktop.core.monitor.monitor import Monitor
 
 WITHOUT_TERMINAL_S: Final = 30.0
-"""How long `--or-terminal` runs if nobody can press Ctrl-C."""
+"""How long `--or-terminal` runs without a terminal."""
 _SIZE: Final = re.compile(r"(\d{2,5})[x×](\d{2,5})", re.ASCII)
 _MAX_SIDE: Final = 16_384
 
@@ -68,13 +68,13 @@ window_options: Final = shared.combined(
     help="Print the version and exit.",
 )
 @optional_source_argument
-def command(source: Source, **options: Any) -> int | Coroutine[Any, Any, int]:
+def command(source: GivenSource, **options: Any) -> int | Coroutine[Any, Any, int]:
     """Watch a Raft cluster in a window."""
     return open_window(source, **options)
 
 
 def open_window(
-    source: Source,
+    source: GivenSource,
     *,
     theme: str | None,
     screenshot: Path | None,
@@ -114,7 +114,7 @@ def open_window(
         display = os.environ.get("DISPLAY", "")
         sentence = f"Cannot connect to the display {display}. Check that it is running, or use “{PROGRAM} tail”."
         raise CommandError(ExitCode.FAILURE, sentence)
-    start = desktop.Start(
+    start = desktop.StartOptions(
         OpenRequest(source.cluster, source.demo, source.recording, source.link),
         source.resolve,
         theme,
@@ -134,7 +134,7 @@ def command_like(word: str, commands: Iterable[str]) -> str:
     return next(iter(difflib.get_close_matches(word, commands, 1)), "")
 
 
-def _without_display(source: Source) -> Coroutine[Any, Any, int]:
+def _without_display(source: GivenSource) -> Coroutine[Any, Any, int]:
     program = click.get_current_context().command
     if isinstance(program, click.Group) and (similar := command_like(source.cluster.name, program.commands)):
         raise CommandError(ExitCode.FAILURE, f"There is no display for a window. Did you mean the command “{similar}”?")
@@ -144,7 +144,7 @@ def _without_display(source: Source) -> Coroutine[Any, Any, int]:
     return _show_in_terminal(source)
 
 
-async def _show_in_terminal(source: Source) -> int:
+async def _show_in_terminal(source: GivenSource) -> int:
     from helios_desktop.cli.overview import show_overview  # noqa: PLC0415 - it loads numpy, which would delay --help
     from helios_desktop.cli.watch import open_cluster  # noqa: PLC0415 - the same
 

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from helios_desktop.cli import check as command
-from helios_desktop.cli.check import CheckOptions
+from helios_desktop.cli.check import CheckCommandOptions
 from helios_desktop.cli.exit_codes import ExitCode
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.observation import Cause
@@ -63,7 +63,7 @@ def run(monkeypatch: pytest.MonkeyPatch) -> Run:
     ) -> int:
         monkeypatch.setattr(command, "check", script)
         target = ClusterConfig("Test", tuple(map(parse_address, gateways)), Credentials("ops", "hunter2"))
-        options = CheckOptions(2.5, as_json)
+        options = CheckCommandOptions(2.5, as_json)
         return await command.check_all(target, options, now_ns=lambda: START_NS, out=out, err=err)
 
     return running

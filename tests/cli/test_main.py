@@ -14,14 +14,14 @@ import pytest
 
 from helios_desktop.cli import export, main, window
 from helios_desktop.cli.changes import ChangesOptions
-from helios_desktop.cli.check import CheckOptions
+from helios_desktop.cli.check import CheckCommandOptions
 from helios_desktop.cli.export import ExportOptions
 from helios_desktop.cli.fetch import FetchOptions
 from helios_desktop.cli.incidents import IncidentsOptions
 from helios_desktop.cli.info import InfoOptions
 from helios_desktop.cli.options import TimeRange
 from helios_desktop.cli.record import RecordOptions
-from helios_desktop.cli.source import Source
+from helios_desktop.cli.source import GivenSource
 from helios_desktop.cli.tail import TailOptions
 from helios_desktop.cli.trim import TrimOptions
 from helios_desktop.core.config.resolve import SourceOptions
@@ -59,7 +59,7 @@ def passed(monkeypatch: pytest.MonkeyPatch) -> Passed:
     seen: list[Any] = []
 
     @asynccontextmanager
-    async def open_cluster(source: Source, **options: bool) -> AsyncIterator[object]:
+    async def open_cluster(source: GivenSource, **options: bool) -> AsyncIterator[object]:
         seen.extend([source, options])
         yield SimpleNamespace(make_monitor=lambda _recorder: None)
 
@@ -81,17 +81,17 @@ def passed(monkeypatch: pytest.MonkeyPatch) -> Passed:
 
 
 @pytest.fixture
-def started(monkeypatch: pytest.MonkeyPatch) -> Callable[[str], desktop.Start]:
+def started(monkeypatch: pytest.MonkeyPatch) -> Callable[[str], desktop.StartOptions]:
     """Return a function that runs a line, and returns how the window would start."""
-    starts: list[desktop.Start] = []
+    starts: list[desktop.StartOptions] = []
     monkeypatch.setenv("QT_QPA_PLATFORM", "offscreen")
     monkeypatch.setattr(window, "_check_system_libraries", lambda: None)
 
-    def open_window(start: desktop.Start) -> int:
+    def open_window(start: desktop.StartOptions) -> int:
         starts.append(start)
         return 0
 
-    def run(line: str) -> desktop.Start:
+    def run(line: str) -> desktop.StartOptions:
         assert main.main(line.split()) == 0
         return starts.pop()
 
@@ -113,18 +113,18 @@ def started(monkeypatch: pytest.MonkeyPatch) -> Callable[[str], desktop.Start]:
         ("replay x.db", OpenRequest(recording=Path("x.db"))),
     ],
 )
-def test_what_the_window_opens(line: str, wanted: OpenRequest, started: Callable[[str], desktop.Start]) -> None:
+def test_what_the_window_opens(line: str, wanted: OpenRequest, started: Callable[[str], desktop.StartOptions]) -> None:
     assert started(line).request == wanted
 
 
-def test_screenshot_options(started: Callable[[str], desktop.Start]) -> None:
+def test_screenshot_options(started: Callable[[str], desktop.StartOptions]) -> None:
     start = started("--demo --screenshot a.png --after 3 --size 1600x900 --theme dark")
     assert (start.screenshot, start.theme) == (desktop.Screenshot(Path("a.png"), 3.0, (1600, 900)), "dark")
     assert started("replay a --screenshot a.png").screenshot == desktop.Screenshot(Path("a.png"), 5.0, (1280, 800))
     assert started("--demo").screenshot is None
 
 
-def test_helios_suffix_or_existing_file_is_a_recording(started: Callable[[str], desktop.Start]) -> None:
+def test_helios_suffix_or_existing_file_is_a_recording(started: Callable[[str], desktop.StartOptions]) -> None:
     Path("prod").write_text("any file")
     Path("localhost").mkdir()
     for name in ("absent.helios", "prod"):
@@ -156,8 +156,8 @@ def test_helios_suffix_or_existing_file_is_a_recording(started: Callable[[str], 
         ("record --demo --out b --for 5 --force", "record", RecordOptions(B, 5.0, overwrites=True)),
         ("record --demo --out b --notify", "record", {"notifies": True}),
         ("fetch gw:1 --out b --since 30m --until 10:30 --utc", "fetch", FetchOptions(B, BOUNDS, UTC)),
-        ("check prod-eu --watch 2.5 --json", "check_all", CheckOptions(2.5, as_json=True)),
-        ("check --demo --compare-data", "check_all", CheckOptions(6.0, compares_data=True)),
+        ("check prod-eu --watch 2.5 --json", "check_all", CheckCommandOptions(2.5, as_json=True)),
+        ("check --demo --compare-data", "check_all", CheckCommandOptions(6.0, compares_data=True)),
         ("info a --json --check", "info", InfoOptions(as_json=True, checks_integrity=True)),
         (f"changes {PART} --json --utc", "changes", ChangesOptions(as_json=True, zone=UTC, bounds=BOUNDS)),
         (f"trim {PART} --out b", "trim", TrimOptions(A, B, BOUNDS)),

@@ -69,7 +69,7 @@ class Screenshot:
 
 
 @dataclass(frozen=True)
-class Start:
+class StartOptions:
     """How the app is started.
 
     resolve:      returns the cluster that `request` names; it can ask for a password, and raises `ResolveError`
@@ -85,7 +85,7 @@ class Start:
     print_events: Callable[[Monitor], Awaitable[int]]
 
 
-def run(start: Start, opened: Callable[[MainWindow], None] = lambda window: None) -> int:
+def run(start: StartOptions, opened: Callable[[MainWindow], None] = lambda window: None) -> int:
     """Open the window, wait until it is closed, and return the exit code.
 
     If the app is already running, its window opens what `start` names. `opened` is called with the new window.
@@ -104,7 +104,7 @@ def run(start: Start, opened: Callable[[MainWindow], None] = lambda window: None
 
 
 async def _main(
-    start: Start,
+    start: StartOptions,
     app: QApplication,
     opened: Callable[[MainWindow], None],
     instance: SingleInstance | None,
@@ -156,7 +156,7 @@ async def _main(
     return 0
 
 
-async def _show(start: Start, host: WindowHost, restore: Callable[[], Coroutine[Any, Any, None]]) -> None:
+async def _show(start: StartOptions, host: WindowHost, restore: Callable[[], Coroutine[Any, Any, None]]) -> None:
     """Open what the command line specifies, or restore the last session. Return when the window is closed."""
     window = host.window
     request = start.request
@@ -234,7 +234,7 @@ async def _replay(path: Path, host: WindowHost) -> None:
         host.window.say(sentence)
 
 
-async def _open(start: Start, host: WindowHost) -> None:
+async def _open(start: StartOptions, host: WindowHost) -> None:
     """Show the cluster on the command line."""
     if start.request.source.is_demo:
         problem = await host.start_demo()
@@ -244,7 +244,7 @@ async def _open(start: Start, host: WindowHost) -> None:
         host.window.say(problem)
 
 
-async def _in_terminal(start: Start, program: Program, window: MainWindow) -> int:
+async def _in_terminal(start: StartOptions, program: Program, window: MainWindow) -> int:
     """Run the demo without a display: print its events, and keep a picture of the window up to date."""
     print(
         f"No display found: printing the events of the demo cluster. {DEMO_PICTURE} is a picture of the window.",

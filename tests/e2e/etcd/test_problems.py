@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 import trustme
 
-from helios_desktop.cli.check import CheckOptions, check_all
+from helios_desktop.cli.check import CheckCommandOptions, check_all
 from helios_desktop.cli.exit_codes import ExitCode
 from helios_desktop.core.cluster.health import Health, assess
 from helios_desktop.core.config.cluster_config import CertificateFiles, ClusterConfig, trust
@@ -111,7 +111,7 @@ async def test_expiring_certificate_is_found_and_data_is_compared(
         await until(lambda: len(reporting(monitor)) == 3)
         assert (await monitor.compare_data()).is_same
     out = io.StringIO()
-    options = CheckOptions(compares_data=True)
+    options = CheckCommandOptions(compares_data=True)
     assert await check_all(monitor.target, options, now_ns=make_clock(), out=out, err=out) == ExitCode.SUCCESS
     assert "The data of n1, n2 and n3 is the same at revision " in out.getvalue()
 
