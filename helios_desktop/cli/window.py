@@ -99,9 +99,6 @@ def open_window(
         os.environ["QT_QPA_PLATFORM"] = os.environ.get("QT_QPA_PLATFORM") or "offscreen"
     try:
         # Qt is optional, and takes a while to load.
-        from helios_desktop.qt import load_qt  # noqa: PLC0415 - see above
-
-        load_qt()
         from helios_desktop.qt.app import desktop  # noqa: PLC0415 - see above
         from helios_desktop.qt.app.single_instance import OpenRequest  # noqa: PLC0415 - see above
     except ImportError as error:

@@ -31,17 +31,6 @@ for name in COMMANDS:
 print(sorted({"aiohttp"} & set(sys.modules)))
 """
 
-QT = """
-import builtins, linecache
-from helios_desktop.qt import load_qt
-
-plain = builtins.__import__
-load_qt()
-print(builtins.__import__ is plain)
-import helios_desktop.qt.widgets.labels
-print(any("helios_desktop" in name for name in linecache.cache))
-"""
-
 
 def run(program: str) -> list[str]:
     return subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True).stdout.split(
@@ -53,11 +42,6 @@ def test_version_option_loads_no_large_modules() -> None:
     version, loaded, _end = run(VERSION)
     assert version.startswith("helios-desktop ")
     assert loaded == "[]"
-
-
-def test_loading_qt_reads_no_source_of_this_program() -> None:
-    is_plain, has_read, _end = run(QT)
-    assert (is_plain, has_read) == ("True", "False")
 
 
 def test_window_and_commands_load_the_http_client_only_when_they_need_it() -> None:

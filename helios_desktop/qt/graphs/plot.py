@@ -3,16 +3,12 @@
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
+import pyqtgraph as pg
 from PySide6.QtCore import Qt
 from PySide6.QtGui import QColor
 from PySide6.QtWidgets import QFrame, QWidget
 
-from helios_desktop.qt import load_pyqtgraph
 from helios_desktop.qt.graphs.samples import Polyline
-
-load_pyqtgraph()
-
-import pyqtgraph as pg  # noqa: E402 - see above
 
 
 class ColouredLine(NamedTuple):

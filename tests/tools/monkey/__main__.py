@@ -21,10 +21,7 @@ def main(arguments: Sequence[str]) -> int:
     options = parser.parse_args(arguments)
     os.environ.setdefault("QT_QPA_PLATFORM", "offscreen")
 
-    from helios_desktop.qt import load_qt  # noqa: PLC0415 - the platform of Qt is set first
-
-    load_qt()
-    from PySide6.QtWidgets import QApplication  # noqa: PLC0415 - see above
+    from PySide6.QtWidgets import QApplication  # noqa: PLC0415 - the platform of Qt is set first
 
     from helios_desktop.qt import loop  # noqa: PLC0415
     from helios_desktop.qt.style.theme import load_fonts  # noqa: PLC0415
