@@ -6,11 +6,11 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from PySide6.QtCore import QFileSystemWatcher, QObject, QSettings, QTimer, Signal
+from PySide6.QtCore import QFileSystemWatcher, QObject, QTimer, Signal
 
-from helios_desktop.core.config.setting_reader import Mistake, is_valid
+from helios_desktop.core.config.setting_reader import Mistake
 from helios_desktop.core.config.settings import Settings
-from helios_desktop.core.config.settings_file import SettingsError, SettingsFile
+from helios_desktop.core.config.settings_file import SettingsFile
 
 SETTLE_MS: Final = 100
 """Many editors delete the file for a moment before they write the new one."""
@@ -104,16 +104,3 @@ class LiveSettings(QObject):
         """Save the value of the setting `path`, and apply it. If it raises `SettingsError`, nothing changed."""
         self.file.put(path, value)
         self.look()
-
-
-def take_over(kept: QSettings, settings: LiveSettings) -> None:
-    """Move once what earlier versions kept beside the window's geometry. It stays there while it cannot be written."""
-    for key in ("theme", "times"):
-        path, value = ("window", key), kept.value(key)
-        is_free = getattr(settings.now.window, key) == getattr(Settings().window, key)
-        if is_free and is_valid(path, value, Settings):
-            try:
-                settings.put(path, value)
-            except SettingsError:
-                return
-        kept.remove(key)

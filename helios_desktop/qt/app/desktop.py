@@ -40,7 +40,7 @@ from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.session_restore import LastOpenFile, Reopening
 from helios_desktop.qt.app.single_instance import OpenRequest, SingleInstance
 from helios_desktop.qt.app.window_host import WindowHost
-from helios_desktop.qt.live_settings import LiveSettings, take_over
+from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.loop import first_paint
 from helios_desktop.qt.style.theme import DARK, LIGHT, load_fonts
 from helios_desktop.qt.window.main_window import MainWindow, window_settings
@@ -115,7 +115,6 @@ async def _main(
     with tempfile.TemporaryDirectory(prefix="helios-") as folder:
         layout = QSettings(f"{folder}/window.ini", QSettings.Format.IniFormat) if is_offscreen else window_settings()
         settings = LiveSettings(SettingsFile(Path(folder) if is_offscreen else None))
-        take_over(layout, settings)
         journals = Path(folder) / "journals" if is_offscreen else journal_folder()
         program = Program(
             start.request.demo,

@@ -75,7 +75,7 @@ class GraphSelection:
         self._settings = settings
         try:
             self._choice = msgspec.json.decode(str(settings.value(_SETTING, "{}")), type=GraphChoice)
-        except msgspec.MsgspecError:  # of an earlier version
+        except msgspec.MsgspecError:  # people can edit the file
             self._choice = GraphChoice()
         self.graphs: dict[str, GraphRow] = {}
         self.latency = LATENCY

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 from msgspec import Struct
-from PySide6.QtCore import QPoint, QPointF, QSettings, Qt
+from PySide6.QtCore import QPoint, QPointF, Qt
 from PySide6.QtGui import QDesktopServices, QWheelEvent
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication, QCheckBox, QComboBox, QDoubleSpinBox, QLineEdit, QPushButton
@@ -16,14 +16,14 @@ from helios_desktop.core.config.setting_schema import Setting, declared
 from helios_desktop.core.config.settings import ALL_KINDS, AlertSettings, Settings
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.system.tasks import Tasks
-from helios_desktop.qt.live_settings import LiveSettings, take_over
+from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.manage.settings_controls import control_for
 from helios_desktop.qt.manage.settings_dialog import AlertTest, SettingsDialog
 from helios_desktop.qt.widgets.fields import Segments
 from tests.qt.recordings import Until
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
-THEME, DAYS, TIMES = ("window", "theme"), ("recording", "keep_days"), ("window", "times")
+THEME, DAYS = ("window", "theme"), ("recording", "keep_days")
 
 
 @pytest.fixture
@@ -180,25 +180,6 @@ def test_the_wheel_scrolls_the_page_and_changes_nothing(dialog: SettingsDialog, 
         )
         QApplication.sendEvent(widget, event)
     assert live.now == Settings()
-
-
-def test_what_earlier_versions_kept_is_taken_over_once(live: LiveSettings, settings: QSettings) -> None:
-    settings.setValue("theme", "dark")
-    settings.setValue("times", "nonsense")
-    take_over(settings, live)
-    assert (live.now.window.theme, live.now.window.times) == ("dark", "utc")
-    assert not settings.contains("theme")
-    assert not settings.contains("times")
-    live.put(THEME, "system")
-    take_over(settings, live)
-    assert live.now == Settings()
-
-
-def test_what_the_file_says_comes_before_what_earlier_versions_kept(live: LiveSettings, settings: QSettings) -> None:
-    live.put(TIMES, "local")
-    settings.setValue("times", "relative")
-    take_over(settings, live)
-    assert live.now.window.times == "local"
 
 
 # The controls of types that the alerts have
