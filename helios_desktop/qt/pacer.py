@@ -6,7 +6,7 @@ from collections.abc import Callable
 from math import inf
 from typing import Final
 
-from PySide6.QtCore import QElapsedTimer, QEvent, QObject, Qt, QTimer, Signal
+from PySide6.QtCore import QElapsedTimer, QEvent, QObject, Qt, QTimer
 from PySide6.QtWidgets import QWidget
 
 from helios_desktop.core.model.event import Event
@@ -29,32 +29,6 @@ FEW: Final = 40
 STALL_MS: Final = 300
 """A refresh that is later than this is logged: the window did not respond meanwhile."""
 _log = logging.getLogger(__name__)
-_TICK: Final = Kind.TICK  # by itself, since each message asks, and Python 3.11 looks members of an enum up slowly
-
-
-class UpdateNotifier:
-    """Tells a pacer when a monitor has news, at most once per frame. Give `see` to `listen`."""
-
-    def __init__(self, pacer: "Pacer") -> None:
-        self._pacer = pacer
-        self._is_noted = False
-        self._waiting = 0
-        pacer.drawing.connect(self._renew)
-
-    def see(self, observation: Observation, events: tuple[Event, ...]) -> None:
-        """Take an observation with its events."""
-        if self._is_noted or (observation.kind is _TICK and not events):
-            return  # after a tick nothing but the ages are new, which the pacer follows by itself
-        if self._waiting < FEW and all(event.type in PERIODIC_TYPES for event in events):
-            self._waiting += 1
-            if self._pacer.is_calm:
-                return
-        self._is_noted = True
-        self._pacer.note()
-
-    def _renew(self) -> None:
-        self._is_noted = False
-        self._waiting = 0
 
 
 class Pacer(QObject):
@@ -66,16 +40,14 @@ class Pacer(QObject):
     can_wait: whether the user sees no difference if the messages that always come are drawn later
     """
 
-    drawing = Signal()
-    """Start a new frame: later changes belong to the next one."""
-
     def __init__(self, window: QWidget, can_wait: Callable[[], bool] = lambda: False) -> None:
         super().__init__(window)
         self._window = window
         self._can_wait = can_wait
-        self.is_calm = True
+        self._is_calm = True
         self._panels: list[tuple[QWidget, Callable[[], None]]] = []
         self._is_new = False
+        self._waiting = 0
         self._since = QElapsedTimer()
         self._since.start()
         self._due_ms = inf  # by `_since`
@@ -88,6 +60,15 @@ class Pacer(QObject):
     def add(self, panel: QWidget, refresh: Callable[[], None]) -> None:
         """Pace a panel."""
         self._panels.append((panel, refresh))
+
+    def see(self, observation: Observation, events: tuple[Event, ...]) -> None:
+        """Take an observation with its events; give this to `listen` of a cluster."""
+        if self._is_new or (observation.kind is Kind.TICK and not events):
+            return  # after a tick, only the ages are new
+        if self._is_calm and self._waiting < FEW and all(event.type in PERIODIC_TYPES for event in events):
+            self._waiting += 1
+        else:
+            self.note()
 
     def note(self) -> None:
         """Something is new: refresh when the next frame is due."""
@@ -108,11 +89,11 @@ class Pacer(QObject):
         if late_ms > STALL_MS:
             _log.warning("slow frame: the window did not respond for %d ms", late_ms)
         self._due_ms = inf
-        self.drawing.emit()
+        self._waiting = 0
         if not self._is_seen():
             return
-        self.is_calm = self._can_wait()
-        self._due_ms = CALM_MS if self.is_calm else AGE_MS
+        self._is_calm = self._can_wait()
+        self._due_ms = CALM_MS if self._is_calm else AGE_MS
         self._age.start(self._due_ms)
         for panel, refresh in self._panels:
             if not panel.isVisible():
@@ -135,13 +116,13 @@ class Pacer(QObject):
         if event.type() in {QEvent.Type.Show, QEvent.Type.Hide, QEvent.Type.WindowStateChange}:
             if self._is_seen():
                 self._age.start(AGE_MS)
-                self.is_calm = False
+                self._is_calm = False
                 self._is_new = True
                 self._frame.start(0)
             else:
                 self._age.stop()
                 self._frame.stop()
-                self.is_calm = True
+                self._is_calm = True
                 self._is_new = False
                 self._due_ms = inf
         return False

@@ -12,7 +12,7 @@ from helios_desktop.core.cluster.inferred_events import inferred
 from helios_desktop.core.model.event import MonitorSuspended
 from helios_desktop.core.model.observation import Kind, Observation, tick
 from helios_desktop.qt import pacer as pacer_module
-from helios_desktop.qt.pacer import FEW, FRAME_MS, Pacer, UpdateNotifier
+from helios_desktop.qt.pacer import FEW, FRAME_MS, Pacer
 
 FRAME = Observation("node1", 1, 1, Kind.FRAME, "{}")
 SLEPT = (inferred("monitor_suspended", "", MonitorSuspended(1, 2), tick(2), tick(1)),)
@@ -133,17 +133,16 @@ def test_a_panel_that_fails_is_shown_and_keeps_no_other_from_the_present(
 
 def test_usual_messages_of_a_calm_cluster_are_drawn_together(qtbot: QtBot) -> None:
     stage = PacerStage(qtbot, lambda: True)
-    news = UpdateNotifier(stage.pacer)
     noted: list[bool] = []
     stage.show(qtbot)
     stage.pacer.note = lambda: noted.append(True)  # type: ignore[method-assign]
     for _number in range(FEW):
-        news.see(FRAME, ())
+        stage.pacer.see(FRAME, ())
     assert not noted
-    news.see(FRAME, ())
+    stage.pacer.see(FRAME, ())
     assert noted == [True], "so many are not usual"
     stage.pacer.refresh()
-    news.see(FRAME, SLEPT)
+    stage.pacer.see(FRAME, SLEPT)
     assert noted == [True, True], "nor is such an event"
 
 
@@ -152,8 +151,7 @@ def test_a_tick_is_news_only_where_it_changed_something(
 ) -> None:
     noted: list[bool] = []
     monkeypatch.setattr(stage.pacer, "note", lambda: noted.append(True))
-    news = UpdateNotifier(stage.pacer)
-    news.see(tick(1), ())
+    stage.pacer.see(tick(1), ())
     assert not noted
-    news.see(tick(1), SLEPT)
+    stage.pacer.see(tick(1), SLEPT)
     assert noted == [True]

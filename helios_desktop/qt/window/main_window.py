@@ -47,7 +47,7 @@ from helios_desktop.qt.history.history_controller import HistoryController
 from helios_desktop.qt.history.replay_controller import dropped_recording
 from helios_desktop.qt.host import AppInterface
 from helios_desktop.qt.manage.settings_controller import SettingsController
-from helios_desktop.qt.pacer import Pacer, UpdateNotifier
+from helios_desktop.qt.pacer import Pacer
 from helios_desktop.qt.style.theme import Theme, apply_style_sheet
 from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.view import ViewContext
@@ -137,7 +137,6 @@ class MainWindow(QMainWindow):
             self._sources(),
         )
         self.commands = self.commanding.commands
-        self._news = UpdateNotifier(self.pacer)
         self._build()
         apply_style_sheet(self, theme)
         self._connect_signals()
@@ -266,7 +265,7 @@ class MainWindow(QMainWindow):
         controls = watched if isinstance(watched, Monitor) else None
         self._listening.close()
         if watched is not None:
-            self._listening.callback(watched.listen(self._news.see))
+            self._listening.callback(watched.listen(self.pacer.see))
         if isinstance(watched, Monitor):
             self._listening.callback(watched.listen_to_jumps(self._history_changed))
         self._shown, self.view.live = watched, self._live
