@@ -35,7 +35,7 @@ _SIZE_PX: Final = (640, 640)
 
 
 class ShortcutsDialog(ModalDialog):
-    """Lists all actions by menu, with their keys."""
+    """Lists the actions that have keys, by menu."""
 
     def __init__(self, commands: Commands, theme: Theme, parent: QWidget) -> None:
         super().__init__("Keyboard shortcuts", parent, *_SIZE_PX)
@@ -80,7 +80,7 @@ class ShortcutsDialog(ModalDialog):
 
 
 class ShortcutsModel(QAbstractListModel):
-    """The actions that match the last `search`, in the order of the menus."""
+    """The actions with keys that match the last `search`, in the order of the menus."""
 
     def __init__(self, commands: Commands) -> None:
         super().__init__()
@@ -93,7 +93,7 @@ class ShortcutsModel(QAbstractListModel):
         rows: list[str | Action] = []
         for name, places in menu_names().items():
             group = plain_title(name)
-            actions = [action for place in places for action in self._commands if action.place is place]
+            actions = [action for place in places for action in self._commands if action.place is place and action.keys]
             titles = Titles(
                 [(self._commands.title(one), f"{group} {self._commands.keys(one)} {one.synonyms}") for one in actions]
             )
@@ -138,7 +138,7 @@ class ShortcutsModel(QAbstractListModel):
             case Qt.ItemDataRole.DisplayRole:
                 return title
             case Qt.ItemDataRole.AccessibleTextRole if isinstance(one, Action):
-                return f"{title}: {self.keys(index.row()) or 'no shortcut'}"
+                return f"{title}: {self.keys(index.row())}"
             case Qt.ItemDataRole.ToolTipRole if isinstance(one, Action):
                 return one.tip or None
             case _:

@@ -34,6 +34,7 @@ from helios_desktop.core.model.formatting import (
     size_text,
 )
 from helios_desktop.core.model.messages import StorageReport
+from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS, format_timestamp
 from helios_desktop.core.monitor.check import check
@@ -105,6 +106,7 @@ class NodeDetails(DetailsPage):
                 section(f"Reports about {node.id}", lines(list(self._reports(node)), 80)),
                 self._comparison(node),
                 section("Connection from this machine", self._connection(node)),
+                section("Addresses", self._addresses(node)),
                 section("Starts and stops", lines(list(_history(node, view.times)), 168)),
                 section("JSON", self._raw_status()),
             )
@@ -136,12 +138,12 @@ class NodeDetails(DetailsPage):
                 yield DetailLine(name, "", "Nothing: only a leader reports on other nodes.")
 
     def _connection(self, node: NodeState) -> str:
-        """Return the node's addresses, and the quality of this program's connection to it."""
+        """Return the state and the quality of this program's connection to the node's gateway."""
         view = self._view
         own = observers_by_node(view.state.observers.values(), connected_only=True).get(node.id)
-        found = [] if own is None else [("State", phase_words(own, view.now_ns)[1]), *_quality(own)]
-        missing = paragraph("", f"This connection has no gateway for {node.id}.") if own is None else ""
-        return missing + lines([DetailLine(name, "", text) for name, text in (*found, *self._addresses(node))], 120)
+        if own is None:
+            return paragraph("", f"This connection has no gateway for {node.id}.")
+        return lines([DetailLine("State", phase_words(own, view.now_ns)[1]), *_quality(own)], 120)
 
     def _status(self, state: ClusterState) -> str | None:
         """Return the text of the last status that the node's own gateway sent."""
@@ -172,10 +174,12 @@ class NodeDetails(DetailsPage):
             return replace(parse_address(own.name), scheme=addresses[0].scheme, source=addresses[0].source)
         return next((one for one in addresses if one.name == own.name), addresses[0] if len(addresses) == 1 else None)
 
-    def _addresses(self, node: NodeState) -> list[tuple[str, str]]:
+    def _addresses(self, node: NodeState) -> str:
+        gateway = self._address()
+        found = [("Gateway", "" if gateway is None else str(gateway)), ("Raft", node.address)]
         if member_id := _member_id(self._view.state, node.id):
-            return [("Client URL", node.address or UNKNOWN), ("ID for etcdctl", member_id)]
-        return [("Gateway", str(self._address() or UNKNOWN)), ("Raft", node.address or UNKNOWN)]
+            found = [("Client URL", node.address), ("ID for etcdctl", member_id)]
+        return lines([DetailLine(name, address or UNKNOWN) for name, address in found], 120)
 
     def _copy_addresses(self) -> None:
         gateway, node = self._address(), self._view.state.nodes.get(self.title)
@@ -223,7 +227,7 @@ class NodeDetails(DetailsPage):
             ("Commit index", lambda node: amount_text(node.commit_index)),
             ("Last applied", lambda node: amount_text(node.last_applied)),
             ("Entries behind", lambda node: amount_text(node.lag)),
-            ("Round trip, median", lambda node: latency_text(_median(node))),
+            ("Round trip, p50", lambda node: latency_text(_median(node))),
             ("Round trip, p99", lambda node: latency_text(node.latency.p99_value_ms if node.latency else None)),
             ("Uptime", lambda node: UNKNOWN if node.uptime_ns is None else age_text(node.uptime_ns)),
             ("Snapshot at", self._snapshot),
@@ -267,17 +271,19 @@ class NodeDetails(DetailsPage):
         return index if size is None else f"{index}, {size_text(size)}"
 
 
-def _quality(gateway: ObserverState) -> Iterator[tuple[str, str]]:
-    """Yield what is known of round trip, clock skew and dropped messages, each with its label."""
-    if gateway.rtt_ns is not None:
-        yield "Round trip", latency_text(gateway.rtt_ns / 1e6)
+def _quality(gateway: ObserverState) -> Iterator[DetailLine]:
+    """Yield what is known of round trip, clock skew and dropped messages."""
+    # The round trip of a connection that is gone would look like a sign of life.
+    if gateway.rtt_ns is not None and gateway.phase in {Phase.LIVE, Phase.POLLING}:
+        yield DetailLine("Round trip", latency_text(gateway.rtt_ns / 1e6))
     if gateway.clock_offset_ns is not None:
-        yield "Clock skew", signed_text(latency_text, gateway.clock_offset_ns / 1e6)
+        yield DetailLine("Clock skew", signed_text(latency_text, gateway.clock_offset_ns / 1e6))
     if is_numbered(gateway):
-        yield "Dropped", plural(gateway.lost, "message")
+        yield DetailLine("Dropped", plural(gateway.lost, "message"))
     elif gateway.is_go_gateway:
         # It does not number its messages, so only missing statuses are noticed.
-        yield "Dropped", f"{plural(gateway.counters.missed_statuses, 'status message')} (estimated)"
+        missed = gateway.counters.missed_statuses
+        yield DetailLine("Dropped", f"About {plural(missed, 'status message')}" if missed else "None noticed")
 
 
 def _is_about(conflict: Disagreement, node: str) -> bool:

@@ -9,7 +9,6 @@ from PySide6.QtCore import QPointF, Qt, Signal
 from PySide6.QtGui import QKeySequence, QPainter, QShortcut
 from PySide6.QtWidgets import (
     QAbstractItemView,
-    QHBoxLayout,
     QHeaderView,
     QPushButton,
     QStyle,
@@ -28,13 +27,13 @@ from helios_desktop.core.config.saved_clusters import (
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.manage.profiles_model import ProfileColumn, ProfilesModel
-from helios_desktop.qt.style.style_sheet import GAP, PAD, SPACE
+from helios_desktop.qt.style.style_sheet import PAD, SPACE
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.widgets.dialogs import Index, ModalDialog
 from helios_desktop.qt.widgets.labels import make_note, show_text
 from helios_desktop.qt.widgets.painting import draw_environment
 
-_HEIGHT_PX: Final = 560
+_HEIGHT_PX: Final = 480
 _WIDTHS_PX: Final = {ProfileColumn.NAME: 230, ProfileColumn.ENVIRONMENT: 110, ProfileColumn.USER: 110}
 
 
@@ -188,19 +187,13 @@ class ProfilesDialog(ModalDialog):
         for column, width in _WIDTHS_PX.items():
             table.setColumnWidth(column, width)
         self._connect_signals()
-        row = QHBoxLayout()
-        row.setSpacing(GAP)
-        for button in (self.edit, self.copy, self.remove, self.undo):
-            row.addWidget(button)
-        row.addStretch(1)
         close = QPushButton("Close")
         close.clicked.connect(self.reject)
         self.body.setSpacing(PAD)
         for part in (self.problem, self.empty):
             self.body.addWidget(part)
         self.body.addWidget(table, 1)
-        self.body.addLayout(row)
-        self.add_buttons(close, self.open_)
+        self.add_buttons(close, self.open_, left=(self.edit, self.copy, self.remove, self.undo))
 
     def _connect_signals(self) -> None:
         self.table.activated.connect(lambda _index: self._connect_to_selected())

@@ -37,7 +37,7 @@ def rows(sheet: ShortcutsDialog) -> list[str]:
 
 
 def test_all_are_listed_by_menu_and_found_by_word_or_key(sheet: ShortcutsDialog) -> None:
-    assert rows(sheet) == ["Cluster", "Try the demo", "Report", "View", "Hold", "Go", "Find"]
+    assert rows(sheet) == ["Cluster", "Try the demo", "View", "Hold", "Go", "Find"]
     QTest.keyClicks(sheet.search, "ctrl+f")
     assert rows(sheet) == ["Go", "Find"]
     sheet.search.setText("hold")

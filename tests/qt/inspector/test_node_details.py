@@ -57,7 +57,7 @@ def test_follower_is_compared_with_the_leader(qtbot: QtBot, cluster: RealCluster
     assert row(page, "Term") == ["42", "42"]
     assert row(page, "Entries behind") == ["1", "—"]
     assert row(page, "Uptime")[0].startswith("1 d")
-    assert row(page, "Round trip, median")[0].endswith("µs")
+    assert row(page, "Round trip, p50")[0].endswith("µs")
 
 
 def test_unreachable_node_says_what_to_do_and_who_reports_it(qtbot: QtBot, cluster: RealCluster) -> None:
@@ -69,6 +69,7 @@ def test_unreachable_node_says_what_to_do_and_who_reports_it(qtbot: QtBot, clust
     assert text.startswith("node-2 is unreachable: it does not respond to node-3. Cause: stopped.")
     assert "Start node-2. Nothing is listening on 10.20.0.12:8443." in text
     assert "No response." in text
+    assert "Round trip" not in text.partition("Connection from this machine")[2]
     assert "Nothing: only a leader reports on other nodes." in text
     assert any("ago" in head for head in row(page, "Compared with the leader", 3))
 
@@ -80,8 +81,9 @@ def test_connection_has_clock_skew_and_an_estimate_of_dropped_messages(qtbot: Qt
     cluster.run(5)
     page = page_of(qtbot, cluster.story, "node-1")
     assert row(page, "State", 1) == ["Live"]
+    assert row(page, "Round trip", 1) == ["1.8 ms"]
     assert row(page, "Clock skew", 1) == ["+4.9 ms"]
-    assert row(page, "Dropped", 1) == ["2 status messages (estimated)"]
+    assert row(page, "Dropped", 1) == ["About 2 status messages"]
 
 
 def test_dropped_messages_are_unknown_until_they_are_numbered(qtbot: QtBot, live: Story) -> None:
