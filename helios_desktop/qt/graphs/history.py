@@ -30,7 +30,6 @@ _PARTS: Final = 50
 _NO_END: Final = 2**62
 _MAX_INCIDENTS: Final = 500
 _INCIDENTS: Final = EventFilter(types=frozenset({"incident", "outage", "incident_resolved"}))
-_MAX_EVENT: Final = 2**62
 
 
 class SeriesSource(Protocol):

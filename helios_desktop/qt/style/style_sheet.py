@@ -18,8 +18,6 @@ SMALL: Final = 11
 """Type sizes, in pixels: for axes and badges,"""
 BODY: Final = 13
 """for nearly all,"""
-LARGE: Final = 13
-"""for names in lists,"""
 TITLE: Final = 17
 """for names of nodes, current values and the title of a dialog,"""
 DISPLAY: Final = 28

@@ -6,8 +6,6 @@ from PySide6.QtCore import QSize, Qt
 from PySide6.QtGui import QColor, QFont, QPainter, QPaintEvent, QPalette, QResizeEvent
 from PySide6.QtWidgets import QFrame, QLabel, QSizePolicy, QWidget
 
-_SHORTEST_LINE_PX = 60
-
 
 def make_label(text: str = "", *, kind: str = "", font: QFont | None = None) -> QLabel:
     """A label for plain text. `kind` is a look of the style sheet: heading, dim, faint, problem."""
@@ -39,11 +37,6 @@ class ElidedLabel(QLabel):
         """Whether the line does not fit."""
         return self.fontMetrics().horizontalAdvance(self.text()) > self.contentsRect().width()
 
-    @property
-    def cut_line(self) -> str:
-        """Return the text to draw if the line does not fit. It is cut with an ellipsis if needed."""
-        return self.text()
-
     def sizeHint(self) -> QSize:
         """Return the height of its own font, even if a name needs another one for its script."""
         return QSize(super().sizeHint().width(), self.fontMetrics().height())
@@ -66,24 +59,10 @@ class ElidedLabel(QLabel):
             super().paintEvent(event)
             return
         room = self.contentsRect()
-        text = self.fontMetrics().elidedText(self.cut_line, Qt.TextElideMode.ElideRight, room.width())
+        text = self.fontMetrics().elidedText(self.text(), Qt.TextElideMode.ElideRight, room.width())
         self.style().drawItemText(
             QPainter(self), room, self.alignment(), self.palette(), self.isEnabled(), text, self.foregroundRole()
         )
-
-
-class ShrinkingLabel(ElidedLabel):
-    """A line that takes the width it needs, and is cut if there is less."""
-
-    def __init__(self, *, font: QFont | None = None) -> None:
-        super().__init__("")
-        if font is not None:
-            self.setFont(font)
-        self.setSizePolicy(QSizePolicy.Policy.Preferred, QSizePolicy.Policy.Preferred)
-
-    def minimumSizeHint(self) -> QSize:
-        """Return the size of the shortest useful part."""
-        return QSize(min(_SHORTEST_LINE_PX, self.sizeHint().width()), self.sizeHint().height())
 
 
 def make_note(text: str = "", *, kind: str = "dim") -> QLabel:

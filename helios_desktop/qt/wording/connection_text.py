@@ -148,12 +148,6 @@ def is_stale(observer: ObserverState, now_ns: int) -> bool:
     return observer.is_silent or (last_report_ns is not None and now_ns - last_report_ns > observer.stale_after_ns)
 
 
-def has_no_data(state: ClusterState, now_ns: int) -> bool:
-    """Whether no gateway reports at present."""
-    # The fold marks what was stale at its last tick; the clock shows what has become stale since.
-    return all(observer.is_stale or is_stale(observer, now_ns) for observer in watched(state))
-
-
 def is_awaited(observer: ObserverState) -> bool:
     """Whether the connection is open, and the first status has not arrived yet."""
     is_due = observer.topics[Topic.STATUS].requested and not is_reported_down(observer)

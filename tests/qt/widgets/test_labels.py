@@ -5,7 +5,7 @@ from PySide6.QtCore import QEvent, QObject
 from PySide6.QtWidgets import QHBoxLayout, QWidget
 from pytestqt.qtbot import QtBot
 
-from helios_desktop.qt.widgets.labels import ShrinkingLabel, make_label, make_note, show_text
+from helios_desktop.qt.widgets.labels import make_label, make_note, show_text
 
 
 class Room(QWidget):
@@ -69,13 +69,3 @@ def test_a_wrapped_text_always_asks_for_the_lines_that_it_needs(qtbot: QtBot, ro
     before = room.layouts
     show_text(note, "other")
     qtbot.waitUntil(lambda: room.layouts > before)
-
-
-def test_what_is_hidden_has_its_room_once_it_is_shown(qtbot: QtBot, room: Room) -> None:
-    label = ShrinkingLabel()
-    room.row.addWidget(label)
-    label.hide()
-    label.show_line("said while it was hidden")
-    label.show()
-    qtbot.waitUntil(lambda: label.width() >= label.sizeHint().width())
-    assert not label.is_cut
