@@ -19,14 +19,6 @@ from helios_desktop.qt.style.style_sheet import BODY, MONO, style_sheet
 UI_FAMILY: Final = "Inter"
 MONO_FAMILY: Final = "JetBrains Mono"
 
-GLYPHS: Final = {
-    Role.LEADER: "★",
-    Role.FOLLOWER: "●",
-    Role.CANDIDATE: "▲",
-    Role.LEARNER: "◇",
-    Role.UNREACHABLE: "✕",
-    Role.UNKNOWN: "◌",
-}
 LEVEL_GLYPHS: Final = {Health.HEALTHY: "●", Health.DEGRADED: "▲", Health.CRITICAL: "✕", Health.UNKNOWN: "◌"}
 
 BADGES: Final = {

@@ -5,7 +5,7 @@ from PySide6.QtGui import QColor, QFontDatabase, QRawFont
 from PySide6.QtWidgets import QApplication, QLabel
 from pytestqt.qtbot import QtBot
 
-from helios_desktop.qt.style.theme import DARK, GLYPHS, LEVEL_GLYPHS, LIGHT, Theme, apply_colours, ui_font
+from helios_desktop.qt.style.theme import DARK, LEVEL_GLYPHS, LIGHT, Theme, apply_colours, ui_font
 
 
 def _luminance(colour: QColor) -> float:
@@ -61,7 +61,7 @@ def test_the_application_wears_a_theme(qapp: QApplication, qtbot: QtBot, theme: 
 
 def test_the_bundled_faces_have_every_glyph_of_state(qapp: QApplication) -> None:
     faces = [QRawFont.fromFont(QFontDatabase.font(family, "", 10)) for family in ("Inter", "JetBrains Mono")]
-    for glyph in (*GLYPHS.values(), *LEVEL_GLYPHS.values(), "✓", "…", "ƒ"):
+    for glyph in (*LEVEL_GLYPHS.values(), "✓", "…", "ƒ"):
         assert any(face.supportsCharacter(ord(glyph)) for face in faces), glyph
 
 
