@@ -55,9 +55,9 @@ class LiveSettings(QObject):
     """The settings. After `watch`, changes by other programs are noticed too."""
 
     changed = Signal()
-    """`now` or `mistakes` are others."""
+    """`now` or `mistakes` changed."""
     profiles_changed = Signal()
-    """The saved clusters are perhaps others."""
+    """The saved clusters may have changed."""
 
     def __init__(self, file: SettingsFile) -> None:
         super().__init__()

@@ -240,8 +240,8 @@ async def all_clusters(window: MainWindow) -> QPixmap:
 
 async def palette(window: MainWindow) -> QPixmap:
     """Ctrl+K and a few letters."""
-    window.commanding.palette.open()
-    (field,) = window.commanding.palette.findChildren(QLineEdit)
+    window.command_controller.palette.open()
+    (field,) = window.command_controller.palette.findChildren(QLineEdit)
     field.setText("rep")
     await settle(window)
     return window.grab()
@@ -257,7 +257,7 @@ async def replay_of_the_loss(window: MainWindow) -> QPixmap:
 
 async def changes(window: MainWindow) -> QPixmap:
     """What changed in the last minute."""
-    comparing = window.recorded.comparing
+    comparing = window.recorded.comparison_controller
     comparing.set_cursors(((START_S + 100) * NS, (START_S + 140) * NS))
     comparing.show()
     await until(lambda: bool(comparing.dialog.model.rows))

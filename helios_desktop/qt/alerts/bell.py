@@ -269,7 +269,7 @@ class AlertBell(FlatButton):
         """Always the same width."""
         return QSize(max(_BELL_PX, super().sizeHint().width()), super().sizeHint().height())
 
-    def offers(self) -> tuple[Action, ...]:
+    def create_actions(self) -> tuple[Action, ...]:
         """Return what the user can do with it."""
         tip = "Active and resolved alerts of all open clusters"
         return (

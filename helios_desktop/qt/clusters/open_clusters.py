@@ -147,20 +147,20 @@ class Clusters:
     def __init__(
         self,
         host: AppInterface,
-        connecting: ConnectController,
+        connect_controller: ConnectController,
         tasks: Tasks,
         *,
         show: Callable[[OpenCluster], None],
         show_all: Callable[[], None],
     ) -> None:
         self._host = host
-        self._connecting = connecting
+        self._connect_controller = connect_controller
         self._tasks = tasks
         self._show = show
         self._show_all = show_all
         self.saved: tuple[Profile, ...] = ()
 
-    def offers(self) -> tuple[Action, ...]:
+    def create_actions(self) -> tuple[Action, ...]:
         """Return the actions for all clusters, and for the shown one."""
         return (
             Action(
@@ -195,7 +195,7 @@ class Clusters:
         known = {opened.target.profile_id for opened in self._host.opened}
         for profile in [profile for profile in self.saved if profile.id not in known][:_MOST_SAVED]:
             text = f"{profile.name}\t{gateways_text(profile)}".replace("&", "&&")
-            menu.addAction(text, partial(self._connecting.open_profile, profile))
+            menu.addAction(text, partial(self._connect_controller.open_profile, profile))
         menu.addSeparator()
         menu.addActions([commands[name] for name in ("cluster.connect", "cluster.demo", "recording.open")])
         menu.addSeparator()

@@ -1,6 +1,6 @@
 """The actions of the user, without Qt. Menus, palette, shortcuts and tool tips are created from them.
 
-Each action is declared once, beside the code that runs it. To add one, add it to the `offers` of that part.
+Each action is declared once, beside the code that runs it. To add one, add it to the `create_actions` of that part.
 """
 
 from collections.abc import Callable

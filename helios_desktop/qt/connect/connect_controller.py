@@ -52,7 +52,7 @@ class ConnectController:
         self._list_profiles = list_profiles
         self._is_busy = False
 
-    def offers(self) -> tuple[Action, ...]:
+    def create_actions(self) -> tuple[Action, ...]:
         """Return the actions that do not need a cluster."""
         return (
             Action(
@@ -214,12 +214,12 @@ class ConnectController:
 class ConnectionActions:
     """Controls the connection of the monitor set with `set_monitor`. `done` is called after each request."""
 
-    def __init__(self, connecting: ConnectController, done: Callable[[], None]) -> None:
-        self._connecting = connecting
+    def __init__(self, connect_controller: ConnectController, done: Callable[[], None]) -> None:
+        self._connect_controller = connect_controller
         self._done = done
         self._monitor: Monitor | None = None
 
-    def offers(self) -> tuple[Action, ...]:
+    def create_actions(self) -> tuple[Action, ...]:
         """Return the actions for the connection."""
         again, off = "&Reconnect now", "Disco&nnect"
         return (
@@ -263,14 +263,14 @@ class ConnectionActions:
     def compare_data(self) -> None:
         """Ask whether to compare the data of all members."""
         if self._monitor is not None:
-            self._connecting.compare_data(self._monitor)
+            self._connect_controller.compare_data(self._monitor)
 
     def add_gateways(self, addresses: str) -> None:
         """Watch the cluster through these gateways as well."""
         if self._monitor is not None:
-            self._connecting.add_gateways(self._monitor.target, addresses)
+            self._connect_controller.add_gateways(self._monitor.target, addresses)
 
     def sign_in(self) -> None:
         """Ask again for what the gateway refused."""
         if self._monitor is not None:
-            self._connecting.sign_in_again(self._monitor.target)
+            self._connect_controller.sign_in_again(self._monitor.target)

@@ -113,7 +113,7 @@ class GraphActions:
         copy.setContext(Qt.ShortcutContext.WidgetShortcut)
         copy.activated.connect(self._copy_data)
 
-    def offers(self) -> Iterator[Action]:
+    def create_actions(self) -> Iterator[Action]:
         """Return the actions of the window."""
         selection = self._panel.selection
         for key, title in selection.titles.items():
@@ -128,7 +128,7 @@ class GraphActions:
         )
         for name, title, run, keys, tip in offered:
             yield Action(f"graphs.{name}", title, run, MenuSection.GRAPHS, keys, tip, something_shown)
-        yield from self._panel.range.offers()
+        yield from self._panel.range.create_actions()
 
     # The context menu
 

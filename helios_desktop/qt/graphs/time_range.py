@@ -93,7 +93,7 @@ class VisibleRange(QObject):
         start, end = (time_text(round(at_s * NS), times) for at_s in self.selected)
         return f"{start} \N{EN DASH} {end}"
 
-    def offers(self) -> Iterator[Action]:
+    def create_actions(self) -> Iterator[Action]:
         """Return the actions of the window."""
         for length_s in LENGTHS_S:
             title = length_text(length_s) if length_s == EVERYTHING else f"Last {length_text(length_s)}"

@@ -46,39 +46,39 @@ class HistoryController:
         self._selected = selected
         self._view = view
         self.history = HistoryBar(view, graph_range)
-        self.replaying = ReplayController(host, window, tasks, show=show, event_reached=event_reached, say=say)
+        self.replay_controller = ReplayController(host, window, tasks, show=show, event_reached=event_reached, say=say)
         self.noting = NotesController(window, tasks, say=say, changed=self.history.look_again, go=self.go_to_note)
         self.saving = SaveController(window, tasks, say, saved)
-        self.comparing = ComparisonController(window, tasks, view.theme, inspected)
+        self.comparison_controller = ComparisonController(window, tasks, view.theme, inspected)
         controls = self.history.controls
-        controls.play_toggled.connect(self.replaying.toggle_play)
-        controls.speed_chosen.connect(self.replaying.set_speed)
-        controls.stepped.connect(self.replaying.step)
-        self.history.sought.connect(self.replaying.seek)
+        controls.play_toggled.connect(self.replay_controller.toggle_play)
+        controls.speed_chosen.connect(self.replay_controller.set_speed)
+        controls.stepped.connect(self.replay_controller.step)
+        self.history.sought.connect(self.replay_controller.seek)
         view.look_changed.connect(self._look)
         self._look()
-        self.comparing.instant_activated.connect(self.replaying.seek)
+        self.comparison_controller.instant_activated.connect(self.replay_controller.seek)
 
     @property
     def replay(self) -> Replay | None:
         """The shown replay."""
-        return self.replaying.replay
+        return self.replay_controller.replay
 
     def set_source(self, watched: ClusterSource | None, live: ClusterSource | None) -> None:
         """Follow this source. `live` continues behind a replay, and may be the same source."""
         replay = watched if isinstance(watched, Replay) else None
-        self.replaying.set_source(replay, live)
+        self.replay_controller.set_source(replay, live)
         self.history.show_source(live)
         self.noting.set_source(watched, live)
         self.saving.set_source(watched, live)
-        self.comparing.set_source(watched, live)
+        self.comparison_controller.set_source(watched, live)
 
     def _look(self) -> None:
-        self.comparing.set_theme(self._view.theme)
-        for part in (self.noting, self.saving, self.comparing):
+        self.comparison_controller.set_theme(self._view.theme)
+        for part in (self.noting, self.saving, self.comparison_controller):
             part.set_time_style(self._view.times)
 
-    def offers(self) -> tuple[Action, ...]:
+    def create_actions(self) -> tuple[Action, ...]:
         """Return the actions for recordings, replays and bookmarks."""
         open_, save, report = "&Open a recording…", "Sa&ve a recording…", "&Incident report…"
         following, before = "N&ext event of the replay", "P&revious event of the replay"
@@ -88,7 +88,7 @@ class HistoryController:
             Action(
                 "recording.open",
                 open_,
-                self.replaying.ask,
+                self.replay_controller.ask,
                 MenuSection.RECORDINGS,
                 "Ctrl+O",
                 synonyms="replay load history",
@@ -118,12 +118,17 @@ class HistoryController:
                 needs=a_history,
             ),
             Action(
-                "replay.next", following, lambda: self.replaying.step(True), MenuSection.EVENTS, "Right", needs=a_replay
+                "replay.next",
+                following,
+                lambda: self.replay_controller.step(True),
+                MenuSection.EVENTS,
+                "Right",
+                needs=a_replay,
             ),
             Action(
                 "replay.previous",
                 before,
-                lambda: self.replaying.step(False),
+                lambda: self.replay_controller.step(False),
                 MenuSection.EVENTS,
                 "Left",
                 needs=a_replay,
@@ -131,7 +136,7 @@ class HistoryController:
             Action(
                 "changes.show",
                 changed,
-                self.comparing.show,
+                self.comparison_controller.show,
                 MenuSection.NOTES,
                 "Ctrl+E",
                 compare,
@@ -153,14 +158,14 @@ class HistoryController:
     def go_to_note(self, note: Note) -> None:
         """Go to the event or the time of a bookmark."""
         if note.event is not None and self.replay is not None:
-            self.replaying.seek_event(note.event)
+            self.replay_controller.seek_event(note.event)
         else:
-            self.replaying.seek(note.at_ns)
+            self.replay_controller.seek(note.at_ns)
 
     async def close(self) -> None:
         """Close all files."""
         self.history.close_files()
-        await self.replaying.close()
+        await self.replay_controller.close()
 
     def _bookmark(self) -> None:
         self.noting.bookmark(self._selected(), self.history.chosen_range)

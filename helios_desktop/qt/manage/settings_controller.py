@@ -1,4 +1,4 @@
-"""The dialogs in which one manages what the program knows: the saved clusters, and the settings."""
+"""Opens the dialogs for saved clusters and settings."""
 
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
@@ -30,7 +30,7 @@ class SettingsController:
         window: QWidget,
         tasks: Tasks,
         theme: Theme,
-        connecting: ConnectController,
+        connect_controller: ConnectController,
         list_profiles: Callable[[], None],
         say: Callable[[str], None],
     ) -> None:
@@ -38,7 +38,7 @@ class SettingsController:
         self._window = window
         self._tasks = tasks
         self._theme = theme
-        self._connecting = connecting
+        self._connect_controller = connect_controller
         self._list_profiles = list_profiles
         self._say = say
         self._reported_problem = ""
@@ -53,8 +53,8 @@ class SettingsController:
         if self.profiles is not None:
             self.profiles.set_theme(theme)
 
-    def offers(self) -> tuple[Action, ...]:
-        """To open them."""
+    def create_actions(self) -> tuple[Action, ...]:
+        """Return the actions that open the dialogs."""
         clusters, settings = "&Manage saved clusters…", "Se&ttings…"
         return (
             Action("clusters.manage", clusters, self.show_profiles, MenuSection.SAVED, "Ctrl+Shift+S"),
@@ -69,7 +69,7 @@ class SettingsController:
         )
 
     def refresh(self) -> None:
-        """The saved clusters are others."""
+        """Show the saved clusters again after a change."""
         if self.profiles is not None and self.profiles.isVisible():
             self.profiles.refresh()
 
@@ -81,7 +81,7 @@ class SettingsController:
         self._reported_problem = problem
 
     def show_settings(self) -> None:
-        """All settings."""
+        """Show the settings."""
         if self.settings is None:
             # Few starts need it, and the window is to be there soon.
             from helios_desktop.qt.manage.settings_dialog import AlertTest, SettingsDialog  # noqa: PLC0415 - see above
@@ -95,15 +95,15 @@ class SettingsController:
         bring_up(self.settings)
 
     def show_profiles(self) -> None:
-        """The saved clusters."""
+        """Show the saved clusters."""
         if self.profiles is None:
             from helios_desktop.qt.manage.profiles_dialog import ProfilesDialog  # noqa: PLC0415 - see above
 
             self.profiles = ProfilesDialog(
                 self._host.profiles, self._host.secrets, self._tasks, self._theme, self._window
             )
-            self.profiles.open_asked.connect(self._connecting.open_profile)
-            self.profiles.edit_asked.connect(self._connecting.edit)
+            self.profiles.open_asked.connect(self._connect_controller.open_profile)
+            self.profiles.edit_asked.connect(self._connect_controller.edit)
             self.profiles.changed.connect(self._list_profiles)
         self.profiles.refresh()
         bring_up(self.profiles)

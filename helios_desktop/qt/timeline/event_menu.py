@@ -44,7 +44,7 @@ class Copying:
         self._history = history
         self._say = say
 
-    def offers(self) -> tuple[Action, ...]:
+    def create_actions(self) -> tuple[Action, ...]:
         """Return the commands without a key in the list."""
         json, command = "Copy the selected rows as &JSON", "&Copy the selected rows as a command"
         record, written = (

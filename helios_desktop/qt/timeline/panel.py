@@ -64,7 +64,7 @@ class TimelinePanel(QWidget):
 
     # For the window
 
-    def offers(self) -> tuple[Action, ...]:
+    def create_actions(self) -> tuple[Action, ...]:
         """Return the commands that work anywhere in the window."""
         return (
             Action(
@@ -86,7 +86,7 @@ class TimelinePanel(QWidget):
                 needs=something_shown,
                 synonyms="csv json download",
             ),
-            *self._copying.offers(),
+            *self._copying.create_actions(),
         )
 
     def show_source(self, selected: int | None = None) -> None:

@@ -37,8 +37,8 @@ class Appearance(QObject):
         app.styleHints().colorSchemeChanged.connect(self._scheme_changed)
         settings.changed.connect(self._follow)
 
-    def offers(self) -> tuple[Action, ...]:
-        """A choice of one theme, and of one time convention."""
+    def create_actions(self) -> tuple[Action, ...]:
+        """Return the actions that select a theme and a time format."""
         titles: dict[ThemeChoice, str] = {"system": "Use system setting", "light": "Light", "dark": "Dark"}
         themes = (
             Action(

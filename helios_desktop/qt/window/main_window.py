@@ -95,26 +95,26 @@ class MainWindow(QMainWindow):
         theme = self.appearance.theme
         self.view = ViewContext(theme, self.appearance.times)
         self.view.setParent(self)  # so that its connections to functions end with the window
-        self._starting = StartPage(
+        self._start_page = StartPage(
             host, self.view, settings, self._tasks, say=self.say, list_profiles=self._list_profiles
         )
-        self.welcome = self._starting.page
+        self.welcome = self._start_page.page
         self.all_clusters = AllClusters(self.view, host)
         self.rail = Rail(self.view, host)
         self.wall = WallDisplay(self, self.view)
         self.panels = Panels(self.view, settings, self._tasks)
         self.pages = QStackedWidget()
         self._central = QWidget()
-        self._connecting = ConnectController(
+        self._connect_controller = ConnectController(
             host, self, self._tasks, say=self.say, show_busy=self.welcome.set_busy, list_profiles=self._list_profiles
         )
         self.clusters = Clusters(
-            host, self._connecting, self._tasks, show=self.show_cluster, show_all=self.show_all_clusters
+            host, self._connect_controller, self._tasks, show=self.show_cluster, show_all=self.show_all_clusters
         )
-        self.managing = SettingsController(
-            host, self, self._tasks, theme, self._connecting, self._list_profiles, self.say
+        self.settings_controller = SettingsController(
+            host, self, self._tasks, theme, self._connect_controller, self._list_profiles, self.say
         )
-        self._reaching = ConnectionActions(self._connecting, self.pacer.refresh)
+        self._connection_actions = ConnectionActions(self._connect_controller, self.pacer.refresh)
         self.recorded = HistoryController(
             host,
             self,
@@ -126,17 +126,17 @@ class MainWindow(QMainWindow):
             selected=lambda: self.panels.selected,
             inspected=lambda: self.panels.inspector.shown,
             say=self.say,
-            saved=self._starting.add_recording,
+            saved=self._start_page.add_recording,
         )
-        self.commanding = CommandController(
+        self.command_controller = CommandController(
             self,
             settings,
             theme,
             self._all_actions(),
-            self._connecting.open_profile,
+            self._connect_controller.open_profile,
             self._sources(),
         )
-        self.commands = self.commanding.commands
+        self.commands = self.command_controller.commands
         self._build()
         apply_style_sheet(self, theme)
         self._connect_signals()
@@ -174,12 +174,12 @@ class MainWindow(QMainWindow):
         path: the recording that the user opened
         """
         if path is not None:
-            self._starting.add_recording(path)
+            self._start_page.add_recording(path)
         replay.jumped = self._jumped
         replay.moved = self._moved
         self._show(replay)
-        if self._starting.is_example(path):
-            self.recorded.replaying.toggle_play()
+        if self._start_page.is_example(path):
+            self.recorded.replay_controller.toggle_play()
 
     def say(self, sentence: str) -> None:
         """Show an error in the banner."""
@@ -229,12 +229,12 @@ class MainWindow(QMainWindow):
 
     def sign_in(self, target: ClusterConfig) -> None:
         """Ask for the credentials of a cluster, and then show it."""
-        self._connecting.sign_in_again(target)
+        self._connect_controller.sign_in_again(target)
 
     def follow_link(self, link: str) -> None:
         """Ask whether to connect to the address in a link. If the link is invalid, show why."""
         try:
-            self._connecting.ask_about(address_in(link))
+            self._connect_controller.ask_about(address_in(link))
         except LinkError as error:
             self.say(str(error))
 
@@ -254,7 +254,7 @@ class MainWindow(QMainWindow):
         await self._tasks.close()
         self.panels.close_files()
         await self.recorded.close()
-        self._starting.close()
+        self._start_page.close()
 
     def _show(self, watched: ClusterSource | None) -> None:
         replay = watched if isinstance(watched, Replay) else None
@@ -270,12 +270,12 @@ class MainWindow(QMainWindow):
             self._listening.callback(watched.listen_to_jumps(self._history_changed))
         self._shown, self.view.live = watched, self._live
         self.view.show(watched)
-        self._reaching.set_monitor(controls)
+        self._connection_actions.set_monitor(controls)
         self.recorded.set_source(watched, self._live)
         demo = self._host.demo if controls is not None else None
         if demo is not None and watched is not None and watched.history is not None:
             # The next start of the demo is another cluster, so the start page lists what was recorded of this one.
-            self._starting.add_recording(watched.history)
+            self._start_page.add_recording(watched.history)
         self.panels.show_monitor(demo, selected)
         self.commands.settle(
             ActionContext(
@@ -299,7 +299,7 @@ class MainWindow(QMainWindow):
                 self.welcome.take_focus()
             else:
                 self._central.setFocus()
-        self.managing.show_mistakes()
+        self.settings_controller.show_mistakes()
         self.pacer.refresh()
 
     def _can_wait(self) -> bool:
@@ -315,13 +315,13 @@ class MainWindow(QMainWindow):
     def hold(self) -> None:
         """Pause the view or the replay. Recording continues."""
         if self.recorded.replay is not None:
-            self.recorded.replaying.pause()
+            self.recorded.replay_controller.pause()
         else:
             self._pause(True)
 
     def go_live(self) -> None:
         """Return to the present from a pause or a replay, also from one that is being opened."""
-        self.recorded.replaying.forget()
+        self.recorded.replay_controller.forget()
         if self.recorded.replay is not None:
             self._show(self._live)
         else:
@@ -336,7 +336,7 @@ class MainWindow(QMainWindow):
         if self.pages.currentWidget() is self.all_clusters:
             return
         if self.recorded.replay is not None:
-            self.recorded.replaying.toggle_play()
+            self.recorded.replay_controller.toggle_play()
         elif self.view.is_paused:
             self.go_live()
         else:
@@ -406,22 +406,22 @@ class MainWindow(QMainWindow):
         path = dropped_recording(event.mimeData())
         if path is not None:
             event.acceptProposedAction()
-            self.recorded.replaying.open(path)
+            self.recorded.replay_controller.open(path)
 
     def _list_profiles(self) -> None:
         try:
             profiles, problem = self._host.profiles.list(), ""
         except ProfileError as error:
             profiles, problem = (), str(error)
-        self._starting.show_profiles(profiles, problem)
+        self._start_page.show_profiles(profiles, problem)
         self.clusters.saved = profiles
-        self.commanding.show_profiles(profiles)
-        self.managing.refresh()
+        self.command_controller.show_profiles(profiles)
+        self.settings_controller.refresh()
 
     def _apply_theme(self, theme: Theme) -> None:
         apply_style_sheet(self, theme)
         self.view.set_look(theme, self.view.times)
-        for part in (self.managing, self.commanding):
+        for part in (self.settings_controller, self.command_controller):
             part.set_theme(theme)
         self.pacer.refresh()
 
@@ -469,8 +469,8 @@ class MainWindow(QMainWindow):
         self.appearance.theme_changed.connect(self._apply_theme)
         self.appearance.times_changed.connect(self._apply_time_style)
         self.appearance.failed.connect(self.say)
-        self._host.settings.changed.connect(self.managing.show_mistakes)
-        self.managing.names_for = self._names_for
+        self._host.settings.changed.connect(self.settings_controller.show_mistakes)
+        self.settings_controller.names_for = self._names_for
         self._host.settings.profiles_changed.connect(self._list_profiles)
         header = self.panels.header
         header.pause.clicked.connect(
@@ -478,35 +478,37 @@ class MainWindow(QMainWindow):
         )
         self.commands.explain(header.pause, "view.hold")
         self.commands.explain(header.search, "palette.open")
-        header.search.clicked.connect(self.commanding.palette.open)
-        header.reconnect_requested.connect(self._reaching.reconnect)
-        header.sign_in_requested.connect(self._reaching.sign_in)
+        header.search.clicked.connect(self.command_controller.palette.open)
+        header.reconnect_requested.connect(self._connection_actions.reconnect)
+        header.sign_in_requested.connect(self._connection_actions.sign_in)
         header.show_requested.connect(partial(self.panels.timeline.jump_to_problem, 0))
         header.cluster.clicked.connect(self._open_menu)
         self.commands.explain(self.panels.timeline.header.search, "timeline.find")
-        self.panels.banner.reconnect_requested.connect(self._reaching.reconnect)
-        self.panels.banner.sign_in_requested.connect(self._reaching.sign_in)
-        self.panels.banner.gateways_added.connect(self._reaching.add_gateways)
+        self.panels.banner.reconnect_requested.connect(self._connection_actions.reconnect)
+        self.panels.banner.sign_in_requested.connect(self._connection_actions.sign_in)
+        self.panels.banner.gateways_added.connect(self._connection_actions.add_gateways)
         for part in (self.welcome, self.all_clusters):
-            part.search.clicked.connect(self.commanding.palette.open)
+            part.search.clicked.connect(self.command_controller.palette.open)
             self.commands.explain(part.search, "palette.open")
         self.all_clusters.cluster.clicked.connect(self._open_menu)
         self.all_clusters.event_chosen.connect(self._go_to_event)
         for listed in (self.all_clusters, self.rail):
             listed.chosen.connect(self.show_cluster)
-        self.rail.add.clicked.connect(self._connecting.ask)
-        self._starting.connect_signals(self._connecting, self.recorded.replaying, self.managing)
+        self.rail.add.clicked.connect(self._connect_controller.ask)
+        self._start_page.connect_signals(
+            self._connect_controller, self.recorded.replay_controller, self.settings_controller
+        )
         self.panels.charts.hold_requested.connect(self.hold)
-        self.panels.event_sought.connect(self.recorded.replaying.seek_event)
-        self.panels.inspector.changes_requested.connect(self.recorded.comparing.show_since)
-        self.panels.charts.range_selected.connect(self.recorded.comparing.set_cursors)
-        self.recorded.comparing.event_activated.connect(self.panels.seek)
+        self.panels.event_sought.connect(self.recorded.replay_controller.seek_event)
+        self.panels.inspector.changes_requested.connect(self.recorded.comparison_controller.show_since)
+        self.panels.charts.range_selected.connect(self.recorded.comparison_controller.set_cursors)
+        self.recorded.comparison_controller.event_activated.connect(self.panels.seek)
         self.panels.timeline.hold_requested.connect(self.hold)
         self.panels.timeline.live_requested.connect(self.go_live)
         self.panels.add_actions(self.commands)
         self.panels.follow(self.pacer)
         self.pacer.add(self.recorded.history, self.recorded.history.refresh)
-        self.pacer.add(self.welcome, self._starting.refresh)
+        self.pacer.add(self.welcome, self._start_page.refresh)
         self.pacer.add(self.all_clusters, self.all_clusters.refresh)
         self.pacer.add(self._central, self.rail.refresh)
         self.pacer.add(self.wall, self.wall.refresh)
@@ -515,15 +517,15 @@ class MainWindow(QMainWindow):
     def _all_actions(self) -> tuple[Action, ...]:
         """Return the actions of all parts."""
         return (
-            *self._connecting.offers(),
-            *self._reaching.offers(),
-            *self.recorded.offers(),
-            *self.panels.timeline.offers(),
-            *self.panels.graph_actions.offers(),
-            *self.appearance.offers(),
-            *self.managing.offers(),
-            *self.clusters.offers(),
-            *self.panels.header.bell.offers(),
+            *self._connect_controller.create_actions(),
+            *self._connection_actions.create_actions(),
+            *self.recorded.create_actions(),
+            *self.panels.timeline.create_actions(),
+            *self.panels.graph_actions.create_actions(),
+            *self.appearance.create_actions(),
+            *self.settings_controller.create_actions(),
+            *self.clusters.create_actions(),
+            *self.panels.header.bell.create_actions(),
             *window_actions(self, self.panels, self.wall, toggle_pause=self.toggle_pause, go_live=self.go_live),
         )
 
@@ -535,7 +537,7 @@ class MainWindow(QMainWindow):
                 self._host.shown,
                 self.clusters.saved,
                 self.show_cluster,
-                self._connecting.open_profile,
+                self._connect_controller.open_profile,
             ),
             lambda: node_entries(self._shown, self.view.open_node, self.panels.timeline.show_only_node),
             lambda: note_entries(self.recorded.history.notes, self.recorded.go_to_note, self.appearance.times),

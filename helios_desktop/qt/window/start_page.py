@@ -46,20 +46,23 @@ class StartPage:
         self.page = Welcome(view, settings, tasks, host.journal_of)
 
     def connect_signals(
-        self, connecting: ConnectController, replaying: ReplayController, managing: SettingsController
+        self,
+        connect_controller: ConnectController,
+        replay_controller: ReplayController,
+        settings_controller: SettingsController,
     ) -> None:
         """Let these do what the user chooses."""
         page = self.page
-        page.demo_requested.connect(connecting.start_demo)
-        page.connect_requested.connect(connecting.ask)
-        page.profile_requested.connect(connecting.open_profile)
-        page.all_requested.connect(connecting.open_all)
-        page.edit_requested.connect(connecting.edit)
+        page.demo_requested.connect(connect_controller.start_demo)
+        page.connect_requested.connect(connect_controller.ask)
+        page.profile_requested.connect(connect_controller.open_profile)
+        page.all_requested.connect(connect_controller.open_all)
+        page.edit_requested.connect(connect_controller.edit)
         page.discard_requested.connect(self._discard)
-        page.recording_requested.connect(replaying.ask)
-        page.file_requested.connect(replaying.open)
+        page.recording_requested.connect(replay_controller.ask)
+        page.file_requested.connect(replay_controller.open)
         page.example_requested.connect(self._open_example)
-        page.settings.clicked.connect(managing.show_settings)
+        page.settings.clicked.connect(settings_controller.show_settings)
 
     def show_profiles(self, profiles: tuple[Profile, ...], problem: str) -> None:
         """List the saved clusters, or why they cannot be read."""

@@ -279,7 +279,7 @@ async def test_choosing_a_row_moves_the_replay_there(replaying: MainWindow, unti
 
 
 async def test_scrolling_in_a_replay_stops_it_and_never_holds(replaying: MainWindow) -> None:
-    replaying.recorded.replaying.toggle_play()
+    replaying.recorded.replay_controller.toggle_play()
     assert replay_of(replaying).is_playing
     replaying.panels.charts.hold_requested.emit()
     assert not replay_of(replaying).is_playing
@@ -396,7 +396,7 @@ async def test_why_a_recording_cannot_be_opened_is_a_sentence_in_the_window(
     window: MainWindow, host: FakeHost, tmp_path: Path, until: Until
 ) -> None:
     host.error = "x.helios is no recording."
-    window.recorded.replaying.open(tmp_path / "x.helios")
+    window.recorded.replay_controller.open(tmp_path / "x.helios")
     await until(lambda: window.panels.banner.text == host.error)
 
 

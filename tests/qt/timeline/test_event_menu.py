@@ -120,7 +120,7 @@ def test_the_command_finds_the_same_events_outside(panel: TimelinePanel) -> None
 
 
 def test_without_a_chosen_row_it_says_so(panel: TimelinePanel) -> None:
-    actions = [action for action in panel.offers() if "Copy" in action.title]
+    actions = [action for action in panel.create_actions() if "Copy" in action.title]
     assert actions
     for action in actions:
         panel.header.show_message("")

@@ -51,8 +51,8 @@ async def test_keys_lead_to_incidents_and_to_the_filter(window: MainWindow, live
 
 async def test_export_is_found_by_its_name(window: MainWindow, until: Until) -> None:
     QTest.keyClick(window, Qt.Key.Key_K, Qt.KeyboardModifier.ControlModifier)
-    QTest.keyClicks(window.commanding.palette.field, "export")
-    QTest.keyClick(window.commanding.palette.field, Qt.Key.Key_Return)
+    QTest.keyClicks(window.command_controller.palette.field, "export")
+    QTest.keyClick(window.command_controller.palette.field, Qt.Key.Key_Return)
     await until(lambda: bool(window.findChildren(ExportDialog)))
     window.findChildren(ExportDialog)[0].close()
 

@@ -91,7 +91,7 @@ async def test_a_cluster_of_several_gateways_is_listed_in_a_few_letters(window: 
     window.show_monitor(None)
     (row,) = window.welcome.profiles
     assert row.accessibleName().startswith("R&D, PROD, 3 gateways, a.example.com:443 + 2")
-    (action,) = window.commanding.menus.saved.actions()
+    (action,) = window.command_controller.menus.saved.actions()
     assert action.text() == "R&&D\ta.example.com:443 + 2"
 
 
@@ -121,7 +121,7 @@ async def test_a_token_replaces_the_password_that_was_kept(window: MainWindow, h
     await host.secrets.set("p1", "password", "old")
     window.show_monitor(None)
     window.commands["clusters.manage"].trigger()
-    manager = window.managing.profiles
+    manager = window.settings_controller.profiles
     assert manager is not None
     manager.table.setCurrentIndex(manager.model.index(0, 0))
     manager.edit.click()
@@ -353,13 +353,13 @@ async def test_settings_and_saved_clusters_are_opened_from_the_menu_and_close_wi
     watching: MainWindow, host: FakeHost, until: Until
 ) -> None:
     watching.commands["settings.show"].trigger()
-    settings = watching.managing.settings
+    settings = watching.settings_controller.settings
     assert settings is not None
     host.settings.put(("window", "theme"), "light")
     watching.commands.look()
     assert watching.commands["theme.light"].isChecked()
     watching.commands["clusters.manage"].trigger()
-    profiles = watching.managing.profiles
+    profiles = watching.settings_controller.profiles
     assert profiles is not None
     host.settings.watch(host.profiles.path)
     host.profiles.save(Profile(id="p1", name="prod", addresses=("https://gw.example.com",)))
@@ -420,7 +420,7 @@ async def test_ctrl_k_offers_every_action_node_and_profile_with_its_keys(
     host.profiles.save(Profile(id="p1", name="prod", addresses=("https://gw.example.com",)))
     watching.show_monitor(live.monitor)
     QTest.keyClick(watching, Qt.Key.Key_K, Qt.KeyboardModifier.ControlModifier)
-    palette = watching.commanding.palette
+    palette = watching.command_controller.palette
     rows = (palette.model.entry(row) for row in range(palette.model.rowCount()))
     entries = [entry for entry in rows if entry is not None]
     offered = {entry.id for entry in entries}
@@ -435,7 +435,7 @@ async def test_ctrl_k_offers_every_action_node_and_profile_with_its_keys(
 
 async def test_question_mark_shows_the_shortcuts(window: MainWindow) -> None:
     QTest.keyClicks(window, "?")
-    sheet = window.commanding.sheet
+    sheet = window.command_controller.sheet
     assert sheet is not None
     assert sheet.isVisible()
 
@@ -511,7 +511,7 @@ async def test_whoever_looks_for_a_report_finds_that_of_the_incident_first(watch
     ],
 )
 async def test_command_palette_finds_actions_by_synonyms(watching: MainWindow, typed: str, title: str) -> None:
-    palette = watching.commanding.palette
+    palette = watching.command_controller.palette
     palette.open()
     palette.field.setText(typed)
     found = next(filter(None, (palette.model.entry(row) for row in range(palette.model.rowCount()))))

@@ -70,7 +70,7 @@ async def test_recording_with_damaged_metadata_is_shown(
     await until(lambda: window.recorded.history.survey is not None)
     window.commands["recording.save"].trigger()
     window.commands["changes.show"].trigger()
-    await until(lambda: bool(window.recorded.comparing.dialog.model.rows))
+    await until(lambda: bool(window.recorded.comparison_controller.dialog.model.rows))
 
 
 async def test_incident_report_of_an_opened_recording_covers_the_same_range_as_the_command(
@@ -106,6 +106,6 @@ async def test_changes_of_an_opened_recording_are_those_from_its_start_to_its_en
 ) -> None:
     await show(make(tmp_path / "a.helios"))
     window.commands["changes.show"].trigger()
-    dialog = window.recorded.comparing.dialog
+    dialog = window.recorded.comparison_controller.dialog
     assert (dialog.first.currentText(), dialog.last.currentText()) == ("Start of the recording", "End of the recording")
     await until(lambda: ("node1", "node2") in [(row.before, row.after) for row in dialog.model.rows])

@@ -179,7 +179,7 @@ async def _alerts(stage: Stage) -> QWidget:
 
 
 async def _palette(stage: Stage) -> QWidget:
-    palette = stage.window.commanding.palette
+    palette = stage.window.command_controller.palette
     palette.open()
     return palette
 
