@@ -25,7 +25,7 @@ from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.model.timestamps import NS, format_timestamp
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.recordings.fetching import fetch_parts
-from helios_desktop.core.recordings.saving import Maker, concatenate
+from helios_desktop.core.recordings.saving import Creator, concatenate
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, Instant, InstantError, parse_span, resolve
 from helios_desktop.core.sources.failures import CallError, Failure, explain
 from helios_desktop.core.sources.registry import SOURCES
@@ -121,7 +121,7 @@ async def fetch(target: ClusterConfig, options: FetchOptions, *, now_ns: Callabl
         raise CommandError(ExitCode.FAILURE, "Nothing was recorded between {} and {}.".format(*times))
     manifest = await run_job(
         lambda progress, is_cancelled: concatenate(
-            parts, path, Maker(program_version(), at_ns), progress=progress, is_cancelled=is_cancelled
+            parts, path, Creator(program_version(), at_ns), progress=progress, is_cancelled=is_cancelled
         ),
         "saving",
         failures=SAVE_ERRORS,

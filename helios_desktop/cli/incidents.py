@@ -29,7 +29,7 @@ from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.recordings.saving import Maker, needs_rebuild, rebuild
+from helios_desktop.core.recordings.saving import Creator, needs_rebuild, rebuild
 from helios_desktop.core.recordings.state_at import state_before
 from helios_desktop.core.recordings.time_arguments import Instant
 from helios_desktop.core.system.atomic_file import IsCancelled, Progress
@@ -99,7 +99,7 @@ async def incidents_of_recording(
             return _read(path, within)
         with tempfile.TemporaryDirectory(prefix="helios-") as folder:
             copy = Path(folder) / path.name
-            rebuild(path, copy, Maker(program_version(), now_ns), progress=progress, is_cancelled=is_cancelled)
+            rebuild(path, copy, Creator(program_version(), now_ns), progress=progress, is_cancelled=is_cancelled)
             return _read(copy, within)
 
     rows = await run_job(read, "reading", failures=SAVE_ERRORS, err=err)

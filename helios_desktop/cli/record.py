@@ -20,7 +20,7 @@ from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.journal.recording import (
     BETWEEN_RUNS,
-    LET_GO,
+    DELETED,
     MANIFEST,
     Manifest,
     MissingSpan,
@@ -36,7 +36,7 @@ from helios_desktop.core.model.formatting import age_text, amount_text, size_tex
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.monitor.recorded import run_of
-from helios_desktop.core.system.files import has_put_back, move_existing, remove, remove_lock
+from helios_desktop.core.system.files import move_existing, remove, remove_lock, restore_moved
 from helios_desktop.core.system.tasks import Tasks
 
 PROGRESS_INTERVAL_S: Final = 1.0
@@ -129,7 +129,7 @@ async def record(cluster: LiveCluster, options: RecordOptions, err: TextIO) -> i
         err.write(f"{recorded.summary}\n")
         manifest = _finish_file(path, recorded, err)
     except CommandError as error:
-        if old is None or has_put_back(old, path):
+        if old is None or restore_moved(old, path):
             raise
         backup = f"The previous file is now {old}."
         raise CommandError(error.code, f"{error} {backup}") from None
@@ -275,7 +275,7 @@ def _missing_data(path: Path, recorded: RecordingResult, gaps: Sequence[MissingS
             "“helios-desktop trim --recover” saves what can be read of it."
         )
         sentences.append(sentence)
-    missing = sum(gap.reason not in (BETWEEN_RUNS, LET_GO) for gap in gaps)
+    missing = sum(gap.reason not in (BETWEEN_RUNS, DELETED) for gap in gaps)
     if missing and not sentences:
         sentence = (
             f"{path} has a gap: “helios-desktop info” shows when and why."

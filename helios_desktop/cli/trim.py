@@ -17,7 +17,7 @@ from helios_desktop.cli.output import print_message, run_job
 from helios_desktop.cli.recordings import SAVE_ERRORS, check_new_recording, print_saved, resolve_range
 from helios_desktop.core.journal.recording import Manifest
 from helios_desktop.core.monitor.clock import make_clock
-from helios_desktop.core.recordings.saving import Maker, Rebuilt, rebuild, save
+from helios_desktop.core.recordings.saving import Creator, Rebuilt, rebuild, save
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, Instant
 from helios_desktop.core.system.atomic_file import IsCancelled, Progress
 from helios_desktop.core.system.version import program_version
@@ -66,12 +66,12 @@ async def trim(options: TrimOptions, *, now_ns: int, err: TextIO) -> int:
     """Save a part of a recording as a new one. Returns the exit code. Raises `CommandError`."""
     path = options.recording
 
-    def work(maker: Maker, progress: Progress, is_cancelled: IsCancelled) -> Manifest:
+    def work(creator: Creator, progress: Progress, is_cancelled: IsCancelled) -> Manifest:
         times = resolve_range(path, options.bounds, options.zone)
         return save(
             path,
             options.path,
-            maker,
+            creator,
             since_ns=times.since_ns,
             until_ns=times.until_ns,
             progress=progress,
@@ -89,8 +89,8 @@ async def recover(options: TrimOptions, *, now_ns: int, err: TextIO) -> int:
     """
     path = options.recording
 
-    def work(maker: Maker, progress: Progress, is_cancelled: IsCancelled) -> Rebuilt:
-        return rebuild(path, options.path, maker, progress=progress, is_cancelled=is_cancelled)
+    def work(creator: Creator, progress: Progress, is_cancelled: IsCancelled) -> Rebuilt:
+        return rebuild(path, options.path, creator, progress=progress, is_cancelled=is_cancelled)
 
     rebuilt = await _create(options, work, "reading", now_ns, err)
     if rebuilt.lost:
@@ -105,8 +105,8 @@ async def recover(options: TrimOptions, *, now_ns: int, err: TextIO) -> int:
 
 
 async def _create(
-    options: TrimOptions, work: Callable[[Maker, Progress, IsCancelled], T], activity: str, now_ns: int, err: TextIO
+    options: TrimOptions, work: Callable[[Creator, Progress, IsCancelled], T], activity: str, now_ns: int, err: TextIO
 ) -> T:
     check_new_recording(options.path, overwrites=options.overwrites)
-    maker = Maker(program_version(), now_ns)
-    return await run_job(partial(work, maker), activity, failures=SAVE_ERRORS, err=err)
+    creator = Creator(program_version(), now_ns)
+    return await run_job(partial(work, creator), activity, failures=SAVE_ERRORS, err=err)

@@ -12,7 +12,7 @@ from helios_desktop.cli.exit_codes import ExitCode
 from helios_desktop.cli.incidents import IncidentsOptions, incidents_of_recording, print_incidents
 from helios_desktop.cli.options import TimeRange
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.recordings.saving import Maker, save
+from helios_desktop.core.recordings.saving import Creator, save
 from helios_desktop.core.recordings.time_arguments import BeforeEnd
 from tests.cli.scripted import monitor_of
 from tests.core.cluster.scene import NS, STOPPED, Scene, three_live
@@ -89,7 +89,7 @@ async def test_part_of_a_recording_has_the_incidents_that_began_before_it(
 ) -> None:
     whole, part = tmp_path / "a.helios", tmp_path / "part.helios"
     write_journal(whole, observations)
-    save(whole, part, Maker("0.1.0", 0), since_ns=observations[-1].received_ns - 5 * NS)
+    save(whole, part, Creator("0.1.0", 0), since_ns=observations[-1].received_ns - 5 * NS)
     assert await show(part) == await show(whole, bounds=TimeRange(since=BeforeEnd(5 * NS)))
 
 

@@ -91,7 +91,7 @@ async def test_tail_of_recording_filters_by_type_and_time(
     "change",
     [
         "chunk SET observations = x'ff41'",
-        "chunk SET periodic = 'x'",
+        "chunk SET first_ns = 'x'",
         "chunk SET last_seq = last_seq + 1",
     ],
 )

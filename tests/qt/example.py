@@ -13,7 +13,7 @@ from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.journal.retention import DAY_S, RetentionLimits
 from helios_desktop.core.journal.writer_thread import RecorderRun
-from helios_desktop.core.recordings.saving import Maker, save
+from helios_desktop.core.recordings.saving import Creator, save
 from helios_gateway.demo.simulation.faults import Partition
 from tests.qt.scene import NS, START_S
 from tests.qt.simulated import SimulatedStory
@@ -31,7 +31,7 @@ async def record(folder: Path) -> Path:
     monitor = made.story.monitor
     await monitor.close_recording()
     path = folder / "example.helios"
-    save(folder / "example.journal", path, Maker("0.1.0", monitor.now_ns()))
+    save(folder / "example.journal", path, Creator("0.1.0", monitor.now_ns()))
     return path
 
 

@@ -16,7 +16,7 @@ from helios_desktop.core.cluster.evidence import CONTACT_NS
 from helios_desktop.core.cluster.health import CUT_OFF_NS, LOST, SETTLED_NS, ClusterHealth, Health, assess, loss_text
 from helios_desktop.core.cluster.role_history import leaderless_since_ns
 from helios_desktop.core.cluster.state import ClusterState, RoleSpan
-from helios_desktop.core.journal.recording import BETWEEN_RUNS, LET_GO, MissingSpan
+from helios_desktop.core.journal.recording import BETWEEN_RUNS, DELETED, MissingSpan
 from helios_desktop.core.model.event import (
     LOSSES,
     CommitProgress,
@@ -500,7 +500,7 @@ def lines(story: Story) -> list[Line]:
 
 def gap_reason(gap: MissingSpan) -> str:
     """Return why something was not recorded."""
-    return {BETWEEN_RUNS: "Helios Desktop was not running", LET_GO: "deleted by retention"}.get(gap.reason, gap.reason)
+    return {BETWEEN_RUNS: "Helios Desktop was not running", DELETED: "deleted by retention"}.get(gap.reason, gap.reason)
 
 
 def _incident_lines(one: ReportedIncident, story: Story) -> Iterator[Line]:

@@ -38,7 +38,7 @@ from helios_desktop.core.export.report_graphs import (
     lane,
     time_ticks,
 )
-from helios_desktop.core.journal.copying import TimeSlice, Within, stretches, unbroken
+from helios_desktop.core.journal.copying import TimeSlice, Within, split_at_holes, time_slices
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.recording import Manifest, cluster_meta, find_manifest, new_recording, opened
 from helios_desktop.core.journal.search import RecordingCounts, Search
@@ -58,7 +58,7 @@ from helios_desktop.core.model.formatting import (
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.recordings.reprocess import beginning_of, write_again
+from helios_desktop.core.recordings.reprocess import refold_slices, slice_start
 from helios_desktop.core.recordings.state_at import state_then
 from helios_desktop.core.system.atomic_file import (
     AtomicFile,
@@ -188,7 +188,7 @@ def _recorded_range(manifest: Manifest, since_ns: int | None, until_ns: int | No
 def _with_incidents(reader: JournalReader, span: Range, stack: ExitStack, work: _Work) -> JournalReader:
     """Return the same recording, or a temporary one if an older version derived its events, without incidents."""
     within = Within(*span)
-    slices = stretches(reader, within)
+    slices = time_slices(reader, within)
     if all(one.run.fold == FOLD_VERSION for one in slices):
         return reader
     path = Path(stack.enter_context(TemporaryDirectory(prefix="helios-"))) / "report.helios"
@@ -202,7 +202,7 @@ def _with_incidents(reader: JournalReader, span: Range, stack: ExitStack, work: 
     with new_recording(path) as new:
         writer = Writer(new.connection)
         writer.describe(cluster_meta(reader.meta()))
-        write_again(writer, reader, slices, within, step)
+        refold_slices(writer, reader, slices, within, step)
     return stack.enter_context(opened(path))
 
 
@@ -216,7 +216,7 @@ def _collect(
     work: _Work,
 ) -> dict[str, object]:
     missing = tuple(gap for gap in manifest.gaps if gap.since_ns < span[1] and gap.until_ns > span[0])
-    parts = [part for whole in stretches(reader, Within(*span)) for part in unbroken(reader, whole)]
+    parts = [part for whole in time_slices(reader, Within(*span)) for part in split_at_holes(reader, whole)]
     sessions, tails = [], []
     for part in parts:
         session, tail = _read_session(reader, part, span, is_last=part is parts[-1], work=work)
@@ -281,8 +281,8 @@ def _read_session(
     reader: JournalReader, part: TimeSlice, span: Range, *, is_last: bool, work: _Work
 ) -> tuple[RecordedPart, bytes]:
     """Return the session of one part, and the samples since its last checkpoint."""
-    begin = beginning_of(reader, part, work.step)
-    after = beginning_of(reader, with_other(part, first_seq=part.last_seq + 1), work.step)
+    begin = slice_start(reader, part, work.step)
+    after = slice_start(reader, with_other(part, first_seq=part.last_seq + 1), work.step)
     # If the run continues after the range, its last state is valid until the end of the range.
     until_ns = span[1] if is_last and not part.is_ended else part.last_ns
     found: list[Event] = []

@@ -69,7 +69,7 @@ class TimeSlice:
         return self.run.clock_change_ns if self.first_seq == self.run.first_seq else None
 
 
-def stretches(reader: JournalReader, within: Within) -> list[TimeSlice]:
+def time_slices(reader: JournalReader, within: Within) -> list[TimeSlice]:
     """Return the slice of each run that was received in the time range, in order. Runs without any are left out."""
     runs = reader.runs()
     ends = [(run, following.first_seq - 1) for run, following in pairwise(runs)]
@@ -106,7 +106,7 @@ def _time_slice(
     return TimeSlice(run, first, last, first_event, end_event, *times_ns, is_begun, is_ended)
 
 
-def unbroken(reader: JournalReader, time_slice: TimeSlice) -> list[TimeSlice]:
+def split_at_holes(reader: JournalReader, time_slice: TimeSlice) -> list[TimeSlice]:
     """Split a slice at the holes that retention left. Each part except the first begins at a checkpoint."""
     run, first, last = time_slice.run, time_slice.first_seq, time_slice.last_seq
     with reader.snapshot():

@@ -36,13 +36,13 @@ from helios_desktop.core.journal.reader import JournalReader, RunRow
 from helios_desktop.core.journal.schema import VERSION
 from helios_desktop.core.model.observation import Int64
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.system.files import PARTS, WAL_SUFFIX, beside, has_put_back, is_locked, move_existing, remove
+from helios_desktop.core.system.files import PARTS, WAL_SUFFIX, beside, is_locked, move_existing, remove, restore_moved
 
 MANIFEST: Final = "manifest"
 """Its key in `meta`. A journal has no manifest, because it grows."""
 BETWEEN_RUNS: Final = "not recording"
 """The reason of a gap between two runs. Programs read it, so it never changes."""
-LET_GO: Final = "let go"
+DELETED: Final = "let go"
 """The reason of a gap that retention left within a run. Programs read it, so it never changes."""
 _encode: Final = msgspec.json.Encoder().encode
 _HEADER_BYTES: Final = 100
@@ -150,7 +150,7 @@ def _missing_spans(reader: JournalReader, runs: Sequence[RunRow]) -> tuple[Missi
             run = next((run for run in runs if before.last_seq < run.first_seq <= after.first_seq), None)
             if run is None:
                 # Retention deletes everything between two checkpoints.
-                spans.append(MissingSpan(before.last_ns, after.first_ns, LET_GO))
+                spans.append(MissingSpan(before.last_ns, after.first_ns, DELETED))
                 continue
             # If the clock was set, no time is missing. If the previous run was killed, a gap already covers this time.
             is_covered = any(gap.covers(before.last_ns, max(before.last_ns, run.started_ns)) for gap in gaps)
@@ -368,7 +368,7 @@ def _replace(new: Path, target: Path) -> None:
         new.replace(target)
     except OSError:
         if old is not None:
-            has_put_back(old, target)
+            restore_moved(old, target)
         raise
     if old is not None:
         remove(old)

@@ -15,7 +15,7 @@ from helios_desktop.core.journal.search import first_led_ns
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.replay import Replay, open_replay
-from helios_desktop.core.recordings.saving import Maker, needs_rebuild, rebuild
+from helios_desktop.core.recordings.saving import Creator, needs_rebuild, rebuild
 from helios_desktop.core.recordings.state_at import EmptyError
 from helios_desktop.core.sources.address import Address, AddressError
 from helios_desktop.core.sources.address_parser import parse_address
@@ -80,7 +80,7 @@ class Opener:
     def _repair(self, path: Path, now_ns: int) -> _Readable:
         self._copies += 1
         target = self._folder / f"{path.stem[:60]}-{self._copies}{RECORDING_SUFFIX}"
-        made = rebuild(path, target, Maker(program_version(), now_ns))
+        made = rebuild(path, target, Creator(program_version(), now_ns))
         with open_reader(target) as reader:
             found = _Readable(target, made.manifest, _start_ns(reader, made.manifest))
         reason = f"{path} is damaged, or was recorded by another version of Helios Desktop."

@@ -23,7 +23,7 @@ from helios_desktop.core.recordings.state_at import EmptyError, state_at
 
 Ints = npt.NDArray[np.int64]
 
-STRETCHES: Final = 1_500
+BINS: Final = 1_500
 """Number of bins in the visible range: more than the strip has pixels."""
 COUNTED_EVENTS: Final = 50_000
 """Up to this number, events are counted one by one; otherwise those of each chunk are spread evenly over it."""
@@ -45,7 +45,7 @@ class Missing(StrEnum):
 
 
 @dataclass(frozen=True)
-class Blind:
+class MissingPeriod:
     """A period without complete data. `reason` is a clause for the user, which may be empty."""
 
     since_ns: int
@@ -65,11 +65,11 @@ class EventDensity:
 
 
 @dataclass(frozen=True)
-class Survey:
+class RecordingOverview:
     """The contents of a recording from `first_ns` to `last_ns`.
 
-    leads:    leaders and their terms, oldest first; unknown periods are in `blinds`
-    blinds:   periods with missing data, oldest first; they can overlap
+    leads:    leaders and their terms, oldest first; unknown periods are in `missing_periods`
+    missing_periods: periods with missing data, oldest first; they can overlap
     density:  of the visible range
     problems: times of the latest critical events, at most `MAX_CRITICAL_EVENTS`, oldest first
     is_whole: False until all finished runs were read
@@ -78,7 +78,7 @@ class Survey:
     first_ns: int
     last_ns: int
     leads: tuple[LeadershipInterval, ...]
-    blinds: tuple[Blind, ...]
+    missing_periods: tuple[MissingPeriod, ...]
     density: EventDensity
     problems: Ints
     is_whole: bool
@@ -92,7 +92,7 @@ class _RunSummary:
     end_ns: int | None
 
 
-class Surveyor:
+class OverviewReader:
     """Reads the overview of one recording, again and again while it grows. Use it in one thread at a time."""
 
     def __init__(self, path: Path) -> None:
@@ -106,7 +106,7 @@ class Surveyor:
         """Close the file."""
         self._reader.close()
 
-    def read(self, view: tuple[int, int] | None = None, state: ClusterState | None = None) -> Survey:
+    def read(self, view: tuple[int, int] | None = None, state: ClusterState | None = None) -> RecordingOverview:
         """Return the current overview, with the density of `view` or of the whole recording.
 
         If the monitor that records it passes its `state`, the latest run is not folded again.
@@ -123,11 +123,15 @@ class Surveyor:
         intervals = [lead for run in known for lead in run.leads] + list(latest)
         since_ns, until_ns = (first_ns, last_ns + 1) if view is None else view
         problems = self._critical_times(first_ns)
-        return Survey(
+        return RecordingOverview(
             first_ns,
             last_ns,
             tuple(lead for lead in intervals if lead.is_known and lead.until_ns > first_ns),
-            tuple(sorted(self._blinds(runs, intervals, first_ns), key=lambda blind: (blind.since_ns, blind.until_ns))),
+            tuple(
+                sorted(
+                    self._missing_periods(runs, intervals, first_ns), key=lambda blind: (blind.since_ns, blind.until_ns)
+                )
+            ),
             self._density(since_ns, until_ns, problems),
             problems,
             is_whole=len(known) == len(runs) - 1,
@@ -179,10 +183,12 @@ class Surveyor:
 
     # Missing data
 
-    def _blinds(self, runs: list[RunRow], intervals: list[LeadershipInterval], first_ns: int) -> Iterator[Blind]:
+    def _missing_periods(
+        self, runs: list[RunRow], intervals: list[LeadershipInterval], first_ns: int
+    ) -> Iterator[MissingPeriod]:
         gaps = self._reader.gaps()
         for gap in gaps:
-            yield Blind(gap.since_ns, gap.until_ns, Missing.NOT_RECORDED, gap.reason)
+            yield MissingPeriod(gap.since_ns, gap.until_ns, Missing.NOT_RECORDED, gap.reason)
         for run, following in pairwise(runs):
             seen = self._over.get(run.id)
             if seen is None or seen.end_ns is None or following.started_ns <= seen.end_ns:
@@ -191,10 +197,10 @@ class Surveyor:
                 continue  # the clock was set, so no time is missing
             # If the run was killed, a gap already covers this time.
             if not any(gap.covers(seen.end_ns, following.started_ns) for gap in gaps):
-                yield Blind(seen.end_ns, following.started_ns, Missing.NOT_RUNNING)
+                yield MissingPeriod(seen.end_ns, following.started_ns, Missing.NOT_RUNNING)
         for lead in intervals:
             if not lead.is_known and lead.until_ns > first_ns:
-                yield Blind(lead.since_ns, lead.until_ns, Missing.NO_DATA)
+                yield MissingPeriod(lead.since_ns, lead.until_ns, Missing.NO_DATA)
 
     # Number of events
 
@@ -202,7 +208,7 @@ class Surveyor:
         # A view can have a margin around absurd times, which are 64-bit numbers.
         since_ns = min(max(since_ns, -LAST - 1), LAST)
         until_ns = max(min(until_ns, LAST + 1), since_ns + 1)
-        width_ns = max(_MIN_WIDTH_NS, (until_ns - since_ns) // STRETCHES)
+        width_ns = max(_MIN_WIDTH_NS, (until_ns - since_ns) // BINS)
         bins = -(-(until_ns - since_ns) // width_ns)
 
         def binned(times: Ints) -> Ints:

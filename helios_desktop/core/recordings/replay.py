@@ -22,7 +22,7 @@ from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.recordings.state_at import EmptyError, ReplayPosition, goes_on, place_at
+from helios_desktop.core.recordings.state_at import EmptyError, ReplayPosition, can_continue, position_at
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.threads import in_thread
 
@@ -229,11 +229,11 @@ class Replay:
         return None if row is None else self._plan_move(row.seq, row.at_ns)
 
     def _plan_move(self, seq: int, at_ns: int) -> _Move:
-        if 0 <= seq - self._seq <= MAX_PER_FRAME and goes_on(self._reader, self._position, seq, at_ns):
+        if 0 <= seq - self._seq <= MAX_PER_FRAME and can_continue(self._reader, self._position, seq, at_ns):
             observations = list(self._reader.observations(self._seq, seq))
             if len(observations) == seq - self._seq:  # otherwise retention has deleted some
                 return _Move(at_ns, observations)
-        return _Move(at_ns, [], place_at(self._reader, seq))
+        return _Move(at_ns, [], position_at(self._reader, seq))
 
     # This method changes what is shown, so it runs on the event loop
 
@@ -262,7 +262,7 @@ async def open_replay(path: Path, target: ClusterConfig, at_ns: int | None = Non
         try:
             span_ns = _span_of(reader)
             # The first observation may have another number than 1, because retention deletes the oldest ones.
-            position = place_at(reader, reader.seq_at(span_ns[0] if at_ns is None else max(span_ns[0], at_ns)))
+            position = position_at(reader, reader.seq_at(span_ns[0] if at_ns is None else max(span_ns[0], at_ns)))
         except BaseException:
             with suppress(sqlite3.Error):
                 reader.close()

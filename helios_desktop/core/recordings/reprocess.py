@@ -12,7 +12,7 @@ from helios_desktop.core.cluster.event_log import EventLog
 from helios_desktop.core.cluster.projection import ClusterProjection, blank_projection
 from helios_desktop.core.cluster.series import SeriesBook, Versions, new_samples, versions
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.journal.copying import TimeSlice, Within, gaps_within, notes_within, unbroken
+from helios_desktop.core.journal.copying import TimeSlice, Within, gaps_within, notes_within, split_at_holes
 from helios_desktop.core.journal.notes import PutNote
 from helios_desktop.core.journal.reader import CheckpointRow, JournalReader
 from helios_desktop.core.journal.recorder import CHECKPOINT_EVERY
@@ -41,7 +41,7 @@ class SliceStart:
         return ClusterProjection(self.state, EventLog(start=self.next_event), SeriesBook())
 
 
-def beginning_of(reader: JournalReader, time_slice: TimeSlice, step: Step) -> SliceStart:
+def slice_start(reader: JournalReader, time_slice: TimeSlice, step: Step) -> SliceStart:
     """Return the state before a slice. `step` is called with 0 regularly; it may raise to cancel."""
     run, before = time_slice.run, time_slice.first_seq - 1
     projection, at = blank_projection(run.started_ns, run.first_event), run.first_seq - 1
@@ -69,7 +69,7 @@ def start_checkpoints(reader: JournalReader, time_slice: TimeSlice, step: Step) 
     checkpoint = reader.checkpoint(before, run.fold)
     if checkpoint is not None and checkpoint.run == run.id and checkpoint.seq == before:
         return (checkpoint,)
-    start = beginning_of(reader, time_slice, step)
+    start = slice_start(reader, time_slice, step)
     state = start.state
     first = CheckpointRow(before, state.now_ns, run.id, start.next_event, FOLD_VERSION, store(state), start.samples)
     following = _first_within(reader, time_slice)
@@ -156,10 +156,12 @@ class RunWriter:
         return checkpoint
 
 
-def write_again(writer: Writer, reader: JournalReader, slices: Sequence[TimeSlice], within: Within, step: Step) -> None:
+def refold_slices(
+    writer: Writer, reader: JournalReader, slices: Sequence[TimeSlice], within: Within, step: Step
+) -> None:
     """Write these slices, and the gaps and notes in the time range. `step` gets the number of observations."""
     for time_slice in slices:
-        for part in unbroken(reader, time_slice):
+        for part in split_at_holes(reader, time_slice):
             _write(writer, reader, part, step)
     writer.write(gaps_within(reader, within))
     writer.write([PutNote(note) for note in notes_within(reader, within)])
@@ -169,7 +171,7 @@ def _write(writer: Writer, reader: JournalReader, part: TimeSlice, step: Step) -
     run = part.run
     projection = blank_projection(run.started_ns, run.first_event)
     if part.is_begun:
-        projection = beginning_of(reader, part, step).projection()
+        projection = slice_start(reader, part, step).projection()
     writer.begin_run(run.started_ns, projection.log.start, run.program, FOLD_VERSION, part.first_seq)
     refold = RunWriter(writer, projection, step)
     if part.is_begun:

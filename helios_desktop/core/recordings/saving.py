@@ -27,7 +27,7 @@ from helios_desktop.core.journal.copying import (
     gaps_within,
     insert_part,
     notes_within,
-    stretches,
+    time_slices,
 )
 from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.errors import FAILURES, AlteredSchemaError, is_damage
@@ -51,8 +51,8 @@ from helios_desktop.core.journal.recovery import copy_readable
 from helios_desktop.core.journal.writer import Writer
 from helios_desktop.core.recordings.reprocess import (
     Step,
+    refold_slices,
     start_checkpoints,
-    write_again,
 )
 from helios_desktop.core.system.files import beside, remove
 
@@ -60,7 +60,7 @@ _COPY_STEPS: Final = 1_000
 
 
 @dataclass(frozen=True)
-class Maker:
+class Creator:
     """The program version and the current time, for the manifest of a new recording."""
 
     program: str
@@ -70,7 +70,7 @@ class Maker:
 def save(
     source: Path,
     target: Path,
-    maker: Maker,
+    creator: Creator,
     *,
     since_ns: int | None = None,
     until_ns: int | None = None,
@@ -85,7 +85,7 @@ def save(
     within = Within(since_ns, until_ns)
     with ExitStack() as stack:
         reader = stack.enter_context(_reading(source, target))
-        slices = stretches(reader, within)
+        slices = time_slices(reader, within)
         if not slices:
             raise NothingRecordedError(_empty(source, has_bounds=since_ns is not None or until_ns is not None))
         work = Progress(_size(slices), progress, is_cancelled)
@@ -94,13 +94,13 @@ def save(
         _copy(new, reader, parts, work)
         _copy_remarks(new, reader, parts, within)
         Writer(new.connection).describe(cluster_meta(reader.meta()))
-        return _finished(new, maker, work)
+        return _finished(new, creator, work)
 
 
 def concatenate(
     sources: Sequence[Path],
     target: Path,
-    maker: Maker,
+    creator: Creator,
     *,
     progress: Callable[[float], None] = lambda _done: None,
     is_cancelled: Callable[[], bool] = lambda: False,
@@ -129,7 +129,7 @@ def concatenate(
         for reader in readers:
             _copy_remarks(new, reader, [part for source, part in copied if source is reader], Within())
         Writer(new.connection).describe(cluster_meta(copied[-1][0].meta()))
-        return _finished(new, maker, work)
+        return _finished(new, creator, work)
 
 
 RunKey = tuple[int, str]
@@ -175,8 +175,8 @@ def _copy_remarks(new: NewFile, reader: JournalReader, parts: Sequence[CopyPart]
         copy_notes(new.connection, notes_within(reader, within), parts)
 
 
-def _finished(new: NewFile, maker: Maker, work: Progress) -> Manifest:
-    manifest = new.finish(maker.program, maker.now_ns)
+def _finished(new: NewFile, creator: Creator, work: Progress) -> Manifest:
+    manifest = new.finish(creator.program, creator.now_ns)
     work.finish()
     return manifest
 
@@ -195,7 +195,7 @@ def _empty(source: Path, *, has_bounds: bool) -> str:
 def all_slices(reader: JournalReader) -> list[TimeSlice]:
     """Return all slices of a recording. Raises `RecordingError` if it is damaged."""
     with reading(reader.path):
-        return stretches(reader, Within())
+        return time_slices(reader, Within())
 
 
 def _run_key(time_slice: TimeSlice) -> RunKey:
@@ -288,7 +288,7 @@ def needs_rebuild(reader: JournalReader) -> bool:
 def rebuild(
     source: Path,
     target: Path,
-    maker: Maker,
+    creator: Creator,
     *,
     progress: Callable[[float], None] = lambda _done: None,
     is_cancelled: Callable[[], bool] = lambda: False,
@@ -302,38 +302,38 @@ def rebuild(
     if target.exists() and target.samefile(source):
         raise RecordingError(f"{target} is the source recording. Choose another file name.")
     try:
-        return Rebuilt(_rebuild_whole(source, target, maker, progress, is_cancelled), 0)
+        return Rebuilt(_rebuild_whole(source, target, creator, progress, is_cancelled), 0)
     except RecordingError as error:
         if not (error.is_damaged or isinstance(error.__cause__, AlteredSchemaError)):
             raise
-    return _recover(source, target, maker, progress, is_cancelled)
+    return _recover(source, target, creator, progress, is_cancelled)
 
 
 def _rebuild_whole(
-    source: Path, target: Path, maker: Maker, progress: Callable[[float], None], is_cancelled: Callable[[], bool]
+    source: Path, target: Path, creator: Creator, progress: Callable[[float], None], is_cancelled: Callable[[], bool]
 ) -> Manifest:
     with open_reader(source) as reader, new_recording(target) as new:
         with reading(source):
-            slices = stretches(reader, Within())
+            slices = time_slices(reader, Within())
             work = Progress(sum(one.observations for one in slices), progress, is_cancelled)
             writer = Writer(new.connection)
-            write_again(writer, reader, slices, Within(), work.advance)
+            refold_slices(writer, reader, slices, Within(), work.advance)
             writer.describe(cluster_meta(reader.meta()))
         _detach_notes(new)
-        manifest = new.finish(maker.program, maker.now_ns)
+        manifest = new.finish(creator.program, creator.now_ns)
         work.finish()
         return manifest
 
 
 def _recover(
-    source: Path, target: Path, maker: Maker, progress: Callable[[float], None], is_cancelled: Callable[[], bool]
+    source: Path, target: Path, creator: Creator, progress: Callable[[float], None], is_cancelled: Callable[[], bool]
 ) -> Rebuilt:
     """Copy what can be read into a file beside the target, which is then rebuilt like any other."""
     work = Progress(_COPY_STEPS, lambda done: progress(done / 2), is_cancelled)
     copy = beside(target, ".part")
     try:
         lost = copy_readable(source, copy, lambda done: work.advance(int(done * _COPY_STEPS) - work.done))
-        manifest = _rebuild_whole(copy, target, maker, lambda done: progress(0.5 + done / 2), is_cancelled)
+        manifest = _rebuild_whole(copy, target, creator, lambda done: progress(0.5 + done / 2), is_cancelled)
     except FAILURES as error:
         raise (nothing_readable(source) if is_damage(error) else unwritable(target, error)) from error
     finally:

@@ -63,7 +63,7 @@ class ReplayPosition:
     run: RunRow
 
 
-def place_at(reader: JournalReader, seq: int) -> ReplayPosition:
+def position_at(reader: JournalReader, seq: int) -> ReplayPosition:
     """Return the position after observation `seq`, or after the first one if `seq` is before it.
 
     This folds the observations since the last checkpoint. Raises `EmptyError` and `sqlite3.Error`.
@@ -85,7 +85,7 @@ def place_at(reader: JournalReader, seq: int) -> ReplayPosition:
     return ReplayPosition(projection, position, run)
 
 
-def goes_on(reader: JournalReader, place: ReplayPosition, seq: int, until_ns: int) -> bool:
+def can_continue(reader: JournalReader, place: ReplayPosition, seq: int, until_ns: int) -> bool:
     """Return whether folding the observations after `place` leads to the state after the later observation `seq`.
 
     It does not if a new run began in between, or if observations could not be recorded. Then only the next checkpoint
@@ -243,7 +243,7 @@ def known_ns(reader: JournalReader, at_ns: int, begun_ns: int) -> int:
     return at_ns if at_ns >= begun_ns else first_led_ns(reader) or at_ns
 
 
-def telling_event(reader: JournalReader, change: FactChange, found: Difference) -> int | None:
+def reporting_event(reader: JournalReader, change: FactChange, found: Difference) -> int | None:
     """Return the number of the last event between the two times that reported a change; None if there is none."""
     key = change.key
     reported = EventFilter(

@@ -59,7 +59,7 @@ def move_existing(path: Path) -> Path | None:
     return old
 
 
-def has_put_back(old: Path, path: Path) -> bool:
+def restore_moved(old: Path, path: Path) -> bool:
     """Undo `move_existing`. Return False if it fails, or if there is a new file at `path`."""
     if path.exists():
         return False

@@ -15,7 +15,7 @@ from helios_desktop.core.model.event import Event, Incident, IncidentCause
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource
-from helios_desktop.core.recordings.state_at import place_at
+from helios_desktop.core.recordings.state_at import position_at
 from helios_desktop.qt.event_rows import JournalWorker, Priority
 from helios_desktop.qt.graphs.samples import Samples, polyline
 from helios_desktop.qt.graphs.time_axis import TimeScale
@@ -239,7 +239,7 @@ def _read_period(reader: JournalReader, since_ns: int, until_ns: int, length_ns:
     seq = reader.seq_at(until_ns - 1)
     if not seq:
         return None
-    position = place_at(reader, seq)
+    position = position_at(reader, seq)
     state, book = position.picture.state, position.picture.series
     first_ns = max(position.run.started_ns, start_of(book, position.run.started_ns))
     end_ns = min(until_ns, state.now_ns + 1)

@@ -59,7 +59,7 @@ class Lanes:
         self.leads: Sequence[LeadershipInterval] = ()
         self._scale = TimeScale(0, 1, 1)
         self._gaps: Sequence[tuple[float, float]] = ()
-        self._blinds: Sequence[tuple[float, float]] = ()
+        self._missing_periods: Sequence[tuple[float, float]] = ()
 
     def update(self, periods: Sequence[Period], health: ClusterHealth, scale: TimeScale) -> None:
         """Take what is known about this time range."""
@@ -69,7 +69,7 @@ class Lanes:
             for before, after in pairwise(periods)
             if after.since_ns - before.until_ns > STATUS_PERIOD_NS
         ]
-        self._blinds = [
+        self._missing_periods = [
             (scale.clip(blind.since_ns), scale.clip(period.until_ns if blind.until_ns is None else blind.until_ns))
             for period in periods
             for blind in period.state.blind_spans
@@ -143,7 +143,7 @@ class Lanes:
                 QRectF(box.left, 2 - measures.lane / 2, box.right - box.left, measures.lane - 4), theme.background
             )
             draw_level(painter, box.left, 0, box.right - box.left, theme.critical, 3)
-        for left, right in self._blinds:
+        for left, right in self._missing_periods:
             if right - left > 1:
                 area = QRectF(left, -measures.lane / 4, right - left, measures.lane / 2)
                 painter.fillRect(area, theme.background)

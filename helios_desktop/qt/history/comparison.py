@@ -20,7 +20,7 @@ from helios_desktop.core.model.formatting import TimeStyle, date_time_text, time
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.monitor.cluster_source import ClusterSource, opened_recording
 from helios_desktop.core.recordings.replay import Replay
-from helios_desktop.core.recordings.state_at import NOW, Comparison, EmptyError, compare, telling_event
+from helios_desktop.core.recordings.state_at import NOW, Comparison, EmptyError, compare, reporting_event
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, Instant, InstantError
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.threads import in_thread
@@ -262,4 +262,4 @@ def _read(
 
 def _telling(path: Path, change: FactChange, shown: Comparison) -> int | None:
     with JournalReader(path) as reader:
-        return telling_event(reader, change, shown.difference)
+        return reporting_event(reader, change, shown.difference)

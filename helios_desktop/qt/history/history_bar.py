@@ -21,7 +21,7 @@ from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource
-from helios_desktop.core.recordings.overview import Survey
+from helios_desktop.core.recordings.overview import RecordingOverview
 from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.qt.graphs.time_axis import LEAST_SPAN_NS, TimeScale
 from helios_desktop.qt.history.history_painting import HistoryLook, Range, paint_history
@@ -100,7 +100,7 @@ class HistoryBar(QWidget):
         self._overview.close()
 
     @property
-    def survey(self) -> Survey | None:
+    def survey(self) -> RecordingOverview | None:
         """The overview of the recording; None until it was read."""
         return None if self._seen is None else self._seen.survey
 

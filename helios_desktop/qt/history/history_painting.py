@@ -10,7 +10,7 @@ from PySide6.QtGui import QBrush, QColor, QFontMetricsF, QPainter, QPen
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.recordings.overview import Survey
+from helios_desktop.core.recordings.overview import RecordingOverview
 from helios_desktop.qt.graphs.time_axis import TimeScale, tick_text, time_ticks
 from helios_desktop.qt.history.history_table import critical_in_view
 from helios_desktop.qt.style.measures import measures_for
@@ -35,7 +35,7 @@ class HistoryLook(NamedTuple):
 
     view: ViewContext
     scale: TimeScale
-    survey: Survey
+    survey: RecordingOverview
     notes: Sequence[Note]
     graphs: Range
     chosen: Range | None
@@ -60,7 +60,7 @@ def paint_history(painter: QPainter, look: HistoryLook) -> None:
     ):
         painter.setPen(QPen(colour, 1))
         painter.drawLines([line for line in lines if begin <= line.x1() < end])
-    missing = [(blind.since_ns, blind.until_ns) for blind in survey.blinds]
+    missing = [(blind.since_ns, blind.until_ns) for blind in survey.missing_periods]
     for since_ns, until_ns in (*missing, (scale.since_ns, survey.first_ns)):
         since, until = max(0.0, scale.x_of(since_ns)), min(float(scale.width_px), scale.x_of(until_ns))
         if until > since:
@@ -96,7 +96,7 @@ def paint_history(painter: QPainter, look: HistoryLook) -> None:
         painter.drawEllipse(QPointF(x, _BASELINE), _KNOB_PX, _KNOB_PX)
 
 
-def _heights(survey: Survey, scale: TimeScale) -> np.ndarray[tuple[int], np.dtype[np.float64]]:
+def _heights(survey: RecordingOverview, scale: TimeScale) -> np.ndarray[tuple[int], np.dtype[np.float64]]:
     """The height of the bar in each pixel column."""
     density, heights = survey.density, np.zeros(scale.width_px + 1)
     has_events = np.flatnonzero(density.counts)

@@ -18,7 +18,7 @@ from helios_desktop.core.model.formatting import (
     duration_text,
     zone_label,
 )
-from helios_desktop.core.recordings.overview import Blind, Missing, Survey
+from helios_desktop.core.recordings.overview import Missing, MissingPeriod, RecordingOverview
 from helios_desktop.qt.graphs.time_axis import TimeScale
 from helios_desktop.qt.widgets.dialogs import DialogTable, FramedDialog, Index
 from helios_desktop.qt.widgets.labels import make_label, plain_tip
@@ -36,7 +36,7 @@ class HistoryRow(NamedTuple):
     problems: int | None
 
 
-def history_rows(survey: Survey) -> list[HistoryRow]:
+def history_rows(survey: RecordingOverview) -> list[HistoryRow]:
     """Return who was leader when, and what is missing, oldest first."""
     rows = [
         HistoryRow(
@@ -44,16 +44,18 @@ def history_rows(survey: Survey) -> list[HistoryRow]:
         )
         for lead in survey.leads
     ]
-    rows += [HistoryRow(blind.since_ns, blind.until_ns, blind_words(blind), None) for blind in survey.blinds]
+    rows += [HistoryRow(blind.since_ns, blind.until_ns, blind_words(blind), None) for blind in survey.missing_periods]
     return sorted(rows)
 
 
-def time_words(at_ns: int, survey: Survey | None, notes: Sequence[Note], scale: TimeScale, style: TimeStyle) -> str:
+def time_words(
+    at_ns: int, survey: RecordingOverview | None, notes: Sequence[Note], scale: TimeScale, style: TimeStyle
+) -> str:
     """Return what happened then: the time, the leader, what is missing, and critical events and notes nearby."""
     lines = [date_time_text(at_ns, style, with_zone=True)]
     if survey is None:
         return lines[0]
-    blind = next((one for one in survey.blinds if one.since_ns <= at_ns < one.until_ns), None)
+    blind = next((one for one in survey.missing_periods if one.since_ns <= at_ns < one.until_ns), None)
     # The last one may lead until now.
     lead = next((one for one in reversed(survey.leads) if one.since_ns <= at_ns <= one.until_ns), None)
     if blind is not None:
@@ -79,7 +81,7 @@ def note_words(note: Note) -> str:
     return f"Note: {first}" if first else "Bookmark"
 
 
-def blind_words(blind: Blind) -> str:
+def blind_words(blind: MissingPeriod) -> str:
     """Return why there is no data for a period."""
     match blind.why:
         case Missing.NOT_RECORDED:
@@ -91,7 +93,7 @@ def blind_words(blind: Blind) -> str:
             return "No data: not connected"
 
 
-def _problems_within(survey: Survey, since_ns: int, until_ns: int) -> int:
+def _problems_within(survey: RecordingOverview, since_ns: int, until_ns: int) -> int:
     known, density = survey.problems, survey.density
     begin, end = np.searchsorted(known, (since_ns, until_ns))
     starts = density.since_ns + np.arange(len(density.problems)) * density.width_ns
@@ -106,7 +108,7 @@ def _touches(note: Note, near: TimeScale) -> bool:
     return note.at_ns <= near.until_ns and until_ns >= near.since_ns
 
 
-def critical_in_view(survey: Survey, scale: TimeScale) -> list[int]:
+def critical_in_view(survey: RecordingOverview, scale: TimeScale) -> list[int]:
     """Return the times of critical events. Older ones are only known per period; for them, return its start."""
     density, known = survey.density, survey.problems
     begin, end = np.searchsorted(known, (scale.since_ns, scale.until_ns + 1))
@@ -219,7 +221,7 @@ class HistoryTable(FramedDialog):
 
     def __init__(self, parent: QWidget | None = None) -> None:
         super().__init__("Recorded history", parent, height=_HEIGHT_PX)
-        self._survey: Survey | None = None
+        self._survey: RecordingOverview | None = None
         self._style = TimeStyle.UTC
         self.model = HistoryModel()
         self.table = DialogTable(self.model, "Leaders and gaps, newest first")
@@ -230,7 +232,7 @@ class HistoryTable(FramedDialog):
         self._style = style
         self._show()
 
-    def show_survey(self, survey: Survey | None) -> None:
+    def show_survey(self, survey: RecordingOverview | None) -> None:
         """Show this source."""
         self._survey = survey
         if self.isVisible() or survey is None:

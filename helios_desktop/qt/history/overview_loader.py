@@ -11,7 +11,7 @@ from PySide6.QtCore import QObject, Signal
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.errors import DamagedError, SchemaError, reason_of
 from helios_desktop.core.journal.notes import Note
-from helios_desktop.core.recordings.overview import Survey, Surveyor
+from helios_desktop.core.recordings.overview import OverviewReader, RecordingOverview
 from helios_desktop.core.recordings.state_at import EmptyError
 from helios_desktop.core.system.files import inode_of
 
@@ -28,7 +28,7 @@ class OverviewResult(NamedTuple):
     """An overview with the notes, or the reason why there is none."""
 
     request: OverviewRequest
-    survey: Survey | None
+    survey: RecordingOverview | None
     notes: Sequence[Note] = ()
     reason: str = ""
 
@@ -49,7 +49,7 @@ class OverviewLoader(QObject):
         self._request: OverviewRequest | None = None
         self._is_loading = False
         self._file: tuple[Path, tuple[int, int] | None] | None = None
-        self._surveyor: Surveyor | None = None
+        self._overview_reader: OverviewReader | None = None
         self._done.connect(self._finish)
 
     def load(self, request: OverviewRequest) -> None:
@@ -81,11 +81,11 @@ class OverviewLoader(QObject):
         try:
             # Another file may have taken its place: what is shown as recorded is what is there.
             file = (request.path, inode_of(request.path))
-            if self._surveyor is None or file != self._file:
+            if self._overview_reader is None or file != self._file:
                 self._close_file()
-                self._surveyor, self._file = Surveyor(request.path), file
-            survey = self._surveyor.read(request.view, request.state)
-            return OverviewResult(request, survey, self._surveyor.notes())
+                self._overview_reader, self._file = OverviewReader(request.path), file
+            survey = self._overview_reader.read(request.view, request.state)
+            return OverviewResult(request, survey, self._overview_reader.notes())
         except EmptyError:
             return OverviewResult(request, None, reason="Nothing is recorded yet.")
         except FileNotFoundError:
@@ -98,6 +98,6 @@ class OverviewLoader(QObject):
 
     def _close_file(self) -> None:
         """Close the file. The next request opens it again, since it may have been replaced."""
-        surveyor, self._surveyor = self._surveyor, None
-        if surveyor is not None:
-            surveyor.close()
+        overview_reader, self._overview_reader = self._overview_reader, None
+        if overview_reader is not None:
+            overview_reader.close()

@@ -25,7 +25,7 @@ from helios_desktop.core.model.formatting import (
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource, opened_recording
-from helios_desktop.core.recordings.saving import Maker, save
+from helios_desktop.core.recordings.saving import Creator, save
 from helios_desktop.core.system.atomic_file import (
     BREATH_S,
     ExportCancelled,
@@ -205,12 +205,12 @@ async def _save(source: Path, span: Span, path: Path, progress: Progress, is_can
     def work(report_progress: Progress, is_unwanted: IsCancelled) -> tuple[Manifest, int]:
         if path.resolve() == source.resolve():
             raise WritingError("This is the open recording. Choose another name.")
-        maker = Maker(program_version(), time.time_ns())
+        creator = Creator(program_version(), time.time_ns())
         since_ns, until_ns = span
         made = save(
             source,
             path,
-            maker,
+            creator,
             since_ns=since_ns,
             until_ns=until_ns,
             progress=report_progress,

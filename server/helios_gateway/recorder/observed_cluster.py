@@ -43,7 +43,7 @@ from helios_desktop.core.monitor.alerting import notifying
 from helios_desktop.core.monitor.monitor import Monitor, internal_error
 from helios_desktop.core.monitor.recorded import watch
 from helios_desktop.core.monitor.relay import PROTOCOL
-from helios_desktop.core.recordings.saving import Maker, save
+from helios_desktop.core.recordings.saving import Creator, save
 from helios_desktop.core.system.tasks import Tasks, keep_running
 from helios_desktop.core.system.version import program_version
 from helios_gateway.backend import (
@@ -279,12 +279,14 @@ class ObservedCluster:
     async def write_recording(self, target: Path, since_ns: int, until_ns: int) -> bool:
         """Write what was recorded in that time to a new file. Return False if that is nothing. Raises OSError."""
         monitor = self._monitor
-        maker = Maker(program_version(), time.time_ns())
+        creator = Creator(program_version(), time.time_ns())
         try:
             if monitor is not None and monitor.history is not None:
                 await monitor.flush_recording()
                 with suppress(NothingRecordedError):
-                    await asyncio.to_thread(save, monitor.history, target, maker, since_ns=since_ns, until_ns=until_ns)
+                    await asyncio.to_thread(
+                        save, monitor.history, target, creator, since_ns=since_ns, until_ns=until_ns
+                    )
                     return True
             return self._stream is not None and await self._stream.find_recording(since_ns, until_ns, target)
         except RecordingError as error:

@@ -6,7 +6,7 @@ from helios_desktop.core.export.meta import quality_lines, states_of
 from helios_desktop.core.export.source import EVERYTHING
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.observation import Cause, Phase
-from helios_desktop.core.recordings.saving import Maker, save
+from helios_desktop.core.recordings.saving import Creator, save
 from helios_desktop.core.sources.helios.rest import RestCall
 from tests.core.cluster.scene import NS, THREE, Scene, real_data, three_live
 from tests.core.export.reported import record
@@ -29,7 +29,7 @@ def test_part_of_a_recording_has_only_the_gaps_of_its_time(tmp_path: Path) -> No
     scene.wait(60)
     whole, part = tmp_path / "whole.helios", tmp_path / "part.helios"
     record(whole, scene.observations)
-    save(whole, part, Maker("test", scene.now_ns), since_ns=scene.now_ns - 20 * NS)
+    save(whole, part, Creator("test", scene.now_ns), since_ns=scene.now_ns - 20 * NS)
     for path, gaps in ((whole, 1), (part, 0)):
         with JournalReader(path) as reader:
             assert [len(state.gaps) for state in states_of(reader, EVERYTHING)] == [gaps]

@@ -30,12 +30,12 @@ from helios_desktop.core.model.observation import (
     tick,
 )
 from helios_desktop.core.recordings.reprocess import RunWriter
-from helios_desktop.core.recordings.saving import Maker
-from helios_desktop.core.recordings.state_at import place_at
+from helios_desktop.core.recordings.saving import Creator
+from helios_desktop.core.recordings.state_at import position_at
 
 NS: Final = 1_000_000_000
 BEGIN_NS: Final = 1_800_000_000 * NS
-MAKER: Final = Maker("1.2.3", BEGIN_NS + 10_000 * NS)
+CREATOR: Final = Creator("1.2.3", BEGIN_NS + 10_000 * NS)
 ABOUT: Final = {
     "cluster": "Prod",
     "environment": "production",
@@ -137,7 +137,7 @@ def state_after(path: Path, seq: int) -> ClusterState:
 @cache
 def _state_after(path: Path, _changed_ns: int, seq: int) -> ClusterState:
     with JournalReader(path) as reader:
-        return without_completed(place_at(reader, seq).picture.state)
+        return without_completed(position_at(reader, seq).picture.state)
 
 
 def without_completed(state: ClusterState) -> ClusterState:

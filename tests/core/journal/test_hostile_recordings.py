@@ -16,9 +16,9 @@ from helios_desktop.core.journal.recording import RecordingError, opened
 from helios_desktop.core.journal.search import latest_events
 from helios_desktop.core.journal.writer_thread import Opening, RecorderRun
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.recordings.overview import Surveyor
-from helios_desktop.core.recordings.saving import Maker, rebuild
-from helios_desktop.core.recordings.state_at import place_at
+from helios_desktop.core.recordings.overview import OverviewReader
+from helios_desktop.core.recordings.saving import Creator, rebuild
+from helios_desktop.core.recordings.state_at import position_at
 from helios_desktop.core.system import threads
 from tests.fixtures.journals import hostile
 
@@ -92,8 +92,8 @@ def test_overview_of_a_recording_over_centuries_has_a_bounded_size(recording: Pa
         connection.execute("UPDATE chunk SET first_ns = -9000000000000000000 WHERE first_seq = 1")
         connection.execute("UPDATE chunk SET last_ns = 9000000000000000000 WHERE first_seq > 1")
         connection.execute("UPDATE chunk SET end_event = end_event + 2000000 WHERE first_seq > 1")
-    with closing(Surveyor(recording)) as surveyor:
-        density = surveyor.read().density
+    with closing(OverviewReader(recording)) as overview_reader:
+        density = overview_reader.read().density
     assert len(density.counts) <= 1_000_000
     assert density.counts.sum() > 1_000_000
 
@@ -124,7 +124,7 @@ def test_query_of_pages_that_refer_to_each_other_ends(recording: Path, table: st
 def test_checkpoint_that_inflates_to_a_gigabyte_is_ignored(whole: Path, recording: Path) -> None:
     hostile.inflating("checkpoint", "state", recording)
     with JournalReader(whole) as reader, JournalReader(recording) as changed:
-        assert place_at(changed, 100).picture.state == place_at(reader, 100).picture.state
+        assert position_at(changed, 100).picture.state == position_at(reader, 100).picture.state
 
 
 @pytest.mark.parametrize("name", [name for name in hostile.CONTENTS if "observations" in name or "MiB" in name])
@@ -138,7 +138,7 @@ def test_chunk_that_inflates_too_much_is_damage(recording: Path, name: str) -> N
 def test_recovery_of_a_hostile_recording_ends(recording: Path, tmp_path: Path, name: str) -> None:
     {**hostile.SCHEMAS, **hostile.CONTENTS}[name](recording)
     with suppress(RecordingError):
-        rebuild(recording, tmp_path / "new.helios", Maker("test", 1))
+        rebuild(recording, tmp_path / "new.helios", Creator("test", 1))
     assert {path.name for path in tmp_path.iterdir()} <= {"a.helios", "new.helios"}
 
 
@@ -150,7 +150,7 @@ def test_wrong_values_are_damage(recording: Path, wrong: str) -> None:
     try:
         with opened(recording) as reader:
             for seq, _observation in reader.observations():
-                place_at(reader, seq)
+                position_at(reader, seq)
             reader.rows(range(reader.first_event(), min(reader.end_event(), reader.first_event() + 1_000)))
             latest_events(reader, EventFilter(text="leader"), 1_000)
     except RecordingError as error:
@@ -190,6 +190,6 @@ def test_damaged_full_text_index_is_damage_and_can_be_rebuilt(recording: Path, t
     elections = EventFilter(text="leader", types=frozenset({"leader_change"}))
     with pytest.raises(RecordingError, match="is damaged"), opened(recording) as reader:
         latest_events(reader, elections, 10)
-    rebuild(recording, tmp_path / "new.helios", Maker("test", 1))
+    rebuild(recording, tmp_path / "new.helios", Creator("test", 1))
     with opened(tmp_path / "new.helios") as reader:
         assert latest_events(reader, elections, 10)

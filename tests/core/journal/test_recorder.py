@@ -22,7 +22,7 @@ from helios_desktop.core.journal.retention import RetentionLimits
 from helios_desktop.core.journal.writer import RecordingGap, Writer
 from helios_desktop.core.journal.writer_thread import ITEM_BYTES, Opening
 from helios_desktop.core.model.formatting import amount_text
-from helios_desktop.core.recordings.overview import Missing, Surveyor
+from helios_desktop.core.recordings.overview import Missing, OverviewReader
 from tests.core.journal.checks import check_whole
 from tests.core.journal.recording import (
     a_run,
@@ -209,8 +209,11 @@ async def test_next_run_records_the_gap_of_a_killed_one(tmp_path: Path) -> None:
         (gap.reason, last_ns),
         (BETWEEN_RUNS, START_NS + 60 * NS + 3 * APART_NS),
     ]
-    with closing(Surveyor(path)) as surveyor:
-        assert [blind.why for blind in surveyor.read().blinds] == [Missing.NOT_RECORDED, Missing.NOT_RUNNING]
+    with closing(OverviewReader(path)) as overview_reader:
+        assert [blind.why for blind in overview_reader.read().missing_periods] == [
+            Missing.NOT_RECORDED,
+            Missing.NOT_RUNNING,
+        ]
 
 
 async def test_unwritten_observations_count_as_lost_when_closing(tmp_path: Path) -> None:

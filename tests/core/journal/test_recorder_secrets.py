@@ -26,7 +26,7 @@ from helios_desktop.core.sources.helios.authenticator import Tokens
 from helios_desktop.core.sources.helios.rest import LoginAnswer
 from helios_desktop.core.system.log_file import logging_to
 from helios_gateway.embedded import embedded_gateway
-from tests.core.journal.life import MAKER
+from tests.core.journal.life import CREATOR
 from tests.tools.go_gateway.gateway import RealGateway
 
 WRONG_PASSWORD: Final = "quite-wrong-7316"
@@ -110,7 +110,7 @@ def files_with_any(folder: Path, secrets: list[str]) -> list[tuple[str, str]]:
 
 def save_all(journal: Path, frames: int) -> None:
     """Save a recording with and without real host names."""
-    save(journal, journal.with_suffix(".helios"), MAKER)
+    save(journal, journal.with_suffix(".helios"), CREATOR)
     for path in journal.parent.glob("*.helios"):
         with JournalReader(path) as reader:
             assert sum(one.kind is Kind.FRAME for _seq, one in reader.observations()) == frames

@@ -14,7 +14,7 @@ from helios_desktop.core.journal.errors import DamagedError, SchemaError
 from helios_desktop.core.journal.paths import set_aside
 from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.journal.recording import RecordingError, check_recording
-from helios_desktop.core.recordings.saving import Maker, rebuild
+from helios_desktop.core.recordings.saving import Creator, rebuild
 from tests.core.journal.recording import a_run, read, recording
 
 EARLIER: Final = Path(__file__).parents[2] / "fixtures" / "journals" / "version_2.journal"
@@ -26,7 +26,7 @@ def test_file_of_an_earlier_format_gets_one_message_and_is_unchanged(tmp_path: P
     with pytest.raises(RecordingError, match=message):
         check_recording(path)
     with pytest.raises(RecordingError, match=message):
-        rebuild(path, tmp_path / "new.helios", Maker("test", 1))
+        rebuild(path, tmp_path / "new.helios", Creator("test", 1))
     assert path.read_bytes() == EARLIER.read_bytes()
 
 

@@ -27,9 +27,9 @@ from helios_desktop.core.model.observation import (
 )
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.recordings.overview import Surveyor
-from helios_desktop.core.recordings.saving import Maker, save
-from helios_desktop.core.recordings.state_at import place_at
+from helios_desktop.core.recordings.overview import OverviewReader
+from helios_desktop.core.recordings.saving import Creator, save
+from helios_desktop.core.recordings.state_at import position_at
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 
@@ -162,13 +162,13 @@ async def test_recording_continues_after_a_clock_change(recorder: Recorder, by_n
         assert reader.span_ns() == (min(START_NS, START_NS + 11 * NS + by_ns), START_NS + 20 * NS + by_ns)
         assert find_manifest(reader).gaps == ()
         at_ns = START_NS + 15 * NS + by_ns
-        state = place_at(reader, reader.seq_at(at_ns)).picture.state
+        state = position_at(reader, reader.seq_at(at_ns)).picture.state
         assert (state.now_ns, state.leader_since_ns) == (at_ns, START_NS + NS + by_ns)
-    surveyor = await asyncio.to_thread(Surveyor, recorder.path)
-    survey = surveyor.read()
-    surveyor.close()
-    saved = await asyncio.to_thread(save, recorder.path, recorder.path.with_name("b.helios"), Maker("test", 0))
+    overview_reader = await asyncio.to_thread(OverviewReader, recorder.path)
+    survey = overview_reader.read()
+    overview_reader.close()
+    saved = await asyncio.to_thread(save, recorder.path, recorder.path.with_name("b.helios"), Creator("test", 0))
     assert saved.gaps == ()
     assert survey.last_ns == START_NS + 20 * NS + by_ns
-    assert survey.blinds == ()
+    assert survey.missing_periods == ()
     assert LeaderChange(None, "node1", 5) in [event.body for event in machine.events]

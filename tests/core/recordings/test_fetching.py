@@ -28,8 +28,8 @@ from helios_desktop.core.model.observation import (
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.fetching import fetch_history
 from helios_desktop.core.recordings.projection_recorder import checkpoint_of
-from helios_desktop.core.recordings.saving import Maker, save
-from helios_desktop.core.recordings.state_at import place_at
+from helios_desktop.core.recordings.saving import Creator, save
+from helios_desktop.core.recordings.state_at import position_at
 from helios_desktop.core.sources.failures import CallError, Failure
 from tests.core.cluster.scene import captured
 from tests.core.export import reported
@@ -79,7 +79,7 @@ class Pair:
         if not self.is_reachable and self.refuses.random() < 0.3:
             raise CallError(Failure(Cause.REFUSED))
         try:
-            save(self.gateway, target, Maker("0.1.0", 0), since_ns=since_ns, until_ns=until_ns)
+            save(self.gateway, target, Creator("0.1.0", 0), since_ns=since_ns, until_ns=until_ns)
         except NothingRecordedError:
             return False
         return True
@@ -113,7 +113,7 @@ async def test_nothing_is_missing_and_nothing_appears_twice(pair: Pair, seed: in
         for reader in (here, there):
             assert not reader.gaps()
         last = [[seq for seq, _one in reader.observations()][ends[-1] - 1] for reader in (here, there)]
-        places = [place_at(reader, seq).picture for reader, seq in zip((here, there), last, strict=True)]
+        places = [position_at(reader, seq).picture for reader, seq in zip((here, there), last, strict=True)]
         assert places[0].state == places[1].state
         assert new_samples(places[0].series, {}) == new_samples(places[1].series, {})
     with closing(open_journal(pair.laptop)) as connection:

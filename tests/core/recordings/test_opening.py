@@ -21,7 +21,7 @@ from helios_desktop.core.model.observation import (
     tick,
 )
 from helios_desktop.core.recordings.opening import Opener
-from helios_desktop.core.recordings.saving import Maker, save
+from helios_desktop.core.recordings.saving import Creator, save
 from helios_desktop.core.sources.credentials import Credentials
 from tests.core.journal.checks import damage_page_of
 from tests.tools.benchmarks.store_server import guide_message
@@ -56,7 +56,7 @@ def content_of(path: Path) -> bytes:
 async def recording(tmp_path: Path) -> Path:
     journal, path = tmp_path / "a.journal", tmp_path / "a.helios"
     await recorded(journal)
-    save(journal, path, Maker("test", BEGIN_NS))
+    save(journal, path, Creator("test", BEGIN_NS))
     return path
 
 

@@ -12,7 +12,7 @@ from helios_desktop.core.journal.writer import RecordingGap, Writer
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.observation import Cause, Phase
-from helios_desktop.core.recordings.overview import Blind, Missing, Surveyor
+from helios_desktop.core.recordings.overview import Missing, MissingPeriod, OverviewReader
 from helios_desktop.core.recordings.state_at import EmptyError
 from tests.core.journal.stream import APART_NS, ObservationStream
 from tests.qt.recordings import BETWEEN_S, FIRST_RUN_S, begin, elect, go_on, journal
@@ -28,9 +28,9 @@ async def path(tmp_path: Path) -> Path:
 
 
 async def test_overview_shows_leaders_and_leaderless_periods_of_all_runs(path: Path) -> None:
-    surveyor = Surveyor(path)
-    survey = surveyor.read()
-    surveyor.close()
+    overview_reader = OverviewReader(path)
+    survey = overview_reader.read()
+    overview_reader.close()
     assert [(lead.leader, lead.term) for lead in survey.leads] == [
         ("node1", 4),
         ("node1", 4),
@@ -42,12 +42,12 @@ async def test_overview_shows_leaders_and_leaderless_periods_of_all_runs(path: P
 
 
 async def test_overview_marks_the_time_between_two_runs_as_missing(path: Path) -> None:
-    surveyor = Surveyor(path)
-    survey = surveyor.read()
-    surveyor.close()
+    overview_reader = OverviewReader(path)
+    survey = overview_reader.read()
+    overview_reader.close()
     begin_ns, end_ns = ((START_S + FIRST_RUN_S) * NS, (START_S + FIRST_RUN_S + BETWEEN_S) * NS)
-    assert [blind for blind in survey.blinds if blind.why is Missing.NOT_RUNNING] == [
-        Blind(begin_ns, end_ns, Missing.NOT_RUNNING)
+    assert [blind for blind in survey.missing_periods if blind.why is Missing.NOT_RUNNING] == [
+        MissingPeriod(begin_ns, end_ns, Missing.NOT_RUNNING)
     ]
 
 
@@ -67,11 +67,11 @@ async def test_overview_shows_gaps_and_periods_without_data(tmp_path: Path) -> N
     connection = open_journal(path)
     Writer(connection).write([RecordingGap(lost_ns - 9 * NS, lost_ns - 8 * NS, "disk full", 3)])
     connection.close()
-    surveyor = Surveyor(path)
-    survey = surveyor.read()
-    surveyor.close()
-    unrecorded, blind_spans = survey.blinds
-    assert unrecorded == Blind(lost_ns - 9 * NS, lost_ns - 8 * NS, Missing.NOT_RECORDED, "disk full")
+    overview_reader = OverviewReader(path)
+    survey = overview_reader.read()
+    overview_reader.close()
+    unrecorded, blind_spans = survey.missing_periods
+    assert unrecorded == MissingPeriod(lost_ns - 9 * NS, lost_ns - 8 * NS, Missing.NOT_RECORDED, "disk full")
     assert (blind_spans.why, blind_spans.until_ns) == (Missing.NO_DATA, lost_ns + 40 * NS)
     assert lost_ns - 5 * NS <= blind_spans.since_ns <= lost_ns
     assert [lead.leader for lead in survey.leads] == ["node1", "node1"]
@@ -81,9 +81,9 @@ async def test_each_event_and_critical_event_is_counted_once(path: Path) -> None
     with JournalReader(path) as reader:
         numbers = latest_events(reader, EventFilter(), 10_000)
         rows = reader.rows(numbers).values()
-    surveyor = Surveyor(path)
-    survey = surveyor.read()
-    surveyor.close()
+    overview_reader = OverviewReader(path)
+    survey = overview_reader.read()
+    overview_reader.close()
     problems = sorted(row.at_ns for row in rows if row.severity is Severity.CRITICAL)
     assert int(survey.density.counts.sum()) == len(numbers)
     assert int(survey.density.problems.sum()) == len(problems) > 0
@@ -94,10 +94,10 @@ async def test_each_event_and_critical_event_is_counted_once(path: Path) -> None
 
 
 async def test_only_the_visible_range_is_counted(path: Path) -> None:
-    surveyor = Surveyor(path)
+    overview_reader = OverviewReader(path)
     since_ns, until_ns = START_S * NS + 10 * NS, START_S * NS + 20 * NS
-    survey = surveyor.read((since_ns, until_ns))
-    surveyor.close()
+    survey = overview_reader.read((since_ns, until_ns))
+    overview_reader.close()
     with JournalReader(path) as reader:
         chosen = EventFilter(since_ns=since_ns, until_ns=until_ns)
         assert int(survey.density.counts.sum()) == len(latest_events(reader, chosen, 10_000))
@@ -110,18 +110,18 @@ async def test_overview_of_a_growing_journal_is_updated(tmp_path: Path) -> None:
     first.go_live()
     go_on(first, 10)
     await first.monitor.close_recording()
-    surveyor = Surveyor(path)
-    surveyor.read()
+    overview_reader = OverviewReader(path)
+    overview_reader.read()
     second = await begin(path, START_S + 100)
     second.go_live()
     go_on(second, 10)
     elect(second)
     await second.monitor.close_recording()
-    again, other = surveyor.read(), Surveyor(path)
+    again, other = overview_reader.read(), OverviewReader(path)
     fresh = other.read()
-    surveyor.close()
+    overview_reader.close()
     other.close()
-    assert (again.leads, again.blinds) == (fresh.leads, fresh.blinds)
+    assert (again.leads, again.missing_periods) == (fresh.leads, fresh.missing_periods)
     assert again.density.counts.tolist() == fresh.density.counts.tolist()
     assert again.problems.tolist() == fresh.problems.tolist()
 
@@ -129,28 +129,28 @@ async def test_overview_of_a_growing_journal_is_updated(tmp_path: Path) -> None:
 async def test_overview_uses_the_state_of_the_active_recorder(tmp_path: Path) -> None:
     story = await journal(tmp_path / "a.journal")
     await story.monitor.close_recording()
-    surveyor = Surveyor(tmp_path / "a.journal")
-    folded, from_state = surveyor.read(), surveyor.read(None, story.monitor.state)
-    surveyor.close()
+    overview_reader = OverviewReader(tmp_path / "a.journal")
+    folded, from_state = overview_reader.read(), overview_reader.read(None, story.monitor.state)
+    overview_reader.close()
     assert from_state.leads == folded.leads
 
 
 async def test_runs_are_read_in_parts_the_latest_first(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("helios_desktop.core.recordings.overview.MAX_SCAN_S", -1.0)
-    surveyor = Surveyor(path)
-    first = surveyor.read()
+    overview_reader = OverviewReader(path)
+    first = overview_reader.read()
     assert not first.is_whole
     assert [lead.leader for lead in first.leads] == ["node1", "node2"]
     monkeypatch.setattr("helios_desktop.core.recordings.overview.MAX_SCAN_S", 1.0)
-    assert surveyor.read().is_whole
-    surveyor.close()
+    assert overview_reader.read().is_whole
+    overview_reader.close()
 
 
 async def test_many_events_are_spread_over_their_chunks(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("helios_desktop.core.recordings.overview.COUNTED_EVENTS", 10)
-    surveyor = Surveyor(path)
-    survey = surveyor.read()
-    surveyor.close()
+    overview_reader = OverviewReader(path)
+    survey = overview_reader.read()
+    overview_reader.close()
     with JournalReader(path) as reader:
         count = len(latest_events(reader, EventFilter(), 10_000))
     assert survey.density.counts.max() < count / 10
@@ -172,18 +172,18 @@ async def test_older_leaders_are_read_from_earlier_states(tmp_path: Path, monkey
     story.tick()
     await story.monitor.close_recording()
     assert len(story.monitor.state.leaderships) == 4
-    surveyor = Surveyor(tmp_path / "a.journal")
-    survey = surveyor.read()
-    surveyor.close()
+    overview_reader = OverviewReader(tmp_path / "a.journal")
+    survey = overview_reader.read()
+    overview_reader.close()
     assert [lead.term for lead in survey.leads if lead.leader is not None] == list(range(4, 16))
 
 
 def test_overview_of_an_empty_file_is_an_error(tmp_path: Path) -> None:
     open_recording(tmp_path / "a.helios").close()
-    surveyor = Surveyor(tmp_path / "a.helios")
+    overview_reader = OverviewReader(tmp_path / "a.helios")
     with pytest.raises(EmptyError):
-        surveyor.read()
-    surveyor.close()
+        overview_reader.read()
+    overview_reader.close()
 
 
 def test_events_at_absurd_times_are_counted(tmp_path: Path) -> None:
@@ -194,7 +194,7 @@ def test_events_at_absurd_times_are_counted(tmp_path: Path) -> None:
         for at_ns in (-(2**63), 0, 2**63 - 1):
             stream.now_ns = at_ns - APART_NS
             writer.write([stream.frame()])
-    surveyor = Surveyor(path)
+    overview_reader = OverviewReader(path)
     for view in (None, (-(2**64), 2**64)):
-        assert surveyor.read(view).density.counts.sum() == 3
-    surveyor.close()
+        assert overview_reader.read(view).density.counts.sum() == 3
+    overview_reader.close()

@@ -11,7 +11,7 @@ from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.journal.writer_thread import RecorderRun
 from helios_desktop.core.recordings.replay import open_replay
-from helios_desktop.core.recordings.state_at import place_at
+from helios_desktop.core.recordings.state_at import position_at
 from tests.qt.recordings import go_on
 from tests.qt.scene import NS, START_S, Story
 
@@ -67,7 +67,7 @@ async def test_replay_skips_a_recording_gap(recorded: JournalWithGaps) -> None:
     await story.monitor.close_recording()
     with JournalReader(recorded.path) as reader:
         (gap,) = reader.gaps()
-        after = place_at(reader, reader.seq_at(gap.until_ns + NS)).picture
+        after = position_at(reader, reader.seq_at(gap.until_ns + NS)).picture
     replay = await open_replay(recorded.path, story.monitor.target, gap.since_ns - NS)
     await replay.seek(gap.until_ns + NS)
     assert replay.log.end == after.log.end

@@ -27,7 +27,7 @@ from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.replay import open_replay
-from helios_desktop.core.recordings.state_at import place_at
+from helios_desktop.core.recordings.state_at import position_at
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_gateway.demo.client import DemoClient
@@ -161,7 +161,7 @@ def check_instants(reader: JournalReader, recording: RecordedDemo) -> None:
     """Assert that the state at any observation is the same as it was live."""
     rng = random.Random(7)
     for seq in sorted(rng.sample(range(1, len(recording.states) + 1), 25)):
-        place = place_at(reader, seq)
+        place = position_at(reader, seq)
         assert place.seq == seq
         assert plain(place.picture.state) == plain(recording.states[seq - 1])
 

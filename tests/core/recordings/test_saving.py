@@ -29,12 +29,12 @@ from helios_desktop.core.journal.retention import Retention, RetentionLimits
 from helios_desktop.core.journal.schema import APPLICATION_ID
 from helios_desktop.core.journal.writer import RecordingGap, Writer
 from helios_desktop.core.recordings.saving import concatenate, save
-from helios_desktop.core.recordings.state_at import place_at, state_then
+from helios_desktop.core.recordings.state_at import position_at, state_then
 from tests.core.journal.checks import check_whole
 from tests.core.journal.life import (
     ABOUT,
     BEGIN_NS,
-    MAKER,
+    CREATOR,
     NS,
     append,
     kept_in,
@@ -65,7 +65,7 @@ def journal(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 def test_whole_journal_is_saved_with_its_metadata(journal: Path, tmp_path: Path) -> None:
     target = tmp_path / "all.helios"
-    manifest = save(journal, target, MAKER)
+    manifest = save(journal, target, CREATOR)
     assert kept_in(target) == kept_in(journal)
     with JournalReader(target) as reader, JournalReader(journal) as source:
         assert read_manifest(reader) == manifest
@@ -80,7 +80,7 @@ def test_whole_journal_is_saved_with_its_metadata(journal: Path, tmp_path: Path)
     assert manifest.observations == len(kept_in(journal).observations)
     assert manifest.events == len(kept_in(journal).events)
     assert manifest.notes == 2
-    assert (manifest.program, manifest.created_ns) == (MAKER.program, MAKER.now_ns)
+    assert (manifest.program, manifest.created_ns) == (CREATOR.program, CREATOR.now_ns)
     assert manifest.gaps == (
         MissingSpan(BEGIN_NS + 5 * NS, BEGIN_NS + 6 * NS, "disk full", 3),
         MissingSpan(FIRST_LIFE[-1].received_ns, SECOND_LIFE[0].received_ns, "not recording"),
@@ -89,7 +89,7 @@ def test_whole_journal_is_saved_with_its_metadata(journal: Path, tmp_path: Path)
 
 def test_recording_is_a_single_valid_sqlite_file(journal: Path, tmp_path: Path) -> None:
     target = tmp_path / "all.helios"
-    save(journal, target, MAKER)
+    save(journal, target, CREATOR)
     assert [path.name for path in tmp_path.iterdir()] == ["all.helios"]
     with closing(sqlite3.connect(target)) as connection:
         assert connection.execute("PRAGMA application_id").fetchone() == (APPLICATION_ID,)
@@ -109,9 +109,9 @@ def test_saved_range_has_the_same_events_and_states(journal: Path, times: list[i
         target = Path(made) / "part.helios"
         if not expected.observations:
             with pytest.raises(RecordingError, match="no data in this time range"):
-                save(journal, target, MAKER, since_ns=since_ns, until_ns=until_ns)
+                save(journal, target, CREATOR, since_ns=since_ns, until_ns=until_ns)
             return
-        save(journal, target, MAKER, since_ns=since_ns, until_ns=until_ns)
+        save(journal, target, CREATOR, since_ns=since_ns, until_ns=until_ns)
         assert kept_in(target) == expected
         with closing(sqlite3.connect(target)) as connection:
             check_whole(connection)
@@ -120,13 +120,13 @@ def test_saved_range_has_the_same_events_and_states(journal: Path, times: list[i
             for seq in seqs[:: max(1, len(seqs) // 5)] + seqs[-1:]:
                 assert part.observation(seq) == whole.observation(seq)
                 assert state_after(target, seq) == state_after(journal, seq)
-                assert place_at(part, seq).picture.log.end == place_at(whole, seq).picture.log.end
+                assert position_at(part, seq).picture.log.end == position_at(whole, seq).picture.log.end
 
 
 def has_saved(journal: Path, target: Path, within: Within) -> bool:
     """Save a range. Return False if it has no data."""
     try:
-        save(journal, target, MAKER, since_ns=within.since_ns, until_ns=within.until_ns)
+        save(journal, target, CREATOR, since_ns=within.since_ns, until_ns=within.until_ns)
     except RecordingError:
         return False
     return True
@@ -147,7 +147,7 @@ def test_joined_slices_equal_the_whole_recording(journal: Path, cut_ns: int, is_
         if is_second_first:
             sources.reverse()
         target = Path(made) / "joined.helios"
-        manifest = concatenate(sources, target, MAKER)
+        manifest = concatenate(sources, target, CREATOR)
         whole = kept_in(journal)
         assert kept_in(target) == whole
         assert manifest.observations == len(whole.observations)
@@ -156,7 +156,7 @@ def test_joined_slices_equal_the_whole_recording(journal: Path, cut_ns: int, is_
             assert joined.notes() == source.notes()
             assert joined.gaps() == source.gaps()
             for seq in range(1, len(whole.observations), 37):
-                there, here = place_at(source, seq).picture, place_at(joined, seq).picture
+                there, here = position_at(source, seq).picture, position_at(joined, seq).picture
                 assert state_after(target, seq) == state_after(journal, seq)
                 assert {key: series.times_s.tolist() for key, series in here.series.items()} == {
                     key: series.times_s.tolist() for key, series in there.series.items()
@@ -165,9 +165,9 @@ def test_joined_slices_equal_the_whole_recording(journal: Path, cut_ns: int, is_
 
 def test_recording_can_be_trimmed_like_a_journal(journal: Path, tmp_path: Path) -> None:
     since_ns, until_ns = FIRST_LIFE[50].received_ns, SECOND_LIFE[50].received_ns
-    save(journal, tmp_path / "all.helios", MAKER, since_ns=FIRST_LIFE[30].received_ns)
-    save(tmp_path / "all.helios", tmp_path / "less.helios", MAKER, since_ns=since_ns, until_ns=until_ns)
-    save(journal, tmp_path / "direct.helios", MAKER, since_ns=since_ns, until_ns=until_ns)
+    save(journal, tmp_path / "all.helios", CREATOR, since_ns=FIRST_LIFE[30].received_ns)
+    save(tmp_path / "all.helios", tmp_path / "less.helios", CREATOR, since_ns=since_ns, until_ns=until_ns)
+    save(journal, tmp_path / "direct.helios", CREATOR, since_ns=since_ns, until_ns=until_ns)
     assert kept_in(tmp_path / "less.helios") == kept_in(tmp_path / "direct.helios")
     with JournalReader(tmp_path / "less.helios") as less, JournalReader(tmp_path / "direct.helios") as direct:
         assert less.runs() == direct.runs()
@@ -177,8 +177,8 @@ def test_recording_can_be_trimmed_like_a_journal(journal: Path, tmp_path: Path) 
 
 
 def test_trimmed_recording_has_the_notes_and_gaps_of_its_range(journal: Path, tmp_path: Path) -> None:
-    save(journal, tmp_path / "early.helios", MAKER, until_ns=BEGIN_NS + 3 * NS)
-    save(journal, tmp_path / "late.helios", MAKER, since_ns=SECOND_LIFE[40].received_ns)
+    save(journal, tmp_path / "early.helios", CREATOR, until_ns=BEGIN_NS + 3 * NS)
+    save(journal, tmp_path / "late.helios", CREATOR, since_ns=SECOND_LIFE[40].received_ns)
     with JournalReader(tmp_path / "early.helios") as early, JournalReader(tmp_path / "late.helios") as late:
         assert [note.text for note in early.notes()] == ["here it began"]
         assert [note.text for note in late.notes()] == ["odd"]
@@ -205,7 +205,7 @@ def test_gaps_from_retention_are_saved(retained: Path, tmp_path: Path) -> None:
     path, target = retained, tmp_path / "all.helios"
     left = kept_in(path)
     assert 0 < len(left.observations) < 1_000
-    manifest = save(path, target, MAKER)
+    manifest = save(path, target, CREATOR)
     assert manifest.observations == len(left.observations)
     assert [gap.reason for gap in manifest.gaps] == 2 * ["let go"]
     for gap in manifest.gaps:
@@ -233,7 +233,7 @@ def test_journal_can_be_saved_while_recording(tmp_path: Path) -> None:
                 append(writer, SECOND_LIFE, 40)
                 written.append(1)
 
-        save(path, tmp_path / "all.helios", MAKER, progress=write_on)
+        save(path, tmp_path / "all.helios", CREATOR, progress=write_on)
     assert written
     assert kept_in(tmp_path / "all.helios") == before
     assert len(kept_in(path).observations) == len(before.observations) + len(SECOND_LIFE)
@@ -241,7 +241,7 @@ def test_journal_can_be_saved_while_recording(tmp_path: Path) -> None:
 
 def test_save_reports_progress(journal: Path, tmp_path: Path) -> None:
     steps: list[float] = []
-    save(journal, tmp_path / "all.helios", MAKER, progress=steps.append)
+    save(journal, tmp_path / "all.helios", CREATOR, progress=steps.append)
     assert steps == sorted(steps)
     assert steps[-1] == 1.0
 
@@ -254,7 +254,7 @@ def test_cancelled_save_keeps_the_existing_file(journal: Path, tmp_path: Path) -
         save(
             journal,
             target,
-            MAKER,
+            CREATOR,
             progress=begun.append,
             is_cancelled=lambda: bool(begun),
         )
@@ -273,7 +273,7 @@ def test_full_disk_is_reported_and_leaves_no_file(
 
     monkeypatch.setattr(recording, "open_recording", open_on_a_small_disk)
     with pytest.raises(RecordingError) as raised:
-        save(journal, tmp_path / "all.helios", MAKER)
+        save(journal, tmp_path / "all.helios", CREATOR)
     sentence = "disk full. Choose another folder, or free some disk space, and try again."
     assert str(raised.value) == f"Cannot write {tmp_path / 'all.helios'}: {sentence}"
     assert list(tmp_path.iterdir()) == []
@@ -281,17 +281,17 @@ def test_full_disk_is_reported_and_leaves_no_file(
 
 def test_missing_target_folder_is_reported(journal: Path, tmp_path: Path) -> None:
     with pytest.raises(RecordingError, match=r"Cannot write .*: the f"):
-        save(journal, tmp_path / "gone" / "all.helios", MAKER)
+        save(journal, tmp_path / "gone" / "all.helios", CREATOR)
     with pytest.raises(RecordingError, match="is a folder"):
-        save(journal, tmp_path, MAKER)
+        save(journal, tmp_path, CREATOR)
 
 
 def test_recording_cannot_replace_its_source(journal: Path) -> None:
     before = journal.read_bytes()
     with pytest.raises(RecordingError, match="is the source recording"):
-        save(journal, journal, MAKER)
+        save(journal, journal, CREATOR)
     with pytest.raises(RecordingError, match="is the source recording"):
-        concatenate([journal], journal, MAKER)
+        concatenate([journal], journal, CREATOR)
     assert journal.read_bytes() == before
 
 
@@ -302,9 +302,9 @@ def test_parts_of_alternating_gateways_are_joined_in_order_of_time(tmp_path: Pat
     parts = [tmp_path / f"{number}.helios" for number in range(3)]
     for number, part in enumerate(parts):
         since_ns = BEGIN_NS + number * 30 * NS
-        save(gateways[number % 2], part, MAKER, since_ns=since_ns, until_ns=since_ns + 30 * NS)
+        save(gateways[number % 2], part, CREATOR, since_ns=since_ns, until_ns=since_ns + 30 * NS)
     joined = tmp_path / "joined.helios"
-    concatenate(parts[::-1], joined, MAKER)
+    concatenate(parts[::-1], joined, CREATOR)
     assert kept_in(joined).observations == [one for part in parts for one in kept_in(part).observations]
     for number, part in enumerate(parts):
         at_ns = BEGIN_NS + (number * 30 + 15) * NS
@@ -313,9 +313,9 @@ def test_parts_of_alternating_gateways_are_joined_in_order_of_time(tmp_path: Pat
 
 
 def test_joining_reports_the_gap_between_two_slices(journal: Path, tmp_path: Path) -> None:
-    save(journal, tmp_path / "a.helios", MAKER, until_ns=FIRST_LIFE[60].received_ns)
-    save(journal, tmp_path / "b.helios", MAKER, since_ns=FIRST_LIFE[100].received_ns)
-    manifest = concatenate([tmp_path / "a.helios", tmp_path / "b.helios"], tmp_path / "c.helios", MAKER)
+    save(journal, tmp_path / "a.helios", CREATOR, until_ns=FIRST_LIFE[60].received_ns)
+    save(journal, tmp_path / "b.helios", CREATOR, since_ns=FIRST_LIFE[100].received_ns)
+    manifest = concatenate([tmp_path / "a.helios", tmp_path / "b.helios"], tmp_path / "c.helios", CREATOR)
     parts = [kept_in(tmp_path / name) for name in ("a.helios", "b.helios")]
     assert kept_in(tmp_path / "c.helios").observations == [one for part in parts for one in part.observations]
     hole = MissingSpan(parts[0].observations[-1].received_ns, parts[1].observations[0].received_ns, "not recording")
@@ -328,7 +328,7 @@ def test_joining_reports_the_gap_between_two_slices(journal: Path, tmp_path: Pat
 
 
 def test_joining_names_the_damaged_recording(journal: Path, tmp_path: Path) -> None:
-    save(journal, tmp_path / "whole.helios", MAKER)
+    save(journal, tmp_path / "whole.helios", CREATOR)
     content = bytearray((tmp_path / "whole.helios").read_bytes())
     with closing(sqlite3.connect(tmp_path / "whole.helios")) as connection:
         root = connection.execute("SELECT rootpage FROM sqlite_schema WHERE name = 'chunk'").fetchone()[0]
@@ -336,6 +336,6 @@ def test_joining_names_the_damaged_recording(journal: Path, tmp_path: Path) -> N
     (tmp_path / "damaged.helios").write_bytes(content)
     for sources in (["whole.helios", "damaged.helios"], ["damaged.helios", "whole.helios"]):
         with pytest.raises(RecordingError, match=r"/damaged\.helios is damaged") as raised:
-            concatenate([tmp_path / name for name in sources], tmp_path / "both.helios", MAKER)
+            concatenate([tmp_path / name for name in sources], tmp_path / "both.helios", CREATOR)
         assert raised.value.is_damaged
     assert not (tmp_path / "both.helios").exists()

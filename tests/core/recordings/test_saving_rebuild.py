@@ -18,7 +18,7 @@ from helios_desktop.core.journal.recorder import add_note
 from helios_desktop.core.journal.recording import CancelledError, RecordingError, open_reader
 from helios_desktop.core.recordings.saving import needs_rebuild, rebuild, save
 from tests.core.journal.checks import PAGE, check_whole, damage_page_of
-from tests.core.journal.life import MAKER, NS, kept_in, life, record
+from tests.core.journal.life import CREATOR, NS, kept_in, life, record
 from tests.examples import examples
 
 FIRST_LIFE: Final = list(life(1, 400))
@@ -29,14 +29,14 @@ SECOND_LIFE: Final = list(life(2, 300, FIRST_LIFE[-1].received_ns + 30 * NS))
 def whole(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("whole")
     record(folder / "prod.journal", FIRST_LIFE, SECOND_LIFE)
-    save(folder / "prod.journal", folder / "prod.helios", MAKER)
+    save(folder / "prod.journal", folder / "prod.helios", CREATOR)
     numbers = sorted(kept_in(folder / "prod.helios").events)
     add_note(folder / "prod.helios", Note(1, FIRST_LIFE[0].received_ns, None, numbers[0], "first", 0))
     return folder / "prod.helios"
 
 
 def test_rebuilt_recording_has_the_same_events(whole: Path, tmp_path: Path) -> None:
-    rebuilt = rebuild(whole, tmp_path / "new.helios", MAKER)
+    rebuilt = rebuild(whole, tmp_path / "new.helios", CREATOR)
     assert rebuilt.lost == 0
     assert kept_in(tmp_path / "new.helios") == kept_in(whole)
     with JournalReader(whole) as source, JournalReader(tmp_path / "new.helios") as reader:
@@ -54,7 +54,7 @@ def test_recording_of_an_older_fold_version_is_detected_and_rebuilt(whole: Path,
         connection.execute("DELETE FROM event")
     with JournalReader(older) as reader:
         assert needs_rebuild(reader)
-    rebuild(older, target, MAKER)
+    rebuild(older, target, CREATOR)
     with JournalReader(target) as reader:
         assert not needs_rebuild(reader)
     assert kept_in(target) == kept_in(whole)
@@ -76,7 +76,7 @@ def test_recovery_keeps_readable_observations_and_reports_the_missing_ones(
         content[at : at + PAGE] = random.Random(at).randbytes(PAGE)
     damaged, target = folder / "damaged.helios", folder / "new.helios"
     damaged.write_bytes(content)
-    rebuilt = rebuild(damaged, target, MAKER)
+    rebuilt = rebuild(damaged, target, CREATOR)
     assert damaged.read_bytes() == content
     before, after = kept_in(whole).observations, kept_in(target).observations
     assert len(after) + rebuilt.lost == len(before)
@@ -93,7 +93,7 @@ def test_recovery_of_a_journal_counts_missing_observations_by_their_numbers(whol
     journal, target = tmp_path / "prod.journal", tmp_path / "new.helios"
     record(journal, FIRST_LIFE, SECOND_LIFE)
     damage_page_of(journal, "chunk", is_root=False)
-    rebuilt = rebuild(journal, target, MAKER)
+    rebuilt = rebuild(journal, target, CREATOR)
     before, after = kept_in(whole).observations, kept_in(target).observations
     assert rebuilt.lost == len(before) - len(after) > 0
     assert [gap.lost for gap in rebuilt.manifest.gaps if gap.reason == "damaged"] == [rebuilt.lost]
@@ -111,7 +111,7 @@ def test_recovery_skips_only_the_broken_row(whole: Path, tmp_path: Path, line: b
         lines[200 - first_seq] = line
         changed = zlib.compress(b"\n".join(lines))
         connection.execute("UPDATE chunk SET observations = ? WHERE first_seq = ?", (changed, first_seq))
-    assert rebuild(damaged, target, MAKER).lost == 1
+    assert rebuild(damaged, target, CREATOR).lost == 1
     before = kept_in(whole).observations
     assert kept_in(target).observations == before[:199] + before[200:]
 
@@ -123,8 +123,8 @@ def test_truncated_recording_is_refused_and_can_be_recovered(whole: Path, tmp_pa
         open_reader(damaged)
     assert raised.value.is_damaged
     with pytest.raises(RecordingError, match="is damaged"):
-        save(damaged, tmp_path / "copy.helios", MAKER)
-    rebuilt = rebuild(damaged, tmp_path / "new.helios", MAKER)
+        save(damaged, tmp_path / "copy.helios", CREATOR)
+    rebuilt = rebuild(damaged, tmp_path / "new.helios", CREATOR)
     assert rebuilt.manifest.observations > 0
     with open_reader(tmp_path / "new.helios") as reader:
         assert reader.extent().observations == rebuilt.manifest.observations
@@ -134,9 +134,9 @@ def test_file_that_is_not_a_recording_is_refused(tmp_path: Path) -> None:
     letter = tmp_path / "letter.helios"
     letter.write_text("Dear reader, this is not a database.")
     with pytest.raises(RecordingError, match="not a Helios Desktop recording"):
-        rebuild(letter, tmp_path / "new.helios", MAKER)
+        rebuild(letter, tmp_path / "new.helios", CREATOR)
     with pytest.raises(RecordingError, match="is the source recording"):
-        rebuild(letter, letter, MAKER)
+        rebuild(letter, letter, CREATOR)
     assert [path.name for path in tmp_path.iterdir()] == ["letter.helios"]
 
 
@@ -144,7 +144,7 @@ def test_error_names_sqlite_recover_if_nothing_can_be_read(whole: Path, tmp_path
     damaged = tmp_path / "damaged.helios"
     damaged.write_bytes(whole.read_bytes()[:PAGE])
     with pytest.raises(RecordingError, match=r"no observation in it can be read.*sqlite3 .*damaged\.helios \.recover"):
-        rebuild(damaged, tmp_path / "new.helios", MAKER)
+        rebuild(damaged, tmp_path / "new.helios", CREATOR)
     assert [path.name for path in tmp_path.iterdir()] == ["damaged.helios"]
 
 
@@ -155,11 +155,11 @@ def test_rebuild_reports_progress_and_can_be_cancelled(whole: Path, tmp_path: Pa
     if is_damaged:
         content = content[: -3 * PAGE]
     source.write_bytes(content)
-    rebuild(source, tmp_path / "new.helios", MAKER, progress=steps.append)
+    rebuild(source, tmp_path / "new.helios", CREATOR, progress=steps.append)
     assert steps
     assert steps == sorted(steps)
     assert steps[-1] == 1.0
     (tmp_path / "new.helios").unlink()
     with pytest.raises(CancelledError):
-        rebuild(source, tmp_path / "new.helios", MAKER, is_cancelled=lambda: True)
+        rebuild(source, tmp_path / "new.helios", CREATOR, is_cancelled=lambda: True)
     assert [path.name for path in tmp_path.iterdir()] == ["source.helios"]

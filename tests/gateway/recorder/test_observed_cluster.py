@@ -34,7 +34,7 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.notifications import Notification, Notifier
 from helios_desktop.core.monitor.recorded import journal_of, watch
 from helios_desktop.core.monitor.relay import PROTOCOL
-from helios_desktop.core.recordings.state_at import place_at
+from helios_desktop.core.recordings.state_at import position_at
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.failures import CallError
@@ -463,7 +463,7 @@ async def test_desktop_app_fetches_what_it_lacks(
         events = types_of(fetched)
         assert events == types_of(reader)[: len(events)]
         ends = [[seq for seq, _one in of.observations()][len(observations) - 1] for of in (fetched, reader)]
-        here, there = place_at(fetched, ends[0]).picture, place_at(reader, ends[1]).picture
+        here, there = position_at(fetched, ends[0]).picture, position_at(reader, ends[1]).picture
         assert here.state == there.state
         assert new_samples(here.series, {}) == new_samples(there.series, {})
     with closing(open_journal(journal)) as connection:

@@ -16,7 +16,7 @@ from helios_desktop.core.cluster.role_history import LeadershipInterval
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.recordings.overview import Blind, EventDensity, Missing, Survey
+from helios_desktop.core.recordings.overview import EventDensity, Missing, MissingPeriod, RecordingOverview
 from helios_desktop.qt.graphs.time_axis import LEAST_SPAN_NS, TimeScale
 from helios_desktop.qt.history.history_bar import TIMES_THE_GRAPHS, HistoryBar
 from helios_desktop.qt.history.history_table import HistoryColumn, HistoryTable, history_rows, time_words
@@ -181,13 +181,13 @@ async def test_it_says_in_words_where_it_stands(bar: HistoryBar) -> None:
 # The same in words
 
 
-def survey() -> Survey:
+def survey() -> RecordingOverview:
     """Twenty minutes: node1 leads for ten, no node for a second, node2 for five, then two are missing, then node1."""
     lost = FIRST + 10 * MINUTE
     counts, problems = np.full(20, 60, dtype=np.int64), np.zeros(20, dtype=np.int64)
     counts[15:17] = 0
     problems[10] = 2
-    return Survey(
+    return RecordingOverview(
         FIRST,
         LAST,
         (
@@ -196,7 +196,7 @@ def survey() -> Survey:
             LeadershipInterval("node2", 5, lost + NS, FIRST + 15 * MINUTE),
             LeadershipInterval("node1", 6, FIRST + 17 * MINUTE, LAST),
         ),
-        (Blind(FIRST + 15 * MINUTE, FIRST + 17 * MINUTE, Missing.NOT_RUNNING),),
+        (MissingPeriod(FIRST + 15 * MINUTE, FIRST + 17 * MINUTE, Missing.NOT_RUNNING),),
         EventDensity(FIRST, MINUTE, counts, problems),
         np.array([lost, lost + NS], dtype=np.int64),
         is_whole=True,

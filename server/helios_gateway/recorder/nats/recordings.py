@@ -13,7 +13,7 @@ from nats.js.object_store import ObjectStore
 
 from helios_desktop.core.journal.recording import NothingRecordedError
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.recordings.saving import Maker, concatenate, save
+from helios_desktop.core.recordings.saving import Creator, concatenate, save
 from helios_desktop.core.system.version import program_version
 
 HOUR_NS: Final = 3600 * NS
@@ -45,7 +45,7 @@ class SharedRecordings:
                 path = Path(folder, _name_of(hour))
                 try:
                     saved = await asyncio.to_thread(
-                        save, history, path, _maker(now_ns), since_ns=hour * HOUR_NS, until_ns=(hour + 1) * HOUR_NS
+                        save, history, path, _creator(now_ns), since_ns=hour * HOUR_NS, until_ns=(hour + 1) * HOUR_NS
                     )
                 except NothingRecordedError:
                     pass
@@ -72,10 +72,10 @@ class SharedRecordings:
                 paths.append(path)
             if not paths:
                 return False
-            joined, maker = Path(folder, "joined.helios"), _maker(until_ns)
-            await asyncio.to_thread(concatenate, paths, joined, maker)
+            joined, creator = Path(folder, "joined.helios"), _creator(until_ns)
+            await asyncio.to_thread(concatenate, paths, joined, creator)
             try:
-                await asyncio.to_thread(save, joined, target, maker, since_ns=since_ns, until_ns=until_ns)
+                await asyncio.to_thread(save, joined, target, creator, since_ns=since_ns, until_ns=until_ns)
             except NothingRecordedError:
                 return False
         return True
@@ -101,5 +101,5 @@ def _name_of(hour: int) -> str:
     return f"{datetime.fromtimestamp(hour * 3600, UTC):%Y-%m-%dT%H}.helios"
 
 
-def _maker(now_ns: int) -> Maker:
-    return Maker(program_version(), now_ns)
+def _creator(now_ns: int) -> Creator:
+    return Creator(program_version(), now_ns)
