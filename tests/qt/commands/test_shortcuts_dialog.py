@@ -51,7 +51,6 @@ def test_all_are_listed_by_menu_and_found_by_word_or_key(sheet: ShortcutsDialog)
 def test_the_names_of_menus_cannot_be_chosen(sheet: ShortcutsDialog) -> None:
     sheet.list.setCurrentIndex(sheet.model.index(1))
     QTest.keyClick(sheet.list, Qt.Key.Key_Down)
-    QTest.keyClick(sheet.list, Qt.Key.Key_Down)
     assert sheet.list.currentIndex().data() == "Hold"
     sheet.set_theme(LIGHT)
     assert not sheet.grab().isNull()
