@@ -55,7 +55,7 @@ async def test_header_shows_the_size_of_the_recording(window: MainWindow, tmp_pa
     story = await journal(tmp_path / "demo.journal")
     await written(story, until)
     window.show_monitor(story.monitor)
-    assert window.panels.header.live.toolTip().endswith(f"KiB recorded in {tmp_path / 'demo.journal'}")
+    assert window.panels.header.live.toolTip().endswith(f"kB recorded in {tmp_path / 'demo.journal'}")
     await story.monitor.close_recording()
 
 
