@@ -465,7 +465,7 @@ class ClusterState(Struct, frozen=True, gc=False):
 def observers_by_node(observers: Iterable[ObserverState], *, connected_only: bool = False) -> dict[str, ObserverState]:
     """Return the observer of each node.
 
-    If a node has several observers, the one with the latest report is used, preferably one that is not stale.
+    If a node has several observers, the one with the latest role or report is used, preferably one that is not stale.
 
     connected_only: leave out those that do not try to connect
     """
@@ -477,9 +477,16 @@ def observers_by_node(observers: Iterable[ObserverState], *, connected_only: boo
             continue
         node = observer.node if observer.node is not None else observer.name
         other = found.get(node)
-        if other is None or (not observer.is_stale, observer.last_report_ns) > (
-            not other.is_stale,
-            other.last_report_ns,
-        ):
+        if other is None or _is_more_current(observer, other):
             found[node] = observer
     return found
+
+
+def _is_more_current(observer: ObserverState, other: ObserverState) -> bool:
+    if observer.is_stale != other.is_stale:
+        return other.is_stale
+    role, other_role = observer.report.role, other.report.role
+    if role is not None and other_role is not None and role.value is not other_role.value:
+        # Two nodes with one id report in turns. The latest report would make that a change of the role each time.
+        return role.at_ns > other_role.at_ns
+    return observer.last_report_ns > other.last_report_ns

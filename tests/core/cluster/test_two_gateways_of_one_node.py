@@ -81,3 +81,13 @@ def test_commit_index_follows_either_gateway_of_the_leader(beats: int) -> None:
         scene.wait(2.5)
         scene.real_status(("gw1", "gw2")[beat % 2], "Leader", 3, 100 + beat, node="node1")
     assert scene.state.commit_index == 100 + beats - 1
+
+
+def test_two_nodes_with_one_id_do_not_take_turns_as_leader() -> None:
+    scene = Scene()
+    scene.live("gw1", "gw2")
+    for _beat in range(6):
+        for gateway, role in (("gw1", "Leader"), ("gw2", "Follower")):
+            scene.wait(2.5)
+            scene.real_status(gateway, role, 3, node="node1")
+    assert types(scene.events).count("leader_change") == 1
