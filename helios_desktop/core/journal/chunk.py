@@ -19,6 +19,8 @@ from helios_desktop.core.model.observation import Int64, Kind, Observation
 MAX_LINES: Final = 500
 MAX_CHARACTERS: Final = 256 * 1024
 """A chunk with texts of this length takes no more observations. The last chunk is written again with each batch."""
+_MAX_TEXT: Final = 17 * 1024 * 1024
+"""No source accepts a message of more than 16 MiB."""
 _DAMAGED_STEP: Final = 64
 
 _Count = Annotated[int, Meta(ge=0, le=2**31)]
@@ -56,7 +58,7 @@ class Line(Struct, array_like=True, frozen=True, gc=False):
     observer: str
     epoch: int
     kind: Kind
-    text: str
+    text: Annotated[str, Meta(max_length=_MAX_TEXT)]
     source: str
     status: int
     events: _Count = 0

@@ -9,6 +9,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from helios_desktop.core.journal.chunk import ChunkHeader, Line, line_of, numbered
+from helios_desktop.core.journal.database import check_cancelled
 from helios_desktop.core.model.event import Event, StoredFact, restore_fact, store_fact, summary
 from helios_desktop.core.model.event_types import Severity, severity_of
 from helios_desktop.core.model.messages import Malformed, PeerChange, StateChange
@@ -78,6 +79,7 @@ class StoredEvent(Struct, array_like=True, frozen=True, gc=False):
 
     def event(self) -> Event | None:
         """Return the whole event, None if it is in a format of a later version."""
+        check_cancelled()  # a long message can take a second to decode
         if isinstance(self.details, Line):
             return plain_event(self.details.observation(), self.node)
         try:
@@ -103,6 +105,7 @@ class StoredEvent(Struct, array_like=True, frozen=True, gc=False):
 
     def row(self) -> JournalRow:
         """Return the event as the timeline lists it."""
+        check_cancelled()
         text = self.summary or ""
         if isinstance(self.details, Line):
             text = summary(plain_event(self.details.observation(), self.node))

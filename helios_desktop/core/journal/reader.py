@@ -227,6 +227,7 @@ class JournalReader:
                     raise DamagedError("its rows are out of order")
                 lines = self.lines(chunk)
             for seq in range(max(after + 1, chunk.first_seq), min(until, chunk.last_seq) + 1):
+                check_cancelled()
                 yield seq, lines[seq - chunk.first_seq].observation()
             after = chunk.last_seq
 

@@ -18,7 +18,7 @@ import numpy as np
 import numpy.typing as npt
 
 from helios_desktop.core.journal.chunk import ChunkHeader
-from helios_desktop.core.journal.database import check_cancelled, check_types
+from helios_desktop.core.journal.database import check_types
 from helios_desktop.core.journal.events import PERIODIC_TYPES, StoredEvent, periodic_events
 from helios_desktop.core.journal.reader import LAST, JournalReader
 from helios_desktop.core.model.event import Event
@@ -245,7 +245,6 @@ class Search:
         """Return whether an event has the text and the pattern of the filter."""
         if self._finder.is_idle:
             return True
-        check_cancelled()
         return self._finder.finds(
             seen_text(stored.row().summary, stored.type, stored.node, stored.observer), stored.raw
         )

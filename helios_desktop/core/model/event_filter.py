@@ -143,11 +143,6 @@ class Finder:
         """Whether there is neither a text nor a pattern."""
         return not self._phrases and self._pattern is None
 
-    @property
-    def has_words(self) -> bool:
-        """Whether the raw text is searched as well."""
-        return bool(self._phrases)
-
     def _may_find(self, text: str) -> bool:
         """Return False if some searched word is nowhere in the text. This is faster than to split it into words."""
         if not text.isascii():

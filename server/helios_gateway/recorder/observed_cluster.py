@@ -8,6 +8,7 @@ import random
 import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
@@ -45,6 +46,7 @@ from helios_desktop.core.monitor.recorded import watch
 from helios_desktop.core.monitor.relay import PROTOCOL
 from helios_desktop.core.recordings.saving import Creator, save
 from helios_desktop.core.system.tasks import Tasks, keep_running
+from helios_desktop.core.system.threads import in_thread
 from helios_desktop.core.system.version import program_version
 from helios_gateway.backend import (
     ClusterBackend,
@@ -284,8 +286,8 @@ class ObservedCluster:
             if monitor is not None and monitor.history is not None:
                 await monitor.flush_recording()
                 with suppress(NothingRecordedError):
-                    await asyncio.to_thread(
-                        save, monitor.history, target, creator, since_ns=since_ns, until_ns=until_ns
+                    await in_thread(
+                        partial(save, monitor.history, target, creator, since_ns=since_ns, until_ns=until_ns)
                     )
                     return True
             return self._stream is not None and await self._stream.find_recording(since_ns, until_ns, target)

@@ -130,7 +130,7 @@ def test_checkpoint_that_inflates_to_a_gigabyte_is_ignored(whole: Path, recordin
 @pytest.mark.parametrize("name", [name for name in hostile.CONTENTS if "observations" in name or "MiB" in name])
 def test_chunk_that_inflates_too_much_is_damage(recording: Path, name: str) -> None:
     hostile.CONTENTS[name](recording)
-    with pytest.raises(RecordingError, match="impossible size"), opened(recording) as reader:
+    with pytest.raises(RecordingError, match=r"impossible size|invalid text"), opened(recording) as reader:
         list(reader.observations())
 
 

@@ -3,6 +3,7 @@
 import asyncio
 import tempfile
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -14,6 +15,7 @@ from nats.js.object_store import ObjectStore
 from helios_desktop.core.journal.recording import NothingRecordedError
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.saving import Creator, concatenate, save
+from helios_desktop.core.system.threads import in_thread
 from helios_desktop.core.system.version import program_version
 
 HOUR_NS: Final = 3600 * NS
@@ -44,8 +46,15 @@ class SharedRecordings:
             with tempfile.TemporaryDirectory() as folder:
                 path = Path(folder, _name_of(hour))
                 try:
-                    saved = await asyncio.to_thread(
-                        save, history, path, _creator(now_ns), since_ns=hour * HOUR_NS, until_ns=(hour + 1) * HOUR_NS
+                    saved = await in_thread(
+                        partial(
+                            save,
+                            history,
+                            path,
+                            _creator(now_ns),
+                            since_ns=hour * HOUR_NS,
+                            until_ns=(hour + 1) * HOUR_NS,
+                        )
                     )
                 except NothingRecordedError:
                     pass
@@ -73,9 +82,9 @@ class SharedRecordings:
             if not paths:
                 return False
             joined, creator = Path(folder, "joined.helios"), _creator(until_ns)
-            await asyncio.to_thread(concatenate, paths, joined, creator)
+            await in_thread(partial(concatenate, paths, joined, creator))
             try:
-                await asyncio.to_thread(save, joined, target, creator, since_ns=since_ns, until_ns=until_ns)
+                await in_thread(partial(save, joined, target, creator, since_ns=since_ns, until_ns=until_ns))
             except NothingRecordedError:
                 return False
         return True
