@@ -99,7 +99,7 @@ def test_full_disk_is_reported_and_the_recording_is_readable(shell: Shell, tmp_p
     path = tmp_path / "a.helios"
 
     def shrink() -> None:
-        resource.setrlimit(resource.RLIMIT_FSIZE, (56 * 1024, 56 * 1024))
+        resource.setrlimit(resource.RLIMIT_FSIZE, (192 * 1024, 192 * 1024))
 
     # Compiled modules cannot be written with such a limit.
     shell.environment = {"PYTHONDONTWRITEBYTECODE": "1"}
