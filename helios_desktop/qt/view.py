@@ -11,7 +11,7 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.qt.style.theme import Theme
-from helios_desktop.qt.wording.connection_text import standing
+from helios_desktop.qt.wording.connection_text import connection_summary
 
 NOTHING = ClusterState()
 _CALM_AFTER_NS: Final = 60 * NS
@@ -118,7 +118,12 @@ class ViewContext(QObject):
         """Whether only the usual values of the live cluster change, and no duration counts seconds."""
         health, now_ns = self.health, self.now_ns
         is_well = health.level is Health.HEALTHY or (health.level is Health.UNKNOWN and health.has_leader is True)
-        if not is_well or self.is_paused or self.is_replay or standing(self.state, now_ns).level is not Health.HEALTHY:
+        if (
+            not is_well
+            or self.is_paused
+            or self.is_replay
+            or connection_summary(self.state, now_ns).level is not Health.HEALTHY
+        ):
             return False
         since_ns = health_since_ns(health, self.state)
         return since_ns is None or now_ns - since_ns >= _CALM_AFTER_NS

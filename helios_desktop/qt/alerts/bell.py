@@ -30,13 +30,13 @@ from helios_desktop.core.model.formatting import row_time_text
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.qt.alerts.alerting import ClusterAlert
 from helios_desktop.qt.alerts.notifications import account, lasted_text, level_of, times_text, title_of
-from helios_desktop.qt.commands.actions import Action, MenuSection, something_shown
+from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data
 from helios_desktop.qt.style.icons import ICON_PX, LEVEL_SYMBOLS, draw_symbol
 from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import FlatButton
 from helios_desktop.qt.widgets.labels import make_label, make_note, plain_tip, show_text, tint
-from helios_desktop.qt.widgets.painting import draw_ground, draw_paragraph, draw_text, draw_text_before
+from helios_desktop.qt.widgets.painting import draw_background, draw_paragraph, draw_text, draw_text_before
 
 _LINE_PX: Final = 18
 _ROW_PAD_PX: Final = 7
@@ -111,7 +111,7 @@ class _AlertDelegate(QStyledItemDelegate):
 
     def sizeHint(self, _option: QStyleOptionViewItem, index: _Index) -> QSize:
         text, theme = self._model.alerts[index.row()].alert.text, self._view.theme
-        height = draw_paragraph(None, _room_of(QRectF(0, 0, _WIDTH_PX, 0)), text, theme.text, most_lines=_MAX_LINES)
+        height = draw_paragraph(None, _room_of(QRectF(0, 0, _WIDTH_PX, 0)), text, theme.text, max_lines=_MAX_LINES)
         return QSize(_WIDTH_PX // 2, round(height) + _LINE_PX + 2 * _ROW_PAD_PX)
 
     def paint(self, painter: QPainter, option: QStyleOptionViewItem, index: _Index) -> None:
@@ -120,14 +120,14 @@ class _AlertDelegate(QStyledItemDelegate):
         box = QRectF(option.rect)
         state: QStyle.StateFlag = option.state
         if state & (QStyle.StateFlag.State_Selected | QStyle.StateFlag.State_MouseOver):
-            draw_ground(painter, box.adjusted(8, 0, -8, 0), theme.dialog_button)
+            draw_background(painter, box.adjusted(8, 0, -8, 0), theme.dialog_button)
         level, room = level_of(one.alert), _room_of(box)
         first = room.top() + _LINE_PX / 2
         draw_symbol(
             painter, LEVEL_SYMBOLS[level], QPointF(box.left() + _PAD_PX + ICON_PX / 2, first), theme.level_colour(level)
         )
         ink = theme.text if one.is_open else theme.text_secondary
-        height = draw_paragraph(painter, room, one.alert.text, ink, most_lines=_MAX_LINES)
+        height = draw_paragraph(painter, room, one.alert.text, ink, max_lines=_MAX_LINES)
         draw_text_before(painter, QPointF(box.right() - _PAD_PX, first), duration, theme.text_secondary)
         second = QPointF(room.left(), room.top() + height + _LINE_PX / 2)
         draw_text(
@@ -280,7 +280,7 @@ class AlertBell(FlatButton):
                 MenuSection.DETAILS,
                 "A",
                 tip,
-                needs=something_shown,
+                needs=needs_data,
                 synonyms="notifications alarms",
             ),
         )

@@ -12,7 +12,7 @@ from helios_desktop.core.cluster.health import Health, assess
 from helios_desktop.core.config.saved_clusters import Profile
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.system.tasks import Tasks
-from helios_desktop.qt.commands.actions import Action, MenuSection, something_live
+from helios_desktop.qt.commands.actions import Action, MenuSection, needs_live_cluster
 from helios_desktop.qt.commands.commands import Commands
 from helios_desktop.qt.connect.connect_controller import ConnectController
 from helios_desktop.qt.host import AppInterface
@@ -21,7 +21,7 @@ from helios_desktop.qt.style.measures import measures_for
 from helios_desktop.qt.style.style_sheet import SMALL
 from helios_desktop.qt.style.theme import Theme, ui_font
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.widgets.painting import draw_focus, draw_ground, draw_text
+from helios_desktop.qt.widgets.painting import draw_background, draw_focus, draw_text
 from helios_desktop.qt.wording.connection_text import gateways_text
 
 LEAST_WINDOW_PX: Final = 1_440
@@ -111,7 +111,7 @@ class RailButton(QAbstractButton):
         painter, theme = QPainter(self), self._view.theme
         if self._is_shown or self.underMouse():
             room = QRectF(self.rect()).adjusted(_INSET, 0, -_INSET, 0)
-            draw_ground(painter, room, theme.background if self._is_shown else theme.dialog_button)
+            draw_background(painter, room, theme.background if self._is_shown else theme.dialog_button)
         symbols = {Health.DEGRADED: theme.warning, Health.CRITICAL: theme.critical}
         colour = theme.text_secondary if self._level is None else symbols.get(self._level, theme.text_secondary)
         draw_symbol(painter, self._symbol, QPointF(self.width() / 2, 15), colour)
@@ -172,7 +172,9 @@ class Clusters:
                 "Show the state of all open clusters, the worst first",
                 synonyms="overview fleet dashboard",
             ),
-            Action("cluster.close", "C&lose the cluster", self.close_shown, MenuSection.CLUSTER, needs=something_live),
+            Action(
+                "cluster.close", "C&lose the cluster", self.close_shown, MenuSection.CLUSTER, needs=needs_live_cluster
+            ),
         )
 
     def menu(self, parent: QWidget, commands: Commands, more: list[QAction], theme: Theme) -> QMenu:

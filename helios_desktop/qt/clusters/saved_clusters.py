@@ -24,9 +24,9 @@ from helios_desktop.qt.widgets.flat_button import RowButton
 from helios_desktop.qt.widgets.painting import (
     MEDIUM,
     SEMIBOLD,
+    draw_background,
     draw_environment,
     draw_focus,
-    draw_ground,
     draw_text,
     draw_text_before,
     enlarge,
@@ -184,7 +184,7 @@ class SavedClusterRow(RowButton):
         is_selected = self.is_selected
         if is_selected or self.underMouse():
             fills = QRectF(self.rect()).adjusted(MARGIN - OUTDENT, 0, OUTDENT - MARGIN, 0)
-            draw_ground(painter, fills, theme.surface, 8)
+            draw_background(painter, fills, theme.surface, 8)
         width, height = enlarge(painter, self, MARGIN)
         quiet = theme.text_secondary if is_selected else theme.text_tertiary
         state_at, opened_at = width * _STATE_AT, width * _OPENED_AT
@@ -205,7 +205,7 @@ class SavedClusterRow(RowButton):
             draw_text(painter, QPointF(opened_at, y), self._opened[number], colour, width=left - opened_at - 8)
         if is_selected:
             fills = QRectF(left, (height - _BUTTON_PX) / 2, button_px, _BUTTON_PX)
-            draw_ground(painter, fills, theme.text if self.isEnabled() else theme.mark)
+            draw_background(painter, fills, theme.text if self.isEnabled() else theme.mark)
         ink = theme.background if is_selected else theme.text_secondary
         draw_text(painter, QPointF(left + 14, height / 2), button, ink, weight=MEDIUM)
         draw_focus(painter, self, theme, 8)
@@ -231,7 +231,7 @@ class RecordingRow(RowButton):
         painter, theme = QPainter(self), self._view.theme
         if self.underMouse() or self.hasFocus():
             fills = QRectF(self.rect()).adjusted(MARGIN - OUTDENT, 0, OUTDENT - MARGIN, 0)
-            draw_ground(painter, fills, theme.surface)
+            draw_background(painter, fills, theme.surface)
         width, height = enlarge(painter, self, MARGIN)
         middle = height / 2
         draw_text(painter, QPointF(MARGIN, middle), self._used, theme.text_secondary)

@@ -13,7 +13,7 @@ class ActionContext:
     """What the window shows, as far as it decides which actions are available.
 
     is_watching:     it shows a cluster, live or recorded
-    reaches_cluster: it shows a live cluster to which this process is connected
+    is_connected:    it shows a live cluster to which this process is connected
     has_history:     a file belongs to it
     is_replay:       it shows a recording
     has_live:        a cluster is live, shown or behind a replay
@@ -22,7 +22,7 @@ class ActionContext:
     """
 
     is_watching: bool = False
-    reaches_cluster: bool = False
+    is_connected: bool = False
     has_history: bool = False
     is_replay: bool = False
     has_live: bool = False
@@ -34,50 +34,50 @@ Need = Callable[[ActionContext], str]
 """Return why an action is unavailable, as a sentence; "" if it is available."""
 
 
-def nothing(_situation: ActionContext) -> str:
+def nothing(_context: ActionContext) -> str:
     """Can always be done."""
     return ""
 
 
-def something_shown(situation: ActionContext) -> str:
+def needs_data(context: ActionContext) -> str:
     """Is about what the panels show."""
-    return "" if situation.is_watching else "No data: open a cluster or a recording first."
+    return "" if context.is_watching else "No data: open a cluster or a recording first."
 
 
-def a_cluster(situation: ActionContext) -> str:
+def needs_connection(context: ActionContext) -> str:
     """Reaches the cluster."""
-    if situation.reaches_cluster:
+    if context.is_connected:
         return ""
-    if situation.is_replay:
+    if context.is_replay:
         return "Not available in a replay: it is not connected to a cluster."
-    if situation.is_watching:
+    if context.is_watching:
         return "Shared view: another process owns the connection to this cluster."
     return "No cluster is open."
 
 
-def a_demo(situation: ActionContext) -> str:
+def needs_demo(context: ActionContext) -> str:
     """Injects faults."""
-    return "" if situation.is_demo else "Only the demo cluster has faults to inject."
+    return "" if context.is_demo else "Only the demo cluster has faults to inject."
 
 
-def comparable_data(situation: ActionContext) -> str:
+def needs_data_hashes(context: ActionContext) -> str:
     """Reaches a cluster whose members can compute a hash of their data."""
-    return a_cluster(situation) or ("" if situation.compares_data else "Only members of etcd can do that.")
+    return needs_connection(context) or ("" if context.compares_data else "Only members of etcd can do that.")
 
 
-def something_live(situation: ActionContext) -> str:
+def needs_live_cluster(context: ActionContext) -> str:
     """Available if a cluster is live, shown or behind a replay."""
-    return "" if situation.has_live else "No cluster is open."
+    return "" if context.has_live else "No cluster is open."
 
 
-def a_history(situation: ActionContext) -> str:
+def needs_history(context: ActionContext) -> str:
     """Is about what is recorded."""
-    return "" if situation.has_history else something_shown(situation) or "Nothing is recorded for this cluster."
+    return "" if context.has_history else needs_data(context) or "Nothing is recorded for this cluster."
 
 
-def a_replay(situation: ActionContext) -> str:
+def needs_replay(context: ActionContext) -> str:
     """Moves a replay."""
-    return "" if situation.is_replay else "Works only in a replay: click the history bar to start one."
+    return "" if context.is_replay else "Works only in a replay: click the history bar to start one."
 
 
 class MenuSection(Enum):
@@ -113,7 +113,7 @@ class Action:
            the control that has the focus, if it can use them
     tip:   what it does, where the title does not say it all
     needs: when it is offered
-    title_in: another title where the situation makes it do something else; "" for `title`
+    dynamic_title: another title where the context makes it do something else; "" for `title`
     is_on: of a switch or a choice: whether it is on now. Asked whenever it is seen
     synonyms: other words that people type to find it, separated by spaces; never shown
     """
@@ -125,7 +125,7 @@ class Action:
     keys: str = ""
     tip: str = ""
     needs: Need = nothing
-    title_in: Callable[[ActionContext], str] | None = None
+    dynamic_title: Callable[[ActionContext], str] | None = None
     is_on: Callable[[], bool] | None = None
     synonyms: str = ""
 

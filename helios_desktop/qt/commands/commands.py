@@ -27,14 +27,14 @@ from helios_desktop.qt.wording.connection_text import gateways_text
 
 
 class Commands(QObject):
-    """A child of its window; shortcuts work in the whole window. Call `settle` when it shows another source."""
+    """A child of its window; shortcuts work in the whole window. Call `set_context` when it shows another source."""
 
     changed = Signal()
     """Titles or the availability of actions changed."""
 
     def __init__(self, window: QMainWindow, actions: Iterable[Action]) -> None:
         super().__init__(window)
-        self._situation = ActionContext()
+        self._context = ActionContext()
         self._declared = {action.id: action for action in actions}
         self._made = {action.id: self._make(action) for action in self._declared.values()}
         self._plain: list[tuple[QAction, str]] = []
@@ -52,24 +52,24 @@ class Commands(QObject):
         """All declarations, in their order."""
         return iter(self._declared.values())
 
-    def settle(self, situation: ActionContext) -> None:
+    def set_context(self, context: ActionContext) -> None:
         """Offer each action only while it can do something, and call it what it does then."""
-        self._situation = situation
+        self._context = context
         self._write()
 
     def title(self, action: Action) -> str:
         """Return the present title without the mnemonic."""
         return plain_title(self._marked_title(action))
 
-    def why_not(self, action: Action) -> str:
+    def disabled_reason(self, action: Action) -> str:
         """Return why the action is unavailable; "" if it is available."""
-        return action.needs(self._situation)
+        return action.needs(self._context)
 
     def keys(self, action: Action) -> str:
         """Its keys as people read them on this system; "" for none."""
         return shown_keys(action.keys)
 
-    def look(self) -> None:
+    def update_checks(self) -> None:
         """Update the check marks. Call this before the actions are shown."""
         for action in self._declared.values():
             if action.is_on is not None:
@@ -88,12 +88,16 @@ class Commands(QObject):
 
     def _run(self, action: Action) -> None:
         action.run()
-        self.look()
+        self.update_checks()
 
     def _write(self) -> None:
         self._plain.clear()
         for action in self._declared.values():
-            made, why_not, title = self._made[action.id], self.why_not(action), self._marked_title(action)
+            made, disabled_reason, title = (
+                self._made[action.id],
+                self.disabled_reason(action),
+                self._marked_title(action),
+            )
             keys = action.keys
             if is_plain(keys):
                 # They come and go with the focus, while the menu goes on showing them: what stands behind a tab.
@@ -102,21 +106,23 @@ class Commands(QObject):
             else:
                 made.setShortcut(QKeySequence(keys))
             made.setText(title)
-            made.setToolTip(why_not or action.tip or self.title(action))
-            made.setEnabled(not why_not)
+            made.setToolTip(disabled_reason or action.tip or self.title(action))
+            made.setEnabled(not disabled_reason)
         self._focus_moved(None, QApplication.focusWidget())
         for widget, name in self._explained:
             self._explain(widget, name)
         self.changed.emit()
 
     def _marked_title(self, action: Action) -> str:
-        return (action.title_in(self._situation) if action.title_in is not None else "") or action.title
+        return (action.dynamic_title(self._context) if action.dynamic_title is not None else "") or action.title
 
     def _explain(self, widget: QWidget, name: str) -> None:
         action = self._declared[name]
         keys = self.keys(action)
         words = action.tip or self.title(action)
-        show_tip(widget, "\n".join(filter(None, (f"{words} ({keys})" if keys else words, self.why_not(action)))))
+        show_tip(
+            widget, "\n".join(filter(None, (f"{words} ({keys})" if keys else words, self.disabled_reason(action))))
+        )
 
     def _focus_moved(self, _before: QWidget | None, now: QWidget | None) -> None:
         for made, keys in self._plain:
@@ -208,7 +214,7 @@ class Menus:
         for name, places in menu_names().items():
             menu = window.menuBar().addMenu(name)
             menu.setToolTipsVisible(True)
-            menu.aboutToShow.connect(commands.look)
+            menu.aboutToShow.connect(commands.update_checks)
             for place in places:
                 if place in submenus:
                     self.within[place] = menu.addMenu(submenus[place])

@@ -26,7 +26,7 @@ from helios_desktop.qt.style.icons import draw_symbol
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.widgets.dialogs import Index
 from helios_desktop.qt.widgets.labels import make_label, show_text
-from helios_desktop.qt.widgets.painting import SEMIBOLD, draw_environment, draw_ground, draw_text, draw_text_before
+from helios_desktop.qt.widgets.painting import SEMIBOLD, draw_background, draw_environment, draw_text, draw_text_before
 
 _WIDTH_PX: Final = 640
 _OUTSIDE_PX: Final = 24
@@ -70,7 +70,7 @@ class PaletteModel(QAbstractListModel):
         groups: dict[str, list[tuple[PaletteEntry, frozenset[int]]]] = {}
         found = self._titles.find(query, self._recent)
         # It is stable: each half stays in its order.
-        found.sort(key=lambda match: bool(self._entries[match.title_index].why_not))
+        found.sort(key=lambda match: bool(self._entries[match.title_index].disabled_reason))
         for match in found:
             entry = self._entries[match.title_index]
             groups.setdefault(entry.group, []).append((entry, match.letters))
@@ -116,7 +116,7 @@ class PaletteModel(QAbstractListModel):
                 return self._rows[index.row()] if entry is None else entry.title
             case Qt.ItemDataRole.AccessibleTextRole if entry is not None:
                 state = "active" if entry.is_on else ""
-                parts = (entry.title, entry.group, entry.label, entry.detail, state, entry.keys, entry.why_not)
+                parts = (entry.title, entry.group, entry.label, entry.detail, state, entry.keys, entry.disabled_reason)
                 return ", ".join(filter(None, parts))
             case _:
                 return None
@@ -143,22 +143,22 @@ class PaletteDelegate(QStyledItemDelegate):
             return
         is_current = bool(option.state & QStyle.StateFlag.State_Selected)
         if is_current:
-            draw_ground(painter, room.adjusted(8, 0, -8, 0), theme.dialog_button)
+            draw_background(painter, room.adjusted(8, 0, -8, 0), theme.dialog_button)
         quiet = theme.text_secondary if is_current else theme.text_tertiary
-        beside = "" if entry.why_not else entry.keys or ("Enter" if is_current else "")
+        beside = "" if entry.disabled_reason else entry.keys or ("Enter" if is_current else "")
         right = draw_text_before(painter, QPointF(room.right() - 20, middle), beside, quiet) - 12
         symbol = "check" if entry.is_on else entry.symbol
         colour = theme.accent if symbol == "star" else theme.text_secondary
         draw_symbol(painter, symbol, QPointF(room.left() + 28, middle), colour)
-        ink = quiet if entry.why_not else theme.text
+        ink = quiet if entry.disabled_reason else theme.text
         left = room.left() + 44
         left = _draw_marked(painter, QPointF(left, middle), entry.title, self._model.letters(index.row()), ink, right)
         if entry.label:
             left = draw_environment(painter, QPointF(left + 8, middle), entry.label, theme)
-        detail = entry.why_not or entry.detail
+        detail = entry.disabled_reason or entry.detail
         found = _beginnings(detail, self._model.words)
         in_title = bool(self._model.letters(index.row()))
-        if not (found or in_title or entry.why_not) and _beginnings(entry.synonyms, self._model.words):
+        if not (found or in_title or entry.disabled_reason) and _beginnings(entry.synonyms, self._model.words):
             detail = f"also: {entry.synonyms}"
             found = _beginnings(detail, self._model.words)
         _draw_marked(painter, QPointF(left + 8, middle), detail, found, theme.text_secondary, right)
@@ -234,7 +234,7 @@ class Palette(QWidget):
     def run(self, index: QModelIndex) -> None:
         """Close it, and do what this row says; nothing if it cannot be done now."""
         entry = self.model.entry(index.row())
-        if entry is None or entry.why_not:
+        if entry is None or entry.disabled_reason:
             return
         self._recent = (entry.id, *(name for name in self._recent if name != entry.id))[:_MOST_RECENT]
         self.used.emit(self._recent)

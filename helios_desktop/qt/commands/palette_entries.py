@@ -15,7 +15,7 @@ from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.qt.commands.commands import Commands, group_names, menu_names
 from helios_desktop.qt.style.icons import ROLE_SYMBOLS
 from helios_desktop.qt.style.theme import role_word
-from helios_desktop.qt.wording.connection_text import gateways_text, is_head_old
+from helios_desktop.qt.wording.connection_text import gateways_text, is_role_stale
 
 _MAX_LETTERS: Final = 100
 """The maximum length of a query. The rest is ignored."""
@@ -96,7 +96,7 @@ class PaletteEntry:
     run:     called when the palette is closed and the focus is back
     detail:  what distinguishes it from others of the same title
     keys:    as people read them; "" for none
-    why_not: why it can do nothing now; "" if it can
+    disabled_reason: why it can do nothing now; "" if it can
     is_on:   it is in force already
     synonyms: words that find it too; shown only if they did
     label:   of an environment, "" for none
@@ -108,7 +108,7 @@ class PaletteEntry:
     run: Callable[[], None]
     detail: str = ""
     keys: str = ""
-    why_not: str = ""
+    disabled_reason: str = ""
     is_on: bool = False
     synonyms: str = ""
     symbol: str = "settings"
@@ -126,7 +126,7 @@ def action_entries(commands: Commands) -> Iterator[PaletteEntry]:
     In the order of the menus, but the first comes behind those of daily use: Enter by chance must not lead to another
     cluster.
     """
-    commands.look()
+    commands.update_checks()
     groups = group_names()
     clusters, *daily, about = menu_names().values()
     places = [place for within in (*daily, clusters, about) for place in within]
@@ -141,7 +141,7 @@ def action_entries(commands: Commands) -> Iterator[PaletteEntry]:
             made.trigger,
             detail=groups[action.place],
             keys=commands.keys(action),
-            why_not=commands.why_not(action),
+            disabled_reason=commands.disabled_reason(action),
             is_on=made.isChecked(),
             synonyms=action.synonyms,
         )
@@ -155,7 +155,7 @@ def node_entries(
         return
     now_ns = watched.now_ns()
     for name, node in watched.state.nodes.items():
-        is_old = is_head_old(node, now_ns)
+        is_old = is_role_stale(node, now_ns)
         role, symbol = ("", "question") if is_old else (role_word(node.role), ROLE_SYMBOLS[node.role])
         yield PaletteEntry(f"node.{name}", name, "Nodes", partial(go_to, name), role, symbol=symbol)
         only = f"Only {name} in the timeline"

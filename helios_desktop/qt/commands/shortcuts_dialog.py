@@ -29,7 +29,7 @@ from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.widgets.dialogs import PADDING, Index, ModalDialog
 from helios_desktop.qt.widgets.fields import ClearableField
 from helios_desktop.qt.widgets.labels import make_note
-from helios_desktop.qt.widgets.painting import draw_ground, draw_text, draw_text_before
+from helios_desktop.qt.widgets.painting import draw_background, draw_text, draw_text_before
 
 _SIZE_PX: Final = (640, 640)
 
@@ -43,7 +43,7 @@ class ShortcutsDialog(ModalDialog):
         self.model = ShortcutsModel(commands)
         self.list = QListView()
         self.nothing = make_note("No results.")
-        self._row = ShortcutsRow(self.model, theme)
+        self._row = ShortcutsDelegate(self.model, theme)
         self._build()
         self.search.textChanged.connect(self._search)
         commands.changed.connect(self.model.refresh)
@@ -149,7 +149,7 @@ _ROW_PX: Final = 30
 _HEADING_PX: Final = 14
 
 
-class ShortcutsRow(QStyledItemDelegate):
+class ShortcutsDelegate(QStyledItemDelegate):
     """Draws the rows of a `ShortcutsModel`."""
 
     def __init__(self, model: ShortcutsModel, theme: Theme) -> None:
@@ -172,7 +172,7 @@ class ShortcutsRow(QStyledItemDelegate):
             return
         is_current = bool(option.state & QStyle.StateFlag.State_Selected)
         if is_current:
-            draw_ground(painter, room, theme.dialog_button)
+            draw_background(painter, room, theme.dialog_button)
         at = QPointF(room.right() - GAP, middle)
         quiet = theme.text_secondary if is_current else theme.text_tertiary
         right = draw_text_before(painter, at, self._model.keys(row), quiet)

@@ -15,7 +15,7 @@ from helios_desktop.core.sources.address import AddressError
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.system.tasks import Tasks
-from helios_desktop.qt.commands.actions import Action, MenuSection, a_cluster, comparable_data
+from helios_desktop.qt.commands.actions import Action, MenuSection, needs_connection, needs_data_hashes
 from helios_desktop.qt.connect.compare_dialog import CompareDialog
 from helios_desktop.qt.connect.connect_dialog import Answer, ConnectDialog
 from helios_desktop.qt.connect.targets import TargetError, make_target, unsaved_profile
@@ -229,17 +229,17 @@ class ConnectionActions:
                 self.reconnect,
                 MenuSection.CONNECTION,
                 "Ctrl+R",
-                needs=a_cluster,
+                needs=needs_connection,
                 synonyms="retry refresh",
             ),
-            Action("cluster.disconnect", off, self.disconnect, MenuSection.CONNECTION, needs=a_cluster),
+            Action("cluster.disconnect", off, self.disconnect, MenuSection.CONNECTION, needs=needs_connection),
             Action(
                 "cluster.compare_data",
                 "Com&pare data of all members…",
                 self.compare_data,
                 MenuSection.CONNECTION,
                 tip="Each member reads its whole database for that.",
-                needs=comparable_data,
+                needs=needs_data_hashes,
                 synonyms="hash corrupt corruption checksum inconsistent",
             ),
         )

@@ -19,7 +19,7 @@ from helios_desktop.core.model.formatting import (
     zone_label,
 )
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.qt.commands.actions import Action, MenuSection, something_shown
+from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data
 from helios_desktop.qt.graphs.definitions import LATENCY, METRIC, LatencySource, latency_sources
 from helios_desktop.qt.graphs.graph import GraphRow
 from helios_desktop.qt.graphs.painting import draw_text
@@ -127,7 +127,7 @@ class GraphActions:
             ("range", "Time range from … to …", self.ask_range, "", ""),
         )
         for name, title, run, keys, tip in offered:
-            yield Action(f"graphs.{name}", title, run, MenuSection.GRAPHS, keys, tip, something_shown)
+            yield Action(f"graphs.{name}", title, run, MenuSection.GRAPHS, keys, tip, needs_data)
         yield from self._panel.range.create_actions()
 
     # The context menu

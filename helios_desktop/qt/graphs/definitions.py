@@ -30,11 +30,11 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.qt.graphs.samples import FRESH_S, value_at
 from helios_desktop.qt.wording.absences import (
-    beat_absence,
     commit_absence,
     lag_absence,
     latency_absence,
     metric_absence,
+    status_absence,
 )
 from helios_desktop.qt.wording.connection_text import teller
 
@@ -244,13 +244,13 @@ def _term() -> GraphDefinition:
         return [GraphLine("term", SeriesKey("term", "", "value"))]
 
     explanation = "Highest reported term. Each step is the start of an election."
-    return GraphDefinition(TERM, "Term", COUNTS, lines, beat_absence, explanation, is_stepped=True)
+    return GraphDefinition(TERM, "Term", COUNTS, lines, status_absence, explanation, is_stepped=True)
 
 
 def _messages() -> GraphDefinition:
     explanation = "Status messages per second from each gateway, averaged over 10 seconds."
     lines = partial(_by_gateway, "messages", "")
-    return GraphDefinition("messages", "Messages", RATES, lines, beat_absence, explanation)
+    return GraphDefinition("messages", "Messages", RATES, lines, status_absence, explanation)
 
 
 def standard_graphs() -> list[GraphDefinition]:
@@ -266,16 +266,16 @@ def disk_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
         title = name[:1].upper() + name[1:]
         explanation = "How long the disk of each member takes to write, 99th percentile."
         lines = partial(_by_gateway, "disk", name)
-        graph = GraphDefinition(DISK + name, title, LATENCIES, lines, beat_absence, explanation, can_be_log=True)
+        graph = GraphDefinition(DISK + name, title, LATENCIES, lines, status_absence, explanation, can_be_log=True)
         found.append(replace(graph, high=_SLOW_WRITES_MS))
     if "late_heartbeats" in kinds:
         lines = partial(_by_gateway, "late_heartbeats", "")
         explanation = "Heartbeats that a leader sent late, mostly because its disk is slow."
-        found.append(GraphDefinition(DISK + "heartbeats", "Late heartbeats", RATES, lines, beat_absence, explanation))
+        found.append(GraphDefinition(DISK + "heartbeats", "Late heartbeats", RATES, lines, status_absence, explanation))
     if "quota" in kinds:
         lines = partial(_by_gateway, "quota", "")
         explanation = "How much of its quota the database of each member uses. At the quota, writes are refused."
-        graph = GraphDefinition(DISK + "quota", "Database", SHARES, lines, beat_absence, explanation)
+        graph = GraphDefinition(DISK + "quota", "Database", SHARES, lines, status_absence, explanation)
         found.append(replace(graph, high=100 * NEARLY_FULL))
     return found
 

@@ -16,7 +16,7 @@ from helios_desktop.qt.graphs.definitions import COMMIT_RATE, GraphDefinition, G
 from helios_desktop.qt.graphs.history import Outage, Period
 from helios_desktop.qt.graphs.painting import (
     draw_hatch,
-    draw_level,
+    draw_horizontal_line,
     draw_marker,
     draw_text,
     text_width,
@@ -239,7 +239,7 @@ class GraphRow:
             draw_hatch(painter, QRectF(area.left() + left, area.top(), right - left, area.height()), theme.mark)
         self._paint_outages(painter, theme, measures, area, outages, markers)
         for share in (0.0, 0.5, 1.0):
-            draw_level(
+            draw_horizontal_line(
                 painter, area.left(), area.bottom() - 0.5 - share * (area.height() - 1), area.width(), theme.hairline
             )
         for marker in markers:

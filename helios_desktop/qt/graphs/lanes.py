@@ -18,12 +18,12 @@ from helios_desktop.core.model.event import LOSSES
 from helios_desktop.core.model.formatting import TimeStyle, count_text, date_time_text, duration_text
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS
 from helios_desktop.qt.graphs.history import Period
-from helios_desktop.qt.graphs.painting import draw_dashes, draw_hatch, draw_level, draw_text, text_width
+from helios_desktop.qt.graphs.painting import draw_dashes, draw_hatch, draw_horizontal_line, draw_text, text_width
 from helios_desktop.qt.graphs.time_axis import TimeScale
 from helios_desktop.qt.style.icons import ROLE_SYMBOLS, draw_symbol
 from helios_desktop.qt.style.measures import Measures
 from helios_desktop.qt.style.theme import Theme, role_word
-from helios_desktop.qt.wording.leaders import lead_words
+from helios_desktop.qt.wording.leaders import leadership_text
 
 _SEVEREST: Final = (Role.UNREACHABLE, Role.CANDIDATE, Role.LEADER, Role.UNKNOWN, Role.LEARNER, Role.FOLLOWER)
 """If several roles share one pixel, the first one in this order is drawn."""
@@ -95,7 +95,7 @@ class Lanes:
             if lead.leader is None:
                 if lead.is_known:
                     right = max(right, left + _MIN_LOST_PX)
-                    draw_level(painter, left, 0, right - left, theme.critical, 3)
+                    draw_horizontal_line(painter, left, 0, right - left, theme.critical, 3)
                 elif right - left > 1:
                     draw_hatch(painter, QRectF(left, -measures.lane / 2, right - left, measures.lane), theme.mark)
                 end = right
@@ -107,7 +107,7 @@ class Lanes:
                 left += _GAP_PX if left else 0
                 draw_text(painter, left, 0, lead.leader, theme.text, measures.body)
                 left += width + _GAP_PX + 2
-            draw_level(painter, left, 0, max(0.0, right - left), line, 3)
+            draw_horizontal_line(painter, left, 0, max(0.0, right - left), line, 3)
             # A line without a name would otherwise seem to belong to the leader before.
             named, end = lead.leader if has_room or lead.leader == named else None, right
 
@@ -127,22 +127,22 @@ class Lanes:
                     words = _with_term("leader", box.stretch.term) if has_words else ""
                     left = _write(painter, theme, measures, words, left, width)
                     line = theme.text_tertiary if is_past else theme.accent
-                    draw_level(painter, left, 0, box.right - left, line, 3)
+                    draw_horizontal_line(painter, left, 0, box.right - left, line, 3)
                 case Role.CANDIDATE:
                     draw_dashes(painter, left, 0, width, theme.warning, 2)
                 case Role.UNKNOWN:
                     area = QRectF(left, -measures.lane / 4, width, measures.lane / 2)
                     draw_hatch(painter, area, theme.mark)
                 case Role.UNREACHABLE:
-                    draw_level(painter, left, 0, width, theme.critical, 3)
+                    draw_horizontal_line(painter, left, 0, width, theme.critical, 3)
                 case _:
-                    draw_level(painter, left, 0, width, theme.mark)
+                    draw_horizontal_line(painter, left, 0, width, theme.mark)
         for box in boxes(lane.lost, self._scale):
             # A partitioned node continues to report a role, but it has none in the cluster.
             painter.fillRect(
                 QRectF(box.left, 2 - measures.lane / 2, box.right - box.left, measures.lane - 4), theme.background
             )
-            draw_level(painter, box.left, 0, box.right - box.left, theme.critical, 3)
+            draw_horizontal_line(painter, box.left, 0, box.right - box.left, theme.critical, 3)
         for left, right in self._missing_periods:
             if right - left > 1:
                 area = QRectF(left, -measures.lane / 4, right - left, measures.lane / 2)
@@ -168,7 +168,9 @@ class Lanes:
         if node is None:
             lead = next((one for one in self.leads if one.since_ns <= at_ns < one.until_ns), None)
             return (
-                "" if lead is None else "\n".join((lead_words(lead), _range_text(lead.since_ns, lead.until_ns, times)))
+                ""
+                if lead is None
+                else "\n".join((leadership_text(lead), _range_text(lead.since_ns, lead.until_ns, times)))
             )
         stretch = self._stretch_at(node, at_ns)
         if stretch is None:

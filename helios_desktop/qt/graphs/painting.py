@@ -12,7 +12,7 @@ from helios_desktop.qt.style.theme import ui_font
 _HATCH_PX: Final = 6
 
 
-def draw_level(painter: QPainter, x: float, y: float, width: float, colour: QColor, px: int = 1) -> None:
+def draw_horizontal_line(painter: QPainter, x: float, y: float, width: float, colour: QColor, px: int = 1) -> None:
     """Draw a horizontal line whose middle is at `y`, on whole pixels of the screen."""
     ratio = painter.device().devicePixelRatioF()
     thickness = max(1, math.floor(px * ratio)) / ratio

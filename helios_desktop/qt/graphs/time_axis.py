@@ -18,7 +18,7 @@ from helios_desktop.core.model.formatting import (
 )
 from helios_desktop.core.model.timestamps import NS
 
-LEAST_SPAN_NS: Final = 1_000_000_000
+MIN_SPAN_NS: Final = 1_000_000_000
 """The shortest visible range: messages have no finer times."""
 _STEPS_S: Final = (
     *(0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5),
@@ -60,7 +60,7 @@ class TimeScale(NamedTuple):
         """Return the scale zoomed by `factor`. `at_ns` keeps its position; the range stays within `whole`."""
         first_ns, last_ns = whole
         span_ns = round(self.span_ns / factor)
-        span_ns = min(max(span_ns, LEAST_SPAN_NS), max(LEAST_SPAN_NS, last_ns - first_ns))
+        span_ns = min(max(span_ns, MIN_SPAN_NS), max(MIN_SPAN_NS, last_ns - first_ns))
         before = (at_ns - self.since_ns) / self.span_ns
         return self._replace(since_ns=at_ns - round(span_ns * before)).within(span_ns, whole)
 

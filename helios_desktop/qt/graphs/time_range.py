@@ -20,7 +20,7 @@ from helios_desktop.core.model.formatting import (
 )
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.time_arguments import InstantError, parse_instant, resolve
-from helios_desktop.qt.commands.actions import Action, MenuSection, something_shown
+from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data
 from helios_desktop.qt.graphs.samples import Span
 from helios_desktop.qt.widgets.dialogs import ModalDialog, add_row, make_form
 from helios_desktop.qt.widgets.flat_button import FlatButton
@@ -102,7 +102,7 @@ class VisibleRange(QObject):
                 title,
                 partial(self.follow, length_s),
                 MenuSection.GRAPHS,
-                needs=something_shown,
+                needs=needs_data,
                 is_on=partial(self._is_following, length_s),
             )
 

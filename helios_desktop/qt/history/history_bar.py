@@ -23,7 +23,7 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.recordings.overview import RecordingOverview
 from helios_desktop.core.recordings.replay import Replay
-from helios_desktop.qt.graphs.time_axis import LEAST_SPAN_NS, TimeScale
+from helios_desktop.qt.graphs.time_axis import MIN_SPAN_NS, TimeScale
 from helios_desktop.qt.history.history_painting import HistoryLook, Range, paint_history
 from helios_desktop.qt.history.history_table import HistoryTable, time_words
 from helios_desktop.qt.history.overview_loader import OverviewLoader, OverviewRequest, OverviewResult
@@ -224,7 +224,7 @@ class HistoryBar(QWidget):
         self.sought.emit(at_ns)
 
     def _set_range(self, chosen: Range | None) -> None:
-        self._range = None if chosen is not None and chosen[1] - chosen[0] < LEAST_SPAN_NS else chosen
+        self._range = None if chosen is not None and chosen[1] - chosen[0] < MIN_SPAN_NS else chosen
         self.update()
 
     def _extend(self, at_ns: int) -> None:

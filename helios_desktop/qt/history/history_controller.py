@@ -10,7 +10,7 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.core.system.tasks import Tasks
-from helios_desktop.qt.commands.actions import Action, MenuSection, a_history, a_replay, something_shown
+from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data, needs_history, needs_replay
 from helios_desktop.qt.history.comparison import ComparisonController
 from helios_desktop.qt.history.history_bar import HistoryBar
 from helios_desktop.qt.history.notes import NotesController
@@ -99,7 +99,7 @@ class HistoryController:
                 self._save,
                 MenuSection.RECORDINGS,
                 "Ctrl+S",
-                needs=a_history,
+                needs=needs_history,
                 synonyms="export",
             ),
             Action(
@@ -107,7 +107,7 @@ class HistoryController:
                 report,
                 self._report,
                 MenuSection.RECORDINGS,
-                needs=a_history,
+                needs=needs_history,
                 synonyms="postmortem html export",
             ),
             Action(
@@ -115,7 +115,7 @@ class HistoryController:
                 "Show the &history as a table",
                 self.history.show_table,
                 MenuSection.RECORDINGS,
-                needs=a_history,
+                needs=needs_history,
             ),
             Action(
                 "replay.next",
@@ -123,7 +123,7 @@ class HistoryController:
                 lambda: self.replay_controller.step(True),
                 MenuSection.EVENTS,
                 "Right",
-                needs=a_replay,
+                needs=needs_replay,
             ),
             Action(
                 "replay.previous",
@@ -131,7 +131,7 @@ class HistoryController:
                 lambda: self.replay_controller.step(False),
                 MenuSection.EVENTS,
                 "Left",
-                needs=a_replay,
+                needs=needs_replay,
             ),
             Action(
                 "changes.show",
@@ -140,7 +140,7 @@ class HistoryController:
                 MenuSection.NOTES,
                 "Ctrl+E",
                 compare,
-                needs=a_history,
+                needs=needs_history,
                 synonyms="diff difference",
             ),
             Action(
@@ -149,10 +149,10 @@ class HistoryController:
                 self._bookmark,
                 MenuSection.NOTES,
                 "B",
-                needs=something_shown,
+                needs=needs_data,
                 synonyms="note annotate mark",
             ),
-            Action("notes.list", marks, self.noting.show_list, MenuSection.NOTES, "Ctrl+B", needs=a_history),
+            Action("notes.list", marks, self.noting.show_list, MenuSection.NOTES, "Ctrl+B", needs=needs_history),
         )
 
     def go_to_note(self, note: Note) -> None:

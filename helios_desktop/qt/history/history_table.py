@@ -22,7 +22,7 @@ from helios_desktop.core.recordings.overview import Missing, MissingPeriod, Reco
 from helios_desktop.qt.graphs.time_axis import TimeScale
 from helios_desktop.qt.widgets.dialogs import DialogTable, FramedDialog, Index
 from helios_desktop.qt.widgets.labels import make_label, plain_tip
-from helios_desktop.qt.wording.leaders import lead_words
+from helios_desktop.qt.wording.leaders import leadership_text
 
 _REACH_PX: Final = 4
 
@@ -40,7 +40,7 @@ def history_rows(survey: RecordingOverview) -> list[HistoryRow]:
     """Return who was leader when, and what is missing, oldest first."""
     rows = [
         HistoryRow(
-            lead.since_ns, lead.until_ns, lead_words(lead), _problems_within(survey, lead.since_ns, lead.until_ns)
+            lead.since_ns, lead.until_ns, leadership_text(lead), _problems_within(survey, lead.since_ns, lead.until_ns)
         )
         for lead in survey.leads
     ]
@@ -61,7 +61,7 @@ def time_words(
     if blind is not None:
         lines.append(blind_words(blind))
     elif lead is not None:
-        lines.append(lead_words(lead))
+        lines.append(leadership_text(lead))
     reach_ns = round(scale.span_ns / scale.width_px * _REACH_PX)
     near = TimeScale(at_ns - reach_ns, at_ns + reach_ns, 1)
     problems = len(critical_in_view(survey, near))

@@ -38,7 +38,7 @@ from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.version import program_version
 from helios_desktop.qt.widgets.dialogs import add_row, make_form
 from helios_desktop.qt.widgets.labels import make_label, make_note
-from helios_desktop.qt.widgets.writing_dialog import Write, WritingDialog, WritingError, first_path, radio_rows
+from helios_desktop.qt.widgets.writing_dialog import Write, WritingDialog, WritingError, default_path, radio_rows
 
 Span = tuple[int | None, int | None]
 """The start (inclusive) and the end (exclusive) in ns; None for no limit."""
@@ -170,7 +170,7 @@ class SaveController:
         opened = opened_recording(watched, self._live)
         end_ns = watched.now_ns() if opened is None else opened.last_ns
         choices = choices_of(end_ns, chosen, view, self._style, is_opened=opened is not None)
-        path, make = first_path(watched, product.suffix), partial(make_from, history)
+        path, make = default_path(watched, product.suffix), partial(make_from, history)
         dialog = SaveDialog(product, choices, path, make, self._tasks, self._window)
         dialog.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
         dialog.open()
@@ -221,7 +221,7 @@ async def _save(source: Path, span: Span, path: Path, progress: Progress, is_can
     try:
         manifest, size = await in_background(work, progress=progress, is_cancelled=is_cancelled, breath_s=BREATH_S)
     except CancelledError:
-        raise WritingError("Cancelled; no file was written.", is_wanted=True) from None
+        raise WritingError("Cancelled; no file was written.", is_cancelled=True) from None
     except RecordingError as error:
         raise WritingError(str(error)) from error
     return (
@@ -252,7 +252,7 @@ async def _report(
     try:
         await in_background(work, progress=progress, is_cancelled=is_cancelled, breath_s=BREATH_S)
     except ExportCancelled as error:
-        raise WritingError(str(error), is_wanted=True) from None
+        raise WritingError(str(error), is_cancelled=True) from None
     except (ExportError, RecordingError) as error:
         raise WritingError(str(error)) from error
     return f"Report saved to {path}."

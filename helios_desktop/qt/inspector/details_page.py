@@ -116,7 +116,7 @@ class DetailsPage(QWidget):
     def add_button(self, text: str, run: Callable[[], object]) -> FlatButton:
         """Add a button below the text."""
         button = FlatButton(text)
-        button.set_type(13, QFont.Weight.Medium)
+        button.set_font_size(13, QFont.Weight.Medium)
         button.clicked.connect(lambda _is_checked: run())
         self._buttons.insertWidget(self._buttons.count() - 1, button)
         self._colour_buttons()

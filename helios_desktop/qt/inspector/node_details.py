@@ -56,7 +56,7 @@ from helios_desktop.qt.inspector.details_page import (
 )
 from helios_desktop.qt.style.theme import role_word
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.wording.connection_text import phase_words
+from helios_desktop.qt.wording.connection_text import phase_text
 
 MAX_HISTORY: Final = 5
 _TEST_S: Final = 1.0
@@ -143,7 +143,7 @@ class NodeDetails(DetailsPage):
         own = observers_by_node(view.state.observers.values(), connected_only=True).get(node.id)
         if own is None:
             return paragraph("", f"This connection has no gateway for {node.id}.")
-        return lines([DetailLine("State", phase_words(own, view.now_ns)[1]), *_quality(own)], 120)
+        return lines([DetailLine("State", phase_text(own, view.now_ns)[1]), *_quality(own)], 120)
 
     def _status(self, state: ClusterState) -> str | None:
         """Return the text of the last status that the node's own gateway sent."""

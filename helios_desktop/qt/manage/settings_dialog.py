@@ -33,7 +33,7 @@ from helios_desktop.qt.style.theme import theme_of
 from helios_desktop.qt.widgets.dialogs import PADDING, Index, ModalDialog
 from helios_desktop.qt.widgets.fields import ClearableField, Switch
 from helios_desktop.qt.widgets.labels import make_label, make_note, make_rule, show_text
-from helios_desktop.qt.widgets.painting import draw_ground, draw_text, draw_text_before
+from helios_desktop.qt.widgets.painting import draw_background, draw_text, draw_text_before
 
 _HEIGHT_PX: Final = 582
 _SECTIONS_PX: Final = 184
@@ -290,7 +290,7 @@ class _SectionDelegate(QStyledItemDelegate):
         """Draw a cell."""
         theme, room = theme_of(self._view), QRectF(option.rect)
         if option.state & QStyle.StateFlag.State_Selected:
-            draw_ground(painter, room, theme.dialog_button)
+            draw_background(painter, room, theme.dialog_button)
         is_empty = not index.flags() & Qt.ItemFlag.ItemIsEnabled
         ink, middle = theme.text_tertiary if is_empty else theme.text, room.center().y()
         draw_text(painter, QPointF(room.left() + 16, middle), str(index.data()), ink)

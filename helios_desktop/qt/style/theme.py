@@ -233,7 +233,7 @@ def theme_of(widget: QWidget) -> Theme:
     return DARK if widget.palette().color(QPalette.ColorRole.WindowText).lightnessF() > 0.5 else LIGHT
 
 
-def ink_on(ground: QColor) -> QColor:
+def text_colour_on(ground: QColor) -> QColor:
     """Return black or white, whichever has more contrast. It is at least 4.5 : 1 on any colour."""
     # Rec. 709 weights; the bound is where both inks have the same contrast, by WCAG's formula.
     red, green, blue = ((part + 0.055) ** 2.4 / 1.055**2.4 for part in (ground.redF(), ground.greenF(), ground.blueF()))

@@ -18,7 +18,7 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.formatting import count_text, plain_numbers
 from helios_desktop.core.model.timestamps import format_timestamp
-from helios_desktop.qt.commands.actions import Action, MenuSection, a_history, something_shown
+from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data, needs_history
 from helios_desktop.qt.commands.commands import shown_keys
 from helios_desktop.qt.timeline.event_model import TimelineModel
 
@@ -52,8 +52,10 @@ class Copying:
             "The command that prints these events in a terminal",
         )
         return (
-            Action("timeline.copy_json", json, self.json, MenuSection.EVENTS, tip=record, needs=something_shown),
-            Action("timeline.copy_command", command, self.command, MenuSection.EVENTS, tip=written, needs=a_history),
+            Action("timeline.copy_json", json, self.json, MenuSection.EVENTS, tip=record, needs=needs_data),
+            Action(
+                "timeline.copy_command", command, self.command, MenuSection.EVENTS, tip=written, needs=needs_history
+            ),
         )
 
     def text(self) -> None:

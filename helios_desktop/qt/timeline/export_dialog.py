@@ -47,7 +47,14 @@ from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.dialogs import add_row, make_form
 from helios_desktop.qt.widgets.fields import Segments
 from helios_desktop.qt.widgets.labels import make_label
-from helios_desktop.qt.widgets.writing_dialog import Write, WritingDialog, WritingError, first_path, radio_rows, row_of
+from helios_desktop.qt.widgets.writing_dialog import (
+    Write,
+    WritingDialog,
+    WritingError,
+    default_path,
+    radio_rows,
+    row_of,
+)
 
 MAX_COPIED: Final = 2_000
 """Events that fit into the clipboard."""
@@ -74,7 +81,7 @@ class ExportDialog(WritingDialog):
         scopes: Sequence[Scope],
         parent: QWidget | None = None,
     ) -> None:
-        path = first_path(source, Format.CSV.suffix)
+        path = default_path(source, Format.CSV.suffix)
         super().__init__("Export", path, self._write_chosen, tasks, parent)
         self._source = source
         self._running: dict[str, asyncio.Task[None]] = {}
@@ -273,7 +280,7 @@ async def _export(
     try:
         count = await in_background(work, progress=progress, is_cancelled=is_cancelled, breath_s=BREATH_S)
     except ExportError as error:
-        raise WritingError(str(error), is_wanted=isinstance(error, ExportCancelled)) from None
+        raise WritingError(str(error), is_cancelled=isinstance(error, ExportCancelled)) from None
     if wanted.format.is_of_events:
         sentence = ("Exported {n} event to {path}") if count == 1 else ("Exported {n} events to {path}")
     else:

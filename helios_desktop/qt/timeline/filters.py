@@ -22,7 +22,7 @@ from helios_desktop.qt.style.icons import line_icon
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import FlatButton
 from helios_desktop.qt.widgets.labels import show_tip
-from helios_desktop.qt.wording.connection_text import watched
+from helios_desktop.qt.wording.connection_text import active_observers
 
 KEYS: Final = ("node", "type", "severity", "source", "topic", "since", "until")
 _SEVERITIES: Final = {severity.name.lower(): severity for severity in Severity}
@@ -243,7 +243,7 @@ class TopicSwitches(QWidget):
         view, source = self._view, self._view.source
         if source is None:
             return
-        observers = watched(view.state)
+        observers = active_observers(view.state)
         topics = source.topics if isinstance(source, Monitor) else _requested(observers)
         traffic = topic_traffic(observers)
         arriving = frozenset(topic for topic in topics if traffic[topic].arrives)

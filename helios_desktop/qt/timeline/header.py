@@ -212,10 +212,10 @@ class TimelineHeader(QWidget):
         theme, px = self._view.theme, measures_for(self.window().width()).body
         for tab, button in self.tabs.items():
             is_shown = tab is self._tab
-            button.set_type(px, QFont.Weight.DemiBold if is_shown else QFont.Weight.Normal)
+            button.set_font_size(px, QFont.Weight.DemiBold if is_shown else QFont.Weight.Normal)
             button.set_colours(theme.text if is_shown else theme.text_secondary, theme.text_tertiary, theme.accent)
         for button in (self.stop, self.search_button, self.nodes, self.topics_button, self.export):
-            button.set_type(px)
+            button.set_font_size(px)
             button.set_colours(theme.text_secondary, theme.text_tertiary, theme.accent)
 
     def resizeEvent(self, event: QResizeEvent) -> None:

@@ -12,7 +12,7 @@ from helios_desktop.core.export.source import EVERYTHING
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.formatting import count_text, date_time_text
 from helios_desktop.core.system.tasks import Tasks
-from helios_desktop.qt.commands.actions import Action, MenuSection, something_shown
+from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data
 from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for
 from helios_desktop.qt.timeline.event_menu import Copying, event_menu
 from helios_desktop.qt.timeline.event_model import TimelineModel
@@ -74,7 +74,7 @@ class TimelinePanel(QWidget):
                 MenuSection.SEARCH,
                 "Ctrl+F",
                 tip="Search events and their raw messages",
-                needs=something_shown,
+                needs=needs_data,
                 synonyms="search filter grep log events",
             ),
             Action(
@@ -83,7 +83,7 @@ class TimelinePanel(QWidget):
                 self.header.export.click,
                 MenuSection.RECORDINGS,
                 tip="Write events to a CSV, JSON or log file",
-                needs=something_shown,
+                needs=needs_data,
                 synonyms="csv json download",
             ),
             *self._copying.create_actions(),

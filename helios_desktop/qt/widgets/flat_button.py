@@ -38,7 +38,7 @@ class FlatButton(QAbstractButton):
         self.setFocusPolicy(Qt.FocusPolicy.TabFocus)
         self.setText(text)
 
-    def set_type(self, px: int, weight: QFont.Weight = QFont.Weight.Normal) -> None:
+    def set_font_size(self, px: int, weight: QFont.Weight = QFont.Weight.Normal) -> None:
         """Write in this size and weight."""
         if (px, weight) != (self._px, self._weight):
             self._px, self._weight = px, weight

@@ -9,7 +9,7 @@ from PySide6.QtWidgets import QWidget
 
 from helios_desktop.qt.style.measures import measures_for
 from helios_desktop.qt.style.style_sheet import BODY, RADIUS, SMALL
-from helios_desktop.qt.style.theme import BADGES, Theme, ink_on, ui_font
+from helios_desktop.qt.style.theme import BADGES, Theme, text_colour_on, ui_font
 
 SEMIBOLD: Final = QFont.Weight.DemiBold
 MEDIUM: Final = QFont.Weight.Medium
@@ -58,7 +58,7 @@ def draw_text_before(painter: QPainter, at: QPointF, text: str, colour: QColor, 
 
 
 def draw_paragraph(
-    painter: QPainter | None, room: QRectF, text: str, colour: QColor, px: int = BODY, most_lines: int = 9
+    painter: QPainter | None, room: QRectF, text: str, colour: QColor, px: int = BODY, max_lines: int = 9
 ) -> float:
     """Write whole sentences from the top of `room`, in lines of its width. Return their height.
 
@@ -71,7 +71,7 @@ def draw_paragraph(
     while (line := layout.createLine()).isValid():
         line.setLineWidth(room.width())
         lines.append(text[line.textStart() : line.textStart() + line.textLength()].rstrip())
-        if len(lines) == most_lines:
+        if len(lines) == max_lines:
             lines[-1] = text[line.textStart() :]
             break
     layout.endLayout()
@@ -124,7 +124,7 @@ def enlarge(painter: QPainter, widget: QWidget, inset: int) -> tuple[float, floa
     return (widget.width() - 2 * inset) / scale + 2 * inset, widget.height() / scale
 
 
-def draw_ground(painter: QPainter, room: QRectF, colour: QColor, radius: float = RADIUS) -> None:
+def draw_background(painter: QPainter, room: QRectF, colour: QColor, radius: float = RADIUS) -> None:
     """Fill a rounded area."""
     painter.save()
     painter.setRenderHint(QPainter.RenderHint.Antialiasing)
@@ -177,7 +177,7 @@ def draw_graph(
     painter.restore()
 
 
-def round_top(value: float) -> float:
+def round_axis_top(value: float) -> float:
     """Return the end of an axis for values up to this one: 1, 2, 4, 5 or 10 times a power of ten."""
     power = 1.0
     while power * 10 < value:
@@ -190,7 +190,7 @@ def round_top(value: float) -> float:
 def environment_colours(theme: Theme, word: str, colour: str = "") -> tuple[QColor, QColor]:
     """Return background and text colour with enough contrast. `colour` is set by the user, `#rrggbb`, "" for none."""
     ground = QColor(colour or default_colour(theme, word))
-    return ground, ink_on(ground)
+    return ground, text_colour_on(ground)
 
 
 def default_colour(theme: Theme, word: str) -> str:

@@ -39,11 +39,11 @@ Raises `WritingError` with a sentence.
 
 
 class WritingError(Exception):
-    """Nothing was written. The message is a sentence. `is_wanted` if the user cancelled."""
+    """Nothing was written. The message is a sentence. `is_cancelled` if the user cancelled."""
 
-    def __init__(self, sentence: str, *, is_wanted: bool = False) -> None:
+    def __init__(self, sentence: str, *, is_cancelled: bool = False) -> None:
         super().__init__(sentence)
-        self.is_wanted = is_wanted
+        self.is_cancelled = is_cancelled
 
 
 class WritingDialog(ModalDialog):
@@ -127,8 +127,8 @@ class WritingDialog(ModalDialog):
         try:
             sentence, kind = await write(path, self._show_progress, lambda: self._is_cancelled), "dim"
         except WritingError as error:
-            sentence, kind = str(error), "dim" if error.is_wanted else "problem"
-            if self._is_cancelled and not error.is_wanted:  # reading the recording was interrupted
+            sentence, kind = str(error), "dim" if error.is_cancelled else "problem"
+            if self._is_cancelled and not error.is_cancelled:  # reading the recording was interrupted
                 sentence, kind = "Cancelled; no file was written.", "dim"
         finally:
             self._set_writing(is_writing=False)
@@ -197,7 +197,7 @@ def row_of(*widgets: QWidget) -> QLayout:
     return row
 
 
-def first_path(watched: ClusterSource, suffix: str) -> Path:
+def default_path(watched: ClusterSource, suffix: str) -> Path:
     """Return a path in the user's documents, named after the cluster and the shown time."""
     documents = Path(QStandardPaths.writableLocation(QStandardPaths.StandardLocation.DocumentsLocation))
     folder = documents if documents.is_dir() else Path.home()

@@ -10,8 +10,8 @@ from helios_desktop.qt.commands.actions import (
     Action,
     ActionContext,
     MenuSection,
-    a_demo,
-    something_shown,
+    needs_data,
+    needs_demo,
 )
 from helios_desktop.qt.window.panels import Panels
 from helios_desktop.qt.window.wall import WallDisplay
@@ -21,7 +21,7 @@ def window_actions(
     window: QWidget, panels: Panels, wall: WallDisplay, *, toggle_pause: Callable[[], None], go_live: Callable[[], None]
 ) -> Iterator[Action]:
     """Yield the actions that do not belong to one of the panels."""
-    shown = something_shown
+    shown = needs_data
     yield Action(
         "view.hold",
         "&Pause",
@@ -30,7 +30,7 @@ def window_actions(
         "Space",
         "Pause the view. Recording continues.",
         needs=shown,
-        title_in=_hold_title,
+        dynamic_title=_hold_title,
         synonyms="freeze hold stop",
     )
     yield Action(
@@ -40,7 +40,7 @@ def window_actions(
         MenuSection.HOLDING,
         "L",
         needs=shown,
-        title_in=_live_title,
+        dynamic_title=_live_title,
         synonyms="resume unfreeze now",
     )
     side = panels.side
@@ -59,7 +59,7 @@ def window_actions(
         "Inject fa&ults",
         partial(side.toggle, "demo"),
         MenuSection.DETAILS,
-        needs=a_demo,
+        needs=needs_demo,
         is_on=partial(side.is_open, "demo"),
         synonyms="demo chaos stop partition",
     )

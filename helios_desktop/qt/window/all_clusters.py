@@ -25,20 +25,20 @@ from helios_desktop.qt.widgets.labels import make_label
 from helios_desktop.qt.widgets.painting import (
     MEDIUM,
     SEMIBOLD,
+    draw_background,
     draw_focus,
     draw_graph,
-    draw_ground,
     draw_label,
     draw_paragraph,
     draw_text,
     draw_text_before,
     enlarge,
-    round_top,
+    round_axis_top,
     scale_of,
 )
 from helios_desktop.qt.window.header import Headline, headline_of
 from helios_desktop.qt.window.node_tiles import Tile, tiles_of
-from helios_desktop.qt.wording.connection_text import ProblemTracker, watched
+from helios_desktop.qt.wording.connection_text import ProblemTracker, active_observers
 
 if TYPE_CHECKING:
     import numpy as np
@@ -181,7 +181,7 @@ class AllClusters(QWidget):
     def _build(self) -> None:
         for part in (self._scroll, self.cluster, self.search):
             part.setParent(self)
-        self.cluster.set_type(13, SEMIBOLD)
+        self.cluster.set_font_size(13, SEMIBOLD)
         self._heading.setParent(self._ground)
         self._heading.hide()
         self._ground.setProperty("kind", "ground")
@@ -217,7 +217,7 @@ class IncidentButton(RowButton):
         opened, _number, incident = self._listed
         if self.underMouse():
             fills = QRectF(self.rect()).adjusted(MARGIN - OUTDENT, 0, OUTDENT - MARGIN, 0)
-            draw_ground(painter, fills, theme.surface)
+            draw_background(painter, fills, theme.surface)
         width, height = enlarge(painter, self, MARGIN)
         middle = height / 2
         now_ns = incident.since_ns if opened.monitor is None else opened.monitor.now_ns()
@@ -268,7 +268,7 @@ class ClusterCard(QAbstractButton):
         band = theme.band(summary.level)
         is_plain = summary.level is Health.HEALTHY
         if not is_plain or self.underMouse():
-            draw_ground(painter, QRectF(self.rect()), theme.surface if is_plain else band.fill, 8)
+            draw_background(painter, QRectF(self.rect()), theme.surface if is_plain else band.fill, 8)
         width, _height = enlarge(painter, self, OUTDENT)
         left, right = float(OUTDENT), width - OUTDENT
         ink = theme.text if is_plain else band.text
@@ -281,7 +281,7 @@ class ClusterCard(QAbstractButton):
         if end < right - 60:
             draw_text(painter, QPointF(end, 66), headline.duration, band.quiet, 28, width=right - end)
         room = QRectF(left, 87, right - left, 48)
-        draw_paragraph(painter, room, headline.sentence, band.text, 17, most_lines=2)
+        draw_paragraph(painter, room, headline.sentence, band.text, 17, max_lines=2)
         y = self._draw_nodes(painter, left, right)
         self._draw_commits(painter, QRectF(left, y + 4, right - left, _GRAPH_PX + 50))
         draw_focus(painter, self, theme, 8)
@@ -327,7 +327,7 @@ class ClusterCard(QAbstractButton):
         times, values = series.times_s, series.values
         since = graph_begin(times, until)
         first = int(times.searchsorted(since))
-        top = round_top(float(values[first:].max(initial=1.0)))
+        top = round_axis_top(float(values[first:].max(initial=1.0)))
         samples = zip(times[first:].tolist(), values[first:].tolist(), strict=True)
         draw_graph(painter, graph, samples, series.breaks_s.tolist(), (since, until), top, QPen(ink, 0))
 
@@ -370,7 +370,7 @@ def summary_of(opened: OpenCluster, troubles: ProblemTracker, view: ViewContext)
         return ClusterSummary(opened.target.name, opened.target.environment, Health.UNKNOWN, headline)
     state, now_ns = source.state, source.now_ns()
     health = assess(state, now_ns)
-    trouble = troubles.look(watched(state), now_ns)
+    trouble = troubles.update(active_observers(state), now_ns)
     return ClusterSummary(
         opened.target.name,
         environment_of(source),

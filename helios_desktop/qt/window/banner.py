@@ -21,11 +21,11 @@ from helios_desktop.qt.widgets.flat_button import PADDING, FlatButton
 from helios_desktop.qt.wording.connection_text import (
     ConnectionProblem,
     ProblemTracker,
+    active_observers,
     needs_sign_in,
     observer_title,
-    phase_words,
-    set_aside_words,
-    watched,
+    phase_text,
+    set_aside_text,
 )
 
 _ADDRESSES_PX: Final = 320
@@ -90,7 +90,7 @@ class Banner(QWidget):
         recording = None if source is None else source.recording
         if recording is not None and recording.set_aside not in (None, self._set_aside):
             self._set_aside = recording.set_aside
-            self._notice = set_aside_words(recording.set_aside, had_earlier_format=recording.had_earlier_format)
+            self._notice = set_aside_text(recording.set_aside, had_earlier_format=recording.had_earlier_format)
         trouble = self._find_trouble()
         if self._notice:
             self._show(Health.CRITICAL, self._notice, "", self.dismiss)
@@ -111,7 +111,7 @@ class Banner(QWidget):
         view = self._view
         if view.source is None:
             return None
-        trouble = self._troubles.look(watched(view.source.state), view.source.now_ns())
+        trouble = self._troubles.update(active_observers(view.source.state), view.source.now_ns())
         if trouble is None or (view.health.level is Health.UNKNOWN and not view.is_replay):
             return None
         member = view.health.members.get(trouble.observer.node or "")
@@ -135,7 +135,7 @@ class Banner(QWidget):
         view, source = self._view, self._view.source
         if not isinstance(source, Monitor) or len(source.target.addresses) > 1:
             return False
-        only = next((one for one in watched(view.state) if one.node and not one.is_simulated), None)
+        only = next((one for one in active_observers(view.state) if one.node and not one.is_simulated), None)
         others = [node.id for node in view.state.nodes.values() if not node.is_direct]
         if only is None or only.node is None or not others or only.name in self._dismissed:
             return False
@@ -198,7 +198,7 @@ class Banner(QWidget):
         row.addWidget(self.label, 1)
         row.addWidget(self.addresses)
         for button in self._buttons:
-            button.set_type(13, QFont.Weight.Medium)
+            button.set_font_size(13, QFont.Weight.Medium)
             row.addWidget(button)
         self.hide()
 
@@ -211,6 +211,6 @@ def _details(trouble: ConnectionProblem, now_ns: int) -> str:
     )
     response = observer.raft_disabled.value.strip() if observer.raft_disabled is not None else ""
     detail = response or (observer.detail if observer.phase is Phase.POLLING else "")
-    state = phase_words(observer, now_ns)[1]
+    state = phase_text(observer, now_ns)[1]
     lines = (since, observer_title(observer), state, trouble.sentence, trouble.next_step, detail)
     return "\n".join(line for line in lines if line)

@@ -26,10 +26,10 @@ from helios_desktop.qt.widgets.painting import environment_colours
 from helios_desktop.qt.wording.connection_text import (
     ConnectionProblem,
     ProblemTracker,
+    active_observers,
+    connection_summary,
     needs_sign_in,
     recording_text,
-    standing,
-    watched,
 )
 
 _MINUTE_NS: Final = 60 * NS
@@ -102,7 +102,7 @@ class Header(QWidget):
         if source is None:
             return
         health, now_ns = view.health, view.now_ns
-        trouble = self._troubles.look(watched(view.state), now_ns)
+        trouble = self._troubles.update(active_observers(view.state), now_ns)
         headline = headline_of(health, view.state, trouble, now_ns)
         if (health.level, view.is_replay) != (self._level, self._has_replay_bar):
             self._level, self._has_replay_bar = health.level, view.is_replay
@@ -140,7 +140,7 @@ class Header(QWidget):
             self.live.show_parts(f"Paused at {at}" if is_wide else at, "pause")
             self.pause.show_parts("Go live", "play")
         else:
-            stands = standing(source.state, source.now_ns())
+            stands = connection_summary(source.state, source.now_ns())
             is_live = stands.level is Health.HEALTHY
             text = stands.live_text or stands.text
             self.live.show_parts(text, "dot" if is_live else "dot_outline")
@@ -269,7 +269,7 @@ class Header(QWidget):
         row = QHBoxLayout(self._bar)
         row.setContentsMargins(MARGIN - PADDING, 0, MARGIN - PADDING, 0)
         row.setSpacing(0)
-        self.cluster.set_type(BODY, QFont.Weight.DemiBold)
+        self.cluster.set_font_size(BODY, QFont.Weight.DemiBold)
         row.addWidget(self.cluster)
         row.addWidget(self.badge)
         row.addLayout(self.tools)
@@ -281,7 +281,7 @@ class Header(QWidget):
         for button in self._actions:
             button.setParent(self)
             button.hide()
-            button.set_type(BODY, QFont.Weight.Medium)
+            button.set_font_size(BODY, QFont.Weight.Medium)
         for text in (self.wait, self.time):
             text.setEnabled(False)
         self.pause.setAccessibleName("Pause the view")

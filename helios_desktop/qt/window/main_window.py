@@ -277,10 +277,10 @@ class MainWindow(QMainWindow):
             # The next start of the demo is another cluster, so the start page lists what was recorded of this one.
             self._start_page.add_recording(watched.history)
         self.panels.show_monitor(demo, selected)
-        self.commands.settle(
+        self.commands.set_context(
             ActionContext(
                 is_watching=watched is not None,
-                reaches_cluster=controls is not None,
+                is_connected=controls is not None,
                 has_history=watched is not None and watched.history is not None,
                 is_replay=replay is not None,
                 has_live=self._live is not None,

@@ -27,7 +27,7 @@ from helios_desktop.qt.window.header import Header
 from helios_desktop.qt.window.layout import share_height
 from helios_desktop.qt.window.node_tiles import NodeTiles
 from helios_desktop.qt.window.side_panel import SidePanel
-from helios_desktop.qt.wording.connection_text import standing
+from helios_desktop.qt.wording.connection_text import connection_summary
 
 
 class Panels(QWidget):
@@ -117,7 +117,7 @@ class Panels(QWidget):
     def _show_connection(self) -> None:
         """Open the node with the worst connection; the leader if all are good."""
         view = self._view
-        connections = standing(view.state, view.now_ns)
+        connections = connection_summary(view.state, view.now_ns)
         worst = None if connections.level is Health.HEALTHY else connections.worst
         node = (worst and worst.node) or view.health.leader or next(iter(view.state.nodes), None)
         view.open_node(node)

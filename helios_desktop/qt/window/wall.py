@@ -27,17 +27,17 @@ from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.painting import (
     MEDIUM,
     SEMIBOLD,
+    draw_background,
     draw_graph,
-    draw_ground,
     draw_label,
     draw_text,
     draw_text_before,
-    round_top,
+    round_axis_top,
 )
 from helios_desktop.qt.window.all_clusters import COMMITS, SPAN_S, current_commits, graph_begin
 from helios_desktop.qt.window.header import Headline, headline_of
 from helios_desktop.qt.window.node_tiles import tiles_of
-from helios_desktop.qt.wording.connection_text import ProblemTracker, standing, watched
+from helios_desktop.qt.wording.connection_text import ProblemTracker, active_observers, connection_summary
 
 _DESIGN: Final = (1_920, 1_080)
 """All sizes are for a screen of this size, and grow and shrink with it."""
@@ -67,7 +67,7 @@ class WallDisplay(QWidget):
     def headline(self) -> Headline:
         """What it says, as the header of the window does."""
         view = self._view
-        trouble = self._troubles.look(watched(view.state), view.now_ns)
+        trouble = self._troubles.update(active_observers(view.state), view.now_ns)
         return headline_of(view.health, view.state, trouble, view.now_ns)
 
     def toggle(self) -> None:
@@ -147,7 +147,7 @@ class WallDisplay(QWidget):
         times = clock_style(view.times)
         clock = f"{minute_text(view.now_ns, times)} {zone_label(times, view.now_ns)}"
         before = draw_text_before(painter, QPointF(width - _MARGIN, 54), clock, band.quiet, _TEXT)
-        stands = standing(view.state, view.now_ns)
+        stands = connection_summary(view.state, view.now_ns)
         text = "" if view.is_replay else stands.live_text or stands.text
         symbol = "dot" if stands.level is Health.HEALTHY else "dot_outline"
         if view.is_paused:
@@ -179,7 +179,7 @@ class WallDisplay(QWidget):
             if tile.is_lost:
                 is_critical = view.health.level is Health.CRITICAL
                 fill = theme.critical_fill_quiet if is_critical else theme.critical_fill
-                draw_ground(painter, QRectF(left, 368, column - 16, 164), fill, 16)
+                draw_background(painter, QRectF(left, 368, column - 16, 164), fill, 16)
                 name, quiet, symbol = theme.on_critical, theme.on_critical_secondary, theme.on_critical
             elif tile.is_past:
                 name = quiet = symbol = theme.text_tertiary
@@ -206,7 +206,7 @@ class WallDisplay(QWidget):
         times = [] if series is None else series.times_s.tolist()
         values = [] if series is None else series.values.tolist()
         samples = [(at, value) for at, value in zip(times, values, strict=True) if since <= at <= until]
-        top = round_top(max((value for _at, value in samples), default=1.0))
+        top = round_axis_top(max((value for _at, value in samples), default=1.0))
         for y, text in ((room.top(), f"{top:g}"), (room.bottom(), "0")):
             painter.fillRect(QRectF(room.left(), y, room.width(), 1.5), theme.hairline)
             draw_text_before(painter, QPointF(room.left() - 12, y), text, theme.text_tertiary, _AXIS)

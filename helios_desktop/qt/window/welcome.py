@@ -28,8 +28,8 @@ from helios_desktop.qt.widgets.labels import make_label, make_note, show_text
 from helios_desktop.qt.widgets.painting import (
     MEDIUM,
     SEMIBOLD,
+    draw_background,
     draw_focus,
-    draw_ground,
     draw_paragraph,
     draw_text,
     enlarge,
@@ -302,7 +302,7 @@ class Welcome(QWidget):
             part.setParent(self)
         for choice in self._choices:
             choice.setParent(self)
-        self.connect_all.set_type(13, MEDIUM)
+        self.connect_all.set_font_size(13, MEDIUM)
         head = QHBoxLayout(self._files_head)
         head.setContentsMargins(MARGIN, 20, MARGIN - PADDING, 0)
         head.addWidget(make_label("Recordings", kind="heading"), 1)
@@ -370,7 +370,7 @@ class StartChoice(RowButton):
         """Draw the symbol, the title, the sentences and the button."""
         painter, theme, left = QPainter(self), self._view.theme, OUTDENT + MARGIN
         if self._is_small and self.underMouse():
-            draw_ground(painter, QRectF(self.rect()).adjusted(0, 4, 0, -8), theme.surface, 8)
+            draw_background(painter, QRectF(self.rect()).adjusted(0, 4, 0, -8), theme.surface, 8)
         ink = theme.text if self.isEnabled() else theme.text_tertiary
         full_width, _height = enlarge(painter, self, OUTDENT)
         draw_symbol(painter, self._symbol, QPointF(OUTDENT + 8, 25), theme.text_secondary)
@@ -384,7 +384,7 @@ class StartChoice(RowButton):
         room = QRectF(left, top, width, _BUTTON_PX)
         if self.underMouse() and not self._is_primary:
             fill = theme.dialog_button
-        draw_ground(painter, room, fill)
+        draw_background(painter, room, fill)
         draw_text(painter, QPointF(left + 14, room.center().y()), self._verb, ink, weight=MEDIUM)
         draw_focus(painter, self, theme, 8)
 

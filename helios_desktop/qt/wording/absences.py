@@ -6,12 +6,12 @@ from helios_desktop.core.model.observation import STATUS_PERIOD_S, Cause, Phase
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.qt.wording.connection_text import (
-    badness,
+    active_observers,
+    awaits_first_status,
     cause_of,
-    is_awaited,
-    is_on_its_way,
+    connection_rank,
+    is_connecting,
     observer_title,
-    watched,
 )
 
 
@@ -59,7 +59,7 @@ def lag_absence(state: ClusterState | None, now_ns: int = 0) -> str:
     )
 
 
-def beat_absence(state: ClusterState | None, now_ns: int = 0) -> str:
+def status_absence(state: ClusterState | None, now_ns: int = 0) -> str:
     """Return why there is no data of the kind that comes with each status."""
     return (
         _common_absence(state, Topic.STATUS, now_ns)
@@ -76,17 +76,17 @@ def metric_absence(state: ClusterState | None, now_ns: int = 0) -> str:
 
 
 def _common_absence(state: ClusterState | None, topic: Topic, now_ns: int) -> str:
-    observers = () if state is None else watched(state)
+    observers = () if state is None else active_observers(state)
     if not observers:
         return "No data: not connected. Try the demo or connect to a gateway."
     working = [observer for observer in observers if observer.phase in {Phase.SYNCING, Phase.LIVE, Phase.POLLING}]
     if not working:
-        if any(is_on_its_way(observer) and not observer.attempt for observer in observers):
+        if any(is_connecting(observer) and not observer.attempt for observer in observers):
             return "No data yet: connecting."
         return "No data: not connected. See the status bar."
     if not any(observer.topics[topic].requested for observer in working):
         return f"No data: {topic.value} is turned off. Turn it on under Subscriptions."
-    best = min(working, key=lambda observer: badness(observer, now_ns))
+    best = min(working, key=lambda observer: connection_rank(observer, now_ns))
     return _awaited(best, now_ns) if best.report.status is None else ""
 
 
@@ -111,7 +111,7 @@ def _awaited_open(observer: ObserverState, gateway: str, now_ns: int) -> str:
             return f"Connected, but Raft is not enabled on {gateway}. Connect to another gateway."
         case Cause.NO_STATUS:
             return f"Connected, but no status received from {gateway}. Check its log."
-        case _ if is_awaited(observer):
+        case _ if awaits_first_status(observer):
             return (
                 f"Connected to {gateway}. "
                 f"Waiting for the first status (one every {amount_text(observer.status_period_ns / NS, 's')})."

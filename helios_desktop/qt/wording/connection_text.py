@@ -73,18 +73,18 @@ class ConnectionText(Struct, frozen=True, gc=False):
         return f"{self.live} of {self.total} live"
 
 
-def standing(state: ClusterState, now_ns: int) -> ConnectionText:
+def connection_summary(state: ClusterState, now_ns: int) -> ConnectionText:
     """Describe all connections by the worst of them."""
-    observers = watched(state)
+    observers = active_observers(state)
     if not observers:
         return ConnectionText(Health.UNKNOWN, "Disconnected")
-    worst = max(observers, key=lambda observer: badness(observer, now_ns))
-    live = sum(badness(observer, now_ns) == 0 for observer in observers)
-    level, text = phase_words(worst, now_ns)
+    worst = max(observers, key=lambda observer: connection_rank(observer, now_ns))
+    live = sum(connection_rank(observer, now_ns) == 0 for observer in observers)
+    level, text = phase_text(worst, now_ns)
     return ConnectionText(level, text, worst, live, len(observers))
 
 
-def watched(state: ClusterState) -> tuple[ObserverState, ...]:
+def active_observers(state: ClusterState) -> tuple[ObserverState, ...]:
     """Return the connections, without the closed ones to nodes that are no longer members."""
     return tuple(
         observer
@@ -93,7 +93,7 @@ def watched(state: ClusterState) -> tuple[ObserverState, ...]:
     )
 
 
-def phase_words(observer: ObserverState, now_ns: int) -> tuple[Health, str]:
+def phase_text(observer: ObserverState, now_ns: int) -> tuple[Health, str]:
     """Return severity and name of the phase of a connection."""
     match observer.phase:
         case Phase.IDLE | Phase.CLOSED:
@@ -148,18 +148,18 @@ def is_stale(observer: ObserverState, now_ns: int) -> bool:
     return observer.is_silent or (last_report_ns is not None and now_ns - last_report_ns > observer.stale_after_ns)
 
 
-def is_awaited(observer: ObserverState) -> bool:
+def awaits_first_status(observer: ObserverState) -> bool:
     """Whether the connection is open, and the first status has not arrived yet."""
     is_due = observer.topics[Topic.STATUS].requested and not is_reported_down(observer)
     return observer.phase is Phase.LIVE and observer.report.status is None and is_due
 
 
-def is_on_its_way(observer: ObserverState) -> bool:
+def is_connecting(observer: ObserverState) -> bool:
     """Whether it is connecting."""
     return observer.phase in {Phase.AUTHENTICATING, Phase.CONNECTING, Phase.SYNCING}
 
 
-def badness(observer: ObserverState, now_ns: int) -> int:
+def connection_rank(observer: ObserverState, now_ns: int) -> int:
     """Return how bad the state of a connection is, for comparisons: 0 is live."""
     match observer.phase:
         case Phase.REJECTED:
@@ -174,16 +174,16 @@ def badness(observer: ObserverState, now_ns: int) -> int:
         case Phase.POLLING:
             return 1
         case Phase.LIVE:
-            return _badness_open(observer, now_ns)
+            return _open_connection_rank(observer, now_ns)
 
 
-def _badness_open(observer: ObserverState, now_ns: int) -> int:
+def _open_connection_rank(observer: ObserverState, now_ns: int) -> int:
     cause = cause_of(observer, now_ns)
     if cause in {Cause.RAFT_NOT_ENABLED, Cause.NO_STATUS}:
         return 3
     if cause is not Cause.NONE or is_stale(observer, now_ns):
         return 1
-    return 2 if is_awaited(observer) else 0
+    return 2 if awaits_first_status(observer) else 0
 
 
 def _is_mute(observer: ObserverState, now_ns: int) -> bool:
@@ -206,7 +206,7 @@ def _live_words(observer: ObserverState, now_ns: int) -> tuple[Health, str]:
             return Health.DEGRADED, "Live, data missing"
         case _ if is_stale(observer, now_ns):
             return Health.DEGRADED, "Stale"
-        case _ if is_awaited(observer):
+        case _ if awaits_first_status(observer):
             return Health.DEGRADED, "Connected, waiting for first status"
         case _:
             return Health.HEALTHY, "Live"
@@ -241,7 +241,7 @@ def _rejected_words(cause: Cause) -> str:
             return "Not connected"
 
 
-def is_head_old(node: NodeState, now_ns: int) -> bool:
+def is_role_stale(node: NodeState, now_ns: int) -> bool:
     """Return whether role and term are old. Those of an unreachable node always are."""
     is_old = node.reported_ns is None or now_ns - node.reported_ns > STALE_AFTER_NS
     return node.is_stale or node.role is Role.UNREACHABLE or is_old
@@ -259,7 +259,7 @@ def recording_text(source: ClusterSource) -> str:
     return f"{size_text(status.size_bytes)} recorded in {path}"
 
 
-def set_aside_words(aside: Path, *, had_earlier_format: bool) -> str:
+def set_aside_text(aside: Path, *, had_earlier_format: bool) -> str:
     """Return what happened to a journal that could not be continued."""
     if had_earlier_format:
         return (
@@ -304,7 +304,7 @@ class ProblemTracker:
         self._known: dict[str, tuple[Cause, str]] = {}
         self._shown = ""
 
-    def look(self, observers: Iterable[ObserverState], now_ns: int) -> ConnectionProblem | None:
+    def update(self, observers: Iterable[ObserverState], now_ns: int) -> ConnectionProblem | None:
         """Return the most severe problem at present; None if there is none."""
         named = {observer.name: observer for observer in observers}
         self._known = {
@@ -313,7 +313,7 @@ class ProblemTracker:
         if not self._known:
             self._shown = ""
             return None
-        first = max(self._known, key=lambda name: (badness(named[name], now_ns), name == self._shown))
+        first = max(self._known, key=lambda name: (connection_rank(named[name], now_ns), name == self._shown))
         self._shown = first
         cause, detail = self._known[first]
         is_shared = len(self._known) == len(named) and len({why[0] for why in self._known.values()}) == 1
@@ -321,7 +321,7 @@ class ProblemTracker:
 
     def _why(self, observer: ObserverState, now_ns: int) -> tuple[Cause, str]:
         cause = cause_of(observer, now_ns)
-        if cause is Cause.NONE and is_on_its_way(observer) and observer.attempt:
+        if cause is Cause.NONE and is_connecting(observer) and observer.attempt:
             return self._known.get(observer.name, (Cause.NONE, ""))
         # While the connection works in part, the detail is only in "Copy details".
         has_detail = observer.phase is not Phase.POLLING and cause is observer.cause

@@ -4,7 +4,7 @@ from helios_desktop.core.cluster.role_history import LeadershipInterval
 from helios_desktop.core.model.formatting import UNKNOWN, count_text, duration_text
 
 
-def lead_words(lead: LeadershipInterval) -> str:
+def leadership_text(lead: LeadershipInterval) -> str:
     """Return the leader and its term, or how long there was no leader."""
     if lead.leader is None:
         return f"No leader for {duration_text(lead.duration_ns)}"

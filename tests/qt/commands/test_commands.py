@@ -21,14 +21,14 @@ from helios_desktop.qt.commands.actions import (
     Action,
     ActionContext,
     MenuSection,
-    a_cluster,
-    a_history,
-    a_replay,
+    needs_connection,
+    needs_history,
+    needs_replay,
     plain_title,
 )
 from helios_desktop.qt.commands.commands import Commands, Menus, group_names, menu_names
 
-LIVE = ActionContext(is_watching=True, reaches_cluster=True, has_live=True)
+LIVE = ActionContext(is_watching=True, is_connected=True, has_live=True)
 REPLAY = ActionContext(is_watching=True, has_history=True, is_replay=True)
 
 
@@ -46,12 +46,19 @@ class CommandsScene:
         for control in (self.field, self.button, self.table):
             column.addWidget(control)
         self.actions = (
-            Action("one.hold", "&Hold", self.does("hold"), MenuSection.HOLDING, "Space", title_in=self.title),
+            Action("one.hold", "&Hold", self.does("hold"), MenuSection.HOLDING, "Space", dynamic_title=self.title),
             Action("one.live", "&Live", self.does("live"), MenuSection.HOLDING, "L"),
-            Action("one.next", "&Next", self.does("next"), MenuSection.EVENTS, "Right", needs=a_replay),
-            Action("one.again", "&Reconnect", self.does("again"), MenuSection.CONNECTION, "Ctrl+R", needs=a_cluster),
+            Action("one.next", "&Next", self.does("next"), MenuSection.EVENTS, "Right", needs=needs_replay),
             Action(
-                "one.keep", "&Bells && whistles…", self.does("keep"), MenuSection.NOTES, needs=a_history, tip="Rings."
+                "one.again", "&Reconnect", self.does("again"), MenuSection.CONNECTION, "Ctrl+R", needs=needs_connection
+            ),
+            Action(
+                "one.keep",
+                "&Bells && whistles…",
+                self.does("keep"),
+                MenuSection.NOTES,
+                needs=needs_history,
+                tip="Rings.",
             ),
             Action("one.dark", "&Dark", self.switch, MenuSection.THEME, is_on=lambda: self.is_on),
         )
@@ -89,27 +96,27 @@ def press(scene: CommandsScene, control: QWidget, key: Qt.Key) -> list[str]:
 def test_an_action_is_offered_only_while_it_can_do_something_and_says_why_not(scene: CommandsScene) -> None:
     again = scene.commands["one.again"]
     assert (again.isEnabled(), again.toolTip()) == (False, "No cluster is open.")
-    scene.commands.settle(REPLAY)
+    scene.commands.set_context(REPLAY)
     assert (again.isEnabled(), again.toolTip()) == (
         False,
         "Not available in a replay: it is not connected to a cluster.",
     )
     assert scene.commands["one.next"].isEnabled()
-    scene.commands.settle(LIVE)
+    scene.commands.set_context(LIVE)
     assert (again.isEnabled(), again.toolTip()) == (True, "Reconnect")
     assert scene.commands["one.keep"].toolTip() == "Nothing is recorded for this cluster."
 
 
 def test_a_title_says_what_the_action_does_now(scene: CommandsScene) -> None:
     assert scene.commands["one.hold"].text() == "&Hold\tSpace"
-    scene.commands.settle(REPLAY)
+    scene.commands.set_context(REPLAY)
     assert scene.commands["one.hold"].text() == "&Play\tSpace"
     assert scene.commands["one.next"].text() == "&Next\t→"
     assert plain_title(scene.actions[4].title) == "Bells & whistles…"
 
 
 def test_plain_keys_belong_to_the_control_that_can_use_them(scene: CommandsScene) -> None:
-    scene.commands.settle(REPLAY)
+    scene.commands.set_context(REPLAY)
     assert press(scene, scene.window, Qt.Key.Key_Space) == ["hold"]
     assert press(scene, scene.table, Qt.Key.Key_Space) == ["hold"]
     assert press(scene, scene.button, Qt.Key.Key_Space) == []
@@ -126,7 +133,7 @@ def test_what_is_not_offered_has_no_keys(scene: CommandsScene) -> None:
 
 
 def test_keys_hold_where_the_menu_bar_is_hidden(scene: CommandsScene) -> None:
-    scene.commands.settle(LIVE)
+    scene.commands.set_context(LIVE)
     scene.window.menuBar().hide()
     QTest.keyClick(scene.window, Qt.Key.Key_R, Qt.KeyboardModifier.ControlModifier)
     assert scene.done == ["again"]
@@ -135,7 +142,7 @@ def test_keys_hold_where_the_menu_bar_is_hidden(scene: CommandsScene) -> None:
 def test_a_tool_tip_has_keys_and_reason(scene: CommandsScene) -> None:
     scene.commands.explain(scene.button, "one.again")
     assert scene.button.toolTip() == "Reconnect (Ctrl+R)\nNo cluster is open."
-    scene.commands.settle(LIVE)
+    scene.commands.set_context(LIVE)
     assert scene.button.toolTip() == "Reconnect (Ctrl+R)"
 
 

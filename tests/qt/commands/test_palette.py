@@ -42,7 +42,7 @@ class PaletteScene:
                 partial(self.run, name),
                 detail="Follower" if name == "node2" else "",
                 keys="Ctrl+R" if name == "Reconnect now" else "",
-                why_not="Nothing is recorded for this cluster." if name == "Save a recording…" else "",
+                disabled_reason="Nothing is recorded for this cluster." if name == "Save a recording…" else "",
                 is_on=name == "node1",
             )
             for name in NAMES

@@ -17,7 +17,7 @@ from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.overview import EventDensity, Missing, MissingPeriod, RecordingOverview
-from helios_desktop.qt.graphs.time_axis import LEAST_SPAN_NS, TimeScale
+from helios_desktop.qt.graphs.time_axis import MIN_SPAN_NS, TimeScale
 from helios_desktop.qt.history.history_bar import TIMES_THE_GRAPHS, HistoryBar
 from helios_desktop.qt.history.history_table import HistoryColumn, HistoryTable, history_rows, time_words
 from helios_desktop.qt.style.theme import DARK
@@ -47,7 +47,7 @@ def test_zooming_keeps_the_time_in_view_and_never_leaves_the_whole(at_ns: int, f
         before = scale.x_of(at_ns)
         scale = scale.zoomed(factor, at_ns, whole)
         assert FIRST <= scale.since_ns <= at_ns <= scale.until_ns <= LAST
-        assert LEAST_SPAN_NS <= scale.span_ns <= LAST - FIRST
+        assert MIN_SPAN_NS <= scale.span_ns <= LAST - FIRST
         is_inside = scale.since_ns > FIRST and scale.until_ns < LAST
         assert not is_inside or abs(scale.x_of(at_ns) - before) < 2
 

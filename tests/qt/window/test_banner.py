@@ -13,7 +13,7 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.failures import explain
 from helios_desktop.qt.connect.targets import guess_gateways
 from helios_desktop.qt.window.banner import Banner
-from helios_desktop.qt.wording.connection_text import set_aside_words
+from helios_desktop.qt.wording.connection_text import set_aside_text
 from tests.qt.pictures import follower
 from tests.qt.real_cluster import GATEWAYS, RealCluster
 from tests.qt.scene import NS, SpyMonitor, Story, view_of
@@ -147,7 +147,7 @@ def test_damaged_journal_is_reported_once(qtbot: QtBot, story: Story) -> None:
     aside = Path("/recordings/demo-damaged-1.journal")
     monitor.status = RecordingStatus(True, set_aside=aside)
     banner = banner_of(qtbot, story)
-    assert banner.text == set_aside_words(aside, had_earlier_format=False)
+    assert banner.text == set_aside_text(aside, had_earlier_format=False)
     banner.dismiss.click()
     banner.refresh()
     assert banner.isHidden()

@@ -356,7 +356,7 @@ async def test_settings_and_saved_clusters_are_opened_from_the_menu_and_close_wi
     settings = watching.settings_controller.settings
     assert settings is not None
     host.settings.put(("window", "theme"), "light")
-    watching.commands.look()
+    watching.commands.update_checks()
     assert watching.commands["theme.light"].isChecked()
     watching.commands["clusters.manage"].trigger()
     profiles = watching.settings_controller.profiles

@@ -9,7 +9,7 @@ from helios_desktop.core.cluster.state import STALE_AFTER_S
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.sources.helios.rest import RestCall
 from helios_desktop.qt.wording.absences import commit_absence, latency_absence
-from helios_desktop.qt.wording.connection_text import standing
+from helios_desktop.qt.wording.connection_text import connection_summary
 from tests.core.cluster.scene import START_S
 from tests.qt.real_cluster import GATEWAYS, RAFT_OFF, RealCluster, pong, replay
 from tests.qt.scene import Story
@@ -46,7 +46,7 @@ def answer_pings(story: Story, seconds: int) -> None:
 
 
 def words(story: Story) -> tuple[Health, str]:
-    stands = standing(story.monitor.state, story.now_ns)
+    stands = connection_summary(story.monitor.state, story.now_ns)
     return stands.level, stands.text
 
 
@@ -106,7 +106,7 @@ def test_only_what_is_live_counts_as_live() -> None:
     cluster.polled = frozenset({"node-2"})
     cluster.story.phase(GATEWAYS["node-2"], Phase.POLLING, Cause.SOCKET_BLOCKED)
     cluster.run(6)
-    stands = standing(cluster.story.monitor.state, cluster.story.now_ns)
+    stands = connection_summary(cluster.story.monitor.state, cluster.story.now_ns)
     assert stands.live_text == "2 of 3 live"
     assert stands.text.startswith("Polling over REST")
 

@@ -6,26 +6,26 @@ from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.cluster.state import STALE_AFTER_S
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.topics import Topic
-from helios_desktop.qt.wording.connection_text import needs_sign_in, standing, watched
+from helios_desktop.qt.wording.connection_text import active_observers, connection_summary, needs_sign_in
 from tests.qt.scene import NS, Story
 
 
 def test_without_any_observer_it_is_offline(story: Story) -> None:
-    assert standing(story.monitor.state, story.now_ns).text == "Disconnected"
+    assert connection_summary(story.monitor.state, story.now_ns).text == "Disconnected"
 
 
 def test_all_live_is_live_and_says_no_more(live: Story) -> None:
-    stands = standing(live.monitor.state, live.now_ns)
+    stands = connection_summary(live.monitor.state, live.now_ns)
     assert (stands.level, stands.text, stands.live_text) == (Health.HEALTHY, "Live", "")
 
 
 def test_the_worst_observer_speaks_and_the_live_ones_are_counted(live: Story) -> None:
     live.phase("node2", Phase.BACKOFF, Cause.REFUSED, attempt=3, retry_at_ns=live.now_ns + 8 * NS)
-    stands = standing(live.monitor.state, live.now_ns)
+    stands = connection_summary(live.monitor.state, live.now_ns)
     assert (stands.level, stands.text) == (Health.DEGRADED, "Reconnecting in 8\xa0s (attempt 3)")
     assert stands.live_text == "2 of 3 live"
     live.phase("node3", Phase.REJECTED, Cause.NOT_ADMIN)
-    stands = standing(live.monitor.state, live.now_ns)
+    stands = connection_summary(live.monitor.state, live.now_ns)
     assert (stands.level, stands.text, stands.live_text) == (
         Health.CRITICAL,
         "Access denied (admin role required)",
@@ -36,23 +36,23 @@ def test_the_worst_observer_speaks_and_the_live_ones_are_counted(live: Story) ->
 def test_who_was_removed_from_the_cluster_is_no_trouble(live: Story) -> None:
     live.frame("node1", "peer_change", {"event_type": "removed", "peer_id": "node3", "peer_address": "localhost:8003"})
     live.phase("node3", Phase.CLOSED, Cause.ASKED)
-    stands = standing(live.monitor.state, live.now_ns)
+    stands = connection_summary(live.monitor.state, live.now_ns)
     assert (stands.text, stands.live_text) == ("Live", "")
-    assert "node3" not in [observer.name for observer in watched(live.monitor.state)]
+    assert "node3" not in [observer.name for observer in active_observers(live.monitor.state)]
 
 
 def test_a_member_whose_connection_was_ended_is_offline(live: Story) -> None:
     live.phase("node3", Phase.CLOSED, Cause.ASKED)
-    stands = standing(live.monitor.state, live.now_ns)
+    stands = connection_summary(live.monitor.state, live.now_ns)
     assert (stands.text, stands.live_text) == ("Disconnected", "2 of 3 live")
 
 
 def test_the_countdown_goes_by_the_clock_and_not_by_what_comes(live: Story) -> None:
     live.phase("node2", Phase.BACKOFF, Cause.REFUSED, attempt=1, retry_at_ns=live.now_ns + 4 * NS)
     live.now_s += 2.5
-    assert standing(live.monitor.state, live.now_ns).text == "Reconnecting in 2\xa0s (attempt 1)"
+    assert connection_summary(live.monitor.state, live.now_ns).text == "Reconnecting in 2\xa0s (attempt 1)"
     live.now_s += 9
-    assert standing(live.monitor.state, live.now_ns).text == "Reconnecting in 0\xa0s (attempt 1)"
+    assert connection_summary(live.monitor.state, live.now_ns).text == "Reconnecting in 0\xa0s (attempt 1)"
 
 
 @pytest.mark.parametrize(
@@ -68,16 +68,16 @@ def test_the_countdown_goes_by_the_clock_and_not_by_what_comes(live: Story) -> N
 )
 def test_what_needs_the_user_says_so(live: Story, cause: Cause, text: str, asks: bool) -> None:
     live.phase("node1", Phase.REJECTED, cause)
-    stands = standing(live.monitor.state, live.now_ns)
+    stands = connection_summary(live.monitor.state, live.now_ns)
     assert stands.worst is not None
     assert (stands.text, needs_sign_in(stands.worst)) == (text, asks)
 
 
 def test_a_silent_connection_turns_stale_without_any_input(live: Story) -> None:
     live.now_s += STALE_AFTER_S
-    assert standing(live.monitor.state, live.now_ns).text == "Live"
+    assert connection_summary(live.monitor.state, live.now_ns).text == "Live"
     live.now_s += 1
-    stands = standing(live.monitor.state, live.now_ns)
+    stands = connection_summary(live.monitor.state, live.now_ns)
     assert (stands.level, stands.text) == (Health.DEGRADED, "Stale")
 
 
@@ -87,7 +87,7 @@ def test_a_stopped_node_whose_gateway_says_so_is_a_live_connection(live: Story) 
         live.frame("node2", "error", {"error": "Failed to retrieve cluster status"})
         live.status("node1")
         live.status("node3")
-    assert standing(live.monitor.state, live.now_ns).text == "Live"
+    assert connection_summary(live.monitor.state, live.now_ns).text == "Live"
 
 
 def test_with_the_status_off_any_message_is_a_sign_of_life(live: Story) -> None:
@@ -96,15 +96,15 @@ def test_with_the_status_off_any_message_is_a_sign_of_life(live: Story) -> None:
     live.now_s += 30
     for node in ("node1", "node2", "node3"):
         live.frame(node, "pong", {})
-    assert standing(live.monitor.state, live.now_ns).text == "Live"
+    assert connection_summary(live.monitor.state, live.now_ns).text == "Live"
     live.now_s += 30
-    assert standing(live.monitor.state, live.now_ns).text == "Stale"
+    assert connection_summary(live.monitor.state, live.now_ns).text == "Stale"
 
 
 def test_a_further_attempt_is_no_better_than_the_wait_before_it(live: Story) -> None:
     live.phase("node2", Phase.BACKOFF, Cause.REFUSED, attempt=1, retry_at_ns=live.now_ns + NS)
     live.phase("node3", Phase.BACKOFF, Cause.REFUSED, attempt=2, retry_at_ns=live.now_ns + NS)
     live.phase("node2", Phase.CONNECTING, attempt=1)
-    worst = standing(live.monitor.state, live.now_ns).worst
+    worst = connection_summary(live.monitor.state, live.now_ns).worst
     assert worst is not None
     assert worst.name == "node2"

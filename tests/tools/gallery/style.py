@@ -19,9 +19,9 @@ from helios_desktop.qt.style.theme import (
     Theme,
     apply_colours,
     apply_style_sheet,
-    ink_on,
     load_fonts,
     role_word,
+    text_colour_on,
     ui_font,
 )
 from helios_desktop.qt.widgets.labels import fill, make_label, tint
@@ -93,7 +93,7 @@ def _grid(theme: Theme, widgets: Iterable[QWidget]) -> QFrame:
 
 def _swatch(name: str, colour: QColor) -> QLabel:
     label = make_label(f"{name}\n{colour.name()}")
-    tint(label, ink_on(colour))
+    tint(label, text_colour_on(colour))
     label.setFont(ui_font(SMALL))
     label.setContentsMargins(SPACE, SPACE, SPACE, SPACE)
     label.setMinimumSize(*_SWATCH_PX)

@@ -1,4 +1,4 @@
-"""Rule 11: one time convention in all panels, always labelled, and exact to the nanosecond in the tool tips."""
+"""The tables of the history name their time zone, and their tool tips are exact to the nanosecond."""
 
 import re
 from typing import Final
@@ -17,7 +17,7 @@ STYLES: Final = pytest.mark.parametrize("style", TimeStyle, ids=lambda style: st
 
 
 @STYLES
-def test_tables_of_what_is_recorded_are_labelled_and_exact_on_hover(style: TimeStyle) -> None:
+def test_tables_name_the_time_zone_and_have_exact_tool_tips(style: TimeStyle) -> None:
     notes, spans = NotesModel(), HistoryModel()
     notes.show([Note(1, AT_NS, None, None, "x", AT_NS)], {}, style)
     spans.show([HistoryRow(AT_NS, AT_NS + 1, "node1 leads", 0)], style)
@@ -29,7 +29,7 @@ def test_tables_of_what_is_recorded_are_labelled_and_exact_on_hover(style: TimeS
 
 
 @STYLES
-def test_an_instant_that_stands_still_is_never_an_age(style: TimeStyle) -> None:
+def test_fixed_time_is_never_shown_as_an_age(style: TimeStyle) -> None:
     text = date_time_text(AT_NS, style, with_zone=True)
     assert re.fullmatch(r"2023-11-1\d \d\d:\d\d:20 UTC([+-]\d\d:\d\d)?", text)
     assert text.endswith(zone_label(TimeStyle.UTC if style is TimeStyle.UTC else TimeStyle.LOCAL, AT_NS))
