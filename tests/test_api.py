@@ -13,10 +13,10 @@ from helios_desktop import api
 from helios_desktop.api import ConnectError, Health, IncidentCause, connect
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
 from helios_gateway.admission.limits import Limits
-from helios_gateway.demo.simulated import SimulatedCluster
-from helios_gateway.demo.simulation.faults import Stop
-from helios_gateway.demo.simulation.simulation import Simulation
 from helios_gateway.gateway import Gateway, GatewayOptions
+from helios_gateway.simulation.engine.faults import Stop
+from helios_gateway.simulation.engine.simulation import Simulation
+from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from tests.gateway.served import until
 
 PAGE = Path(__file__).parents[1] / "docs" / "python.md"

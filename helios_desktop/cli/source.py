@@ -21,7 +21,7 @@ from helios_desktop.core.config.saved_clusters import Profiles
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX
 from helios_desktop.core.sources.address_parser import is_link
-from helios_gateway.demo_cluster import DemoOptions, demo_cluster
+from helios_gateway.demo.demo_cluster import DemoOptions, demo_cluster
 
 SOURCE_HELP: Final = (
     "SOURCE is a URL like localhost:8080, several separated by commas, or the name of a saved cluster. A password "

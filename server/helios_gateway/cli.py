@@ -14,7 +14,7 @@ from helios_desktop.core.system.terminal import escaped_output
 from helios_gateway.accounts.user_command import user
 
 if TYPE_CHECKING:
-    from helios_gateway.config import Config, KeyPath
+    from helios_gateway.config.schema import Config, KeyPath
 
 PROGRAM: Final = "helios-gateway"
 _KEYS: Final[Mapping[str, "KeyPath"]] = {
@@ -109,23 +109,22 @@ def command(context: click.Context, /, **options: Any) -> None:
 def _serve(options: Mapping[str, Any]) -> None:
     """Serve until SIGINT or SIGTERM, or only print or check the configuration."""
     from helios_desktop.core.system.process import take_secrets  # noqa: PLC0415 - slow
-    from helios_gateway import config_reading, service  # noqa: PLC0415 - slow
+    from helios_gateway import service  # noqa: PLC0415 - slow
     from helios_gateway.admission.limits import raise_open_files  # noqa: PLC0415 - slow
+    from helios_gateway.config import reading  # noqa: PLC0415 - slow
 
     # The defaults of the limits depend on the number of open files, so raise it first.
     raise_open_files()
     if "print_config" in options:
-        print(config_reading.example_config(), end="")
+        print(reading.example_config(), end="")
         return
     secrets, file = take_secrets(os.environ), options.get("config")
     arguments = {
-        path: config_reading.ConfigArgument(_option(name), options[name])
-        for name, path in _KEYS.items()
-        if name in options
+        path: reading.ConfigArgument(_option(name), options[name]) for name, path in _KEYS.items() if name in options
     }
 
     def read_config() -> "Config":
-        return service.check_files(config_reading.read_config(file, os.environ, arguments))
+        return service.check_files(reading.read_config(file, os.environ, arguments))
 
     try:
         config = read_config()
@@ -133,7 +132,7 @@ def _serve(options: Mapping[str, Any]) -> None:
             print(f"{PROGRAM}: {file or 'the configuration'} is valid")
         elif not service.serve(config, read_config, secrets):
             raise click.Abort  # the cause is in the log
-    except config_reading.ConfigError as error:
+    except reading.ConfigError as error:
         raise click.UsageError(str(error)) from None
     except service.START_ERRORS as error:
         raise click.ClickException(str(error)) from None

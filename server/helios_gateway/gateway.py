@@ -26,15 +26,15 @@ from helios_gateway.admission.connections import ClientLimits, Port, PortError
 from helios_gateway.admission.http_protocol import HttpConnection
 from helios_gateway.admission.limits import Limits
 from helios_gateway.backend import ClusterBackend, NodeRemoved, NodeStarted, NodeStopped, Notice
-from helios_gateway.demo.simulated import SimulatedCluster
 from helios_gateway.http.api_documents import ApiDocuments
 from helios_gateway.http.health import PROBE_PATHS, GatewayHealth, HealthRoutes
 from helios_gateway.http.page import PageRoutes
 from helios_gateway.http.rest import AdminRoutes, FaultRoutes, LoginRoutes, RecordingRoute
-from helios_gateway.metrics import Gauges, Metrics, RejectionReason
-from helios_gateway.sockets.frames import Envelopes
-from helios_gateway.sockets.hub import Hub
-from helios_gateway.sockets.socket import SocketRoute
+from helios_gateway.metrics.counters import Gauges, Metrics, RejectionReason
+from helios_gateway.simulation.simulated_cluster import SimulatedCluster
+from helios_gateway.websocket.envelopes import Envelopes
+from helios_gateway.websocket.hub import Hub
+from helios_gateway.websocket.route import SocketRoute
 
 _RETRY_AFTER_STOP_S: Final = 5.0
 """After a restart, the gateway is usually back by then."""

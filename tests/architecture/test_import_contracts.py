@@ -23,18 +23,18 @@ PLANTS = [
     ("layers", "helios_desktop.qt.style.theme", "helios_desktop.cli.main"),
     ("the rooms of the window", "helios_desktop.qt.widgets.labels", "helios_desktop.qt.graphs.samples"),
     ("the rooms of the window", "helios_desktop.qt.inspector.node_details", "helios_desktop.qt.alerts.notifications"),
-    ("the rooms of the gateway", "helios_gateway.admission.http_protocol", "helios_gateway.sockets.frame_parser"),
+    ("the rooms of the gateway", "helios_gateway.admission.http_protocol", "helios_gateway.websocket.frame_parser"),
     ("the rooms of the gateway", "helios_gateway.backend", "helios_gateway.accounts.auth"),
     ("only qt and app reach Qt", "helios_desktop.cli.tail", "PySide6"),
     ("only qt and app reach Qt", "helios_desktop.core.journal.writer_thread", "PySide6"),
-    ("only qt and app reach Qt", "helios_gateway.sockets.hub", "qasync"),
-    ("the gateway sees", "helios_gateway.sockets.hub", "helios_desktop.core.model.sentences"),
-    ("the gateway sees", "helios_gateway.sockets.hub", "helios_desktop.core.cluster.state"),
+    ("only qt and app reach Qt", "helios_gateway.websocket.hub", "qasync"),
+    ("the gateway sees", "helios_gateway.websocket.hub", "helios_desktop.core.model.sentences"),
+    ("the gateway sees", "helios_gateway.websocket.hub", "helios_desktop.core.cluster.state"),
     ("only app starts", "helios_desktop.core.monitor.monitor", "helios_gateway.gateway"),
     ("only app starts", "helios_desktop.qt.window.main_window", "helios_gateway.gateway"),
     ("the pure parts", "helios_desktop.core.cluster.fold", "time"),
     ("the pure parts", "helios_desktop.core.sources.helios.connection", "asyncio"),
-    ("the pure parts", "helios_gateway.demo.simulation.raft", "time"),
+    ("the pure parts", "helios_gateway.simulation.engine.raft", "time"),
 ]
 
 

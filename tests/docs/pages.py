@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import Final
 
 from helios_desktop.core.config.settings import Settings
-from helios_gateway.config import Config
+from helios_gateway.config.schema import Config
 from tests.docs import performance
 from tests.docs.commands import commands_page
 from tests.docs.settings import DESKTOP_HEAD, GATEWAY_HEAD, settings_page

@@ -18,7 +18,7 @@ from helios_desktop.cli.diagnostics import QtFacts
 from helios_desktop.core.config.saved_clusters import Profile, Profiles
 from helios_desktop.core.journal.reader import JournalReader
 from helios_gateway import cli
-from helios_gateway.embedded import embedded_gateway
+from helios_gateway.demo.embedded_gateway import embedded_gateway
 from tests.cli.command_line import parse, run
 from tests.e2e.conftest import own_gateway
 from tests.fixtures.journals import hostile

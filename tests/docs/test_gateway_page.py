@@ -12,10 +12,10 @@ import msgspec
 import pytest
 
 from helios_gateway.admission.limits import Limits
-from helios_gateway.config import Config
-from helios_gateway.http.api_documents import CLOSE_CODES
-from helios_gateway.http.prometheus import Exposition
-from helios_gateway.metrics import AbuseReason, Gauges, LoginOutcome, Metrics, RejectionReason, ResumeOutcome
+from helios_gateway.config.schema import Config
+from helios_gateway.http.asyncapi import CLOSE_CODES
+from helios_gateway.metrics.counters import AbuseReason, Gauges, LoginOutcome, Metrics, RejectionReason, ResumeOutcome
+from helios_gateway.metrics.prometheus import Exposition
 
 ROOT: Final = Path(__file__).parents[2]
 DOCUMENT: Final = (ROOT / "docs" / "gateway.md").read_text(encoding="utf-8")

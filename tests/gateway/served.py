@@ -11,9 +11,9 @@ import aiohttp
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS, Accounts
 from helios_gateway.admission.access import AccessRules
 from helios_gateway.admission.limits import Limits
-from helios_gateway.demo.simulated import SimulatedCluster
-from helios_gateway.demo.simulation.simulation import Simulation
 from helios_gateway.gateway import Gateway, GatewayOptions
+from helios_gateway.simulation.engine.simulation import Simulation
+from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 
 SLOW = Limits(status_s=3600, latency_s=3600, uptime_s=3600, sweep_s=0.02)
 """Cadences that never come, so that only what the test does is sent."""

@@ -11,7 +11,7 @@ import aiohttp
 import pytest
 
 from helios_gateway.admission.connections import Port, PortError
-from helios_gateway.embedded import embedded_gateway
+from helios_gateway.demo.embedded_gateway import embedded_gateway
 from tests.gateway.served import Serve, Until
 
 

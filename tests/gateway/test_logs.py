@@ -11,7 +11,7 @@ from helios_gateway import logs
 
 
 def record(message: str, *args: object, **facts: Any) -> logging.LogRecord:
-    made = logging.LogRecord("helios_gateway.sockets.hub", logging.WARNING, __file__, 1, message, args, None)
+    made = logging.LogRecord("helios_gateway.websocket.hub", logging.WARNING, __file__, 1, message, args, None)
     made.created, made.msecs = 1_800_000_000.25, 250.0
     if facts:
         setattr(made, logs.EXTRA_FIELDS, facts)
@@ -32,7 +32,7 @@ def test_json_log_has_time_in_utc_level_and_extra_fields() -> None:
     assert json.loads(line) == {
         "at": "2027-01-15T08:00:00.250Z",
         "level": "warning",
-        "logger": "helios_gateway.sockets.hub",
+        "logger": "helios_gateway.websocket.hub",
         "message": "one of 2",
         "status": 404,
         "path": "/a",

@@ -17,12 +17,12 @@ import pytest
 
 from helios_desktop.core.config.setting_schema import settings_of
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
-from helios_gateway.config import Config, LogSettings, ServerSettings
-from helios_gateway.config_reading import ConfigError, changed_keys
-from helios_gateway.demo.simulated import SimulatedCluster
-from helios_gateway.demo.simulation.simulation import Simulation
+from helios_gateway.config.reading import ConfigError, changed_keys
+from helios_gateway.config.schema import Config, LogSettings, ServerSettings
 from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.service import GatewayService, SystemdNotifier
+from helios_gateway.simulation.engine.simulation import Simulation
+from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from tests.gateway.served import Until
 
 READONLY = {"username": "viewer", "password": "viewer123"}

@@ -14,7 +14,7 @@ from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.journal.retention import DAY_S, RetentionLimits
 from helios_desktop.core.journal.writer_thread import RecorderRun
 from helios_desktop.core.recordings.saving import Creator, save
-from helios_gateway.demo.simulation.faults import Partition
+from helios_gateway.simulation.engine.faults import Partition
 from tests.qt.scene import NS, START_S
 from tests.qt.simulated import SimulatedStory
 

@@ -28,7 +28,7 @@ from helios_desktop.qt import loop
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.style.theme import DARK, Theme, load_fonts
 from helios_desktop.qt.window.main_window import MainWindow
-from helios_gateway.demo.simulation.faults import Partition, Start, Stop, Transfer
+from helios_gateway.simulation.engine.faults import Partition, Start, Stop, Transfer
 from tests.core.cluster.scene import START_S as CAPTURED_S
 from tests.core.sources.etcd.captures import START_NS as ETCD_START_NS
 from tests.core.sources.etcd.captures import observations

@@ -33,7 +33,7 @@ from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.view import ViewContext
-from helios_gateway.demo.client import DemoClient
+from helios_gateway.demo.fault_client import DemoClient
 
 NS = 1_000_000_000
 START_S = 1_700_000_000

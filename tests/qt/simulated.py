@@ -8,9 +8,9 @@ from helios_desktop.core.model.json_codec import encode
 from helios_desktop.core.model.messages import PeerChange, Snapshot, StateChange
 from helios_desktop.core.model.observation import Kind, Observation, Phase
 from helios_gateway.backend import NO_STATUS, NodeEvent, NodeStarted, NodeStopped, Notice
-from helios_gateway.demo.simulated import SimulatedCluster
-from helios_gateway.demo.simulation.faults import AdvanceTime, Fault
-from helios_gateway.demo.simulation.simulation import Simulation
+from helios_gateway.simulation.engine.faults import AdvanceTime, Fault
+from helios_gateway.simulation.engine.simulation import Simulation
+from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from tests.qt.scene import START_S, Story
 
 STEPS_A_SECOND = 10

@@ -10,7 +10,7 @@ from PySide6.QtGui import QColor, QImage
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.qt.style.theme import LIGHT
-from helios_gateway.demo.simulation.faults import Stop
+from helios_gateway.simulation.engine.faults import Stop
 from tests.qt import pictures
 from tests.qt.simulated import SimulatedStory
 from tests.qt.small_png import save_small

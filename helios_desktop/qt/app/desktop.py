@@ -44,7 +44,7 @@ from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.loop import first_paint
 from helios_desktop.qt.style.theme import DARK, LIGHT, load_fonts
 from helios_desktop.qt.window.main_window import MainWindow, window_settings
-from helios_gateway.demo_cluster import demo_cluster, why_no_demo
+from helios_gateway.demo.demo_cluster import demo_cluster, why_no_demo
 
 LAST_OPEN: Final = "last_open.json"
 """The session file, next to the folder of the journals."""

@@ -18,7 +18,7 @@ from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.connect.targets import TargetError, make_target, unsaved_profile
-from helios_gateway.demo_cluster import why_no_demo
+from helios_gateway.demo.demo_cluster import why_no_demo
 
 SUCCESS_AFTER_S: Final = 10.0
 """A start that runs for this long was successful."""

@@ -17,7 +17,7 @@ from PySide6.QtNetwork import QLocalServer, QLocalSocket
 
 from helios_desktop.core.config.resolve import SourceOptions
 from helios_desktop.core.system.version import PROGRAM
-from helios_gateway.demo_cluster import DemoOptions
+from helios_gateway.demo.demo_cluster import DemoOptions
 
 RESPONSE_MS: Final = 2_000
 """If the first instance does not respond within this time, the second one starts normally."""

@@ -16,7 +16,7 @@ from helios_desktop.qt.app.session_restore import Reopening
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.window.main_window import MainWindow
-from helios_gateway.demo_cluster import why_no_demo
+from helios_gateway.demo.demo_cluster import why_no_demo
 
 
 class WindowHost:

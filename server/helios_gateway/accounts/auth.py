@@ -23,7 +23,7 @@ from msgspec import Struct
 from helios_desktop.core.config.setting_schema import PositiveInt, setting_info
 from helios_desktop.core.sources.helios.rest import LoginAnswer
 from helios_gateway.accounts.accounts import Account, AccountRole, Accounts, LoginFailure
-from helios_gateway.metrics import Metrics
+from helios_gateway.metrics.counters import Metrics
 
 MAX_CLOCK_SKEW_S: Final = 5.0
 """How far the clock can be set back after a token was issued. Its expiry is not extended."""

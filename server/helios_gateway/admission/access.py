@@ -9,8 +9,8 @@ from aiohttp import hdrs, web
 
 from helios_gateway.accounts.auth import AuthService, TokenClaims
 from helios_gateway.admission import http_protocol
-from helios_gateway.admission.http_protocol import RejectionLog
-from helios_gateway.admission.rates import forwarded_for, is_loopback, rate_key
+from helios_gateway.admission.addresses import forwarded_for, is_loopback, rate_key
+from helios_gateway.admission.rejection_log import RejectionLog
 
 METHODS: Final = "GET, POST, OPTIONS"
 _BEARER: Final = "Bearer "

@@ -1,22 +1,17 @@
-"""HTTP connections and responses, and the log of rejected requests."""
+"""HTTP connections with strict timeouts, and responses in the format of the Go gateway."""
 
 import asyncio
-import logging
 import math
 from collections.abc import Callable
-from dataclasses import dataclass
-from typing import Any, Final, Literal, Protocol
+from typing import Any, Final, Protocol
 
 from aiohttp import StreamReader, hdrs, web
 
 from helios_desktop.core.model.json_codec import encode
 from helios_gateway.logs import REQUEST_LOG, AccessLog
-from helios_gateway.metrics import AbuseReason, Metrics, RejectionReason
 
 RETRY_WHEN_FULL_S: Final = 5.0
 """The wait to suggest if all connections or sockets are in use. When one will be closed is unknown."""
-_LOG_INTERVAL_S: Final = 1.0
-_log = logging.getLogger(__name__)
 SETTINGS: Final[dict[str, Any]] = {
     "logger": REQUEST_LOG,
     "access_log_class": AccessLog,
@@ -52,50 +47,6 @@ def retry_later(status: int, message: str, wait_s: float) -> web.Response:
 def json(body: Any, status: int = 200) -> web.Response:
     """Return a response with any value that msgspec can encode."""
     return web.Response(body=encode(body) + b"\n", status=status, content_type="application/json")
-
-
-@dataclass(slots=True)
-class _LogThrottle:
-    quiet_until_s: float
-    suppressed: int = 0
-
-
-class RejectionLog:
-    """Counts rejections, and logs at most one per second and category. `now_s` returns the time of a monotonic clock.
-
-    `who` and `why` are logged unchanged. They must not contain user input: people type passwords into the wrong field.
-    """
-
-    def __init__(self, metrics: Metrics, now_s: Callable[[], float]) -> None:
-        self.metrics = metrics
-        self._now_s = now_s
-        self._throttles: dict[str, _LogThrottle] = {}
-
-    def count_rejection(self, reason: RejectionReason, who: str, why: str) -> None:
-        """Count a rejected connection or request."""
-        self.metrics.refused[reason] += 1
-        # Expired tokens are normal.
-        self._log_throttled(logging.INFO if reason == "token" else logging.WARNING, f"refused {reason}", who, why)
-
-    def count_abuse(self, reason: AbuseReason, who: str, why: str) -> None:
-        """Count a violation of a limit on an open socket."""
-        self.metrics.abused[reason] += 1
-        self._log_throttled(logging.WARNING, f"abused {reason}", who, why)
-
-    def count_rejected_login(self, reason: Literal["limited", "busy"], who: str, why: str) -> None:
-        """Count a login that was rejected before its password was checked."""
-        self.metrics.logins[reason] += 1
-        self._log_throttled(logging.WARNING, f"login {reason}", who, why)
-
-    def _log_throttled(self, level: int, category: str, who: str, why: str) -> None:
-        now_s = self._now_s()
-        throttle = self._throttles.setdefault(category, _LogThrottle(now_s))
-        if now_s < throttle.quiet_until_s:
-            throttle.suppressed += 1
-            return
-        suffix = f"; {throttle.suppressed} more since the last message" if throttle.suppressed else ""
-        self._throttles[category] = _LogThrottle(now_s + _LOG_INTERVAL_S)
-        _log.log(level, "%s: %s%s", who, why, suffix)
 
 
 class ByteReader(Protocol):

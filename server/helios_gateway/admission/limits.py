@@ -13,9 +13,10 @@ from msgspec import Struct, field
 
 from helios_desktop.core.config.setting_schema import PositiveFloat, PositiveInt, setting_info
 from helios_gateway.admission import http_protocol
-from helios_gateway.admission.http_protocol import RETRY_WHEN_FULL_S, RejectionLog
+from helios_gateway.admission.http_protocol import RETRY_WHEN_FULL_S
 from helios_gateway.admission.rates import LeakyBucket, Rate, RateLimiter
-from helios_gateway.metrics import AbuseReason
+from helios_gateway.admission.rejection_log import RejectionLog
+from helios_gateway.metrics.counters import AbuseReason
 
 if sys.platform != "win32":
     import resource

@@ -11,9 +11,9 @@ from helios_desktop.core.sources.helios.rest import LoginAnswer
 from helios_gateway.accounts.account_database import MAX_ADDRESSES
 from helios_gateway.accounts.accounts import MAX_USERNAME_LENGTH, Accounts, LoginFailure
 from helios_gateway.admission import http_protocol
-from helios_gateway.admission.http_protocol import RejectionLog
 from helios_gateway.admission.limits import Limits
 from helios_gateway.admission.rates import BackoffPolicy, FailureBackoff, Rate, RateLimiter
+from helios_gateway.admission.rejection_log import RejectionLog
 
 _MAX_CONCURRENT_LOGINS: Final = 2
 """As many as passwords are checked at the same time, so that the result of an attempt is known before the next one."""

@@ -1,71 +1,17 @@
-"""Client addresses, and limits on how often a client can do something: leaky buckets and exponential backoff.
+"""Limits on how often a client can do something: leaky buckets and exponential backoff.
 
 Times are passed in, in seconds of any clock. The number of keys is limited: the one that was used longest ago is
 forgotten first.
 """
 
-import ipaddress
 from collections import OrderedDict
 from collections.abc import Hashable
 from dataclasses import dataclass
 from typing import Final, Generic, TypeVar
 
-MAX_PORT: Final = 65_535
 K = TypeVar("K", bound=Hashable)
 _ROUNDING_ERROR: Final = 1e-3
 """Larger than the rounding error of a time in seconds since 1970. Errors do not accumulate."""
-
-
-def is_loopback(host: str) -> bool:
-    """Return whether a host name or address can only mean this machine."""
-    if host == "localhost":
-        return True
-    try:
-        address = ipaddress.ip_address(host)
-    except ValueError:
-        return False
-    # An IPv6 socket reports IPv4 clients like this. Python checks it only from 3.13 on.
-    mapped = address.ipv4_mapped if isinstance(address, ipaddress.IPv6Address) else None
-    return (mapped or address).is_loopback
-
-
-def rate_key(host: str) -> str:
-    """Return the key under which an address is counted: the address, or its first 64 bits for IPv6.
-
-    One household usually has a whole network of that size.
-    """
-    try:
-        address = ipaddress.ip_address(host.partition("%")[0])
-    except ValueError:
-        return host
-    if isinstance(address, ipaddress.IPv4Address):
-        return str(address)
-    if address.ipv4_mapped is not None:
-        return str(address.ipv4_mapped)
-    return str(ipaddress.ip_network((int(address) >> 64 << 64, 64)))
-
-
-def forwarded_for(chain: str) -> str | None:
-    """Return the client's address from X-Forwarded-For: the last one that is not loopback, or None.
-
-    The addresses before it are sent by the client, so they cannot be trusted.
-    """
-    for entry in reversed(chain.split(",")):
-        host = _without_port(entry.strip())
-        try:
-            address = ipaddress.ip_address(host)
-        except ValueError:
-            return None
-        if not address.is_loopback:
-            return host
-    return None
-
-
-def _without_port(entry: str) -> str:
-    """Remove the port that some proxies add, and the brackets of an IPv6 address."""
-    if entry.startswith("["):
-        return entry[1:].partition("]")[0]
-    return entry.partition(":")[0] if entry.count(":") == 1 else entry
 
 
 @dataclass(frozen=True, slots=True)

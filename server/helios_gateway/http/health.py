@@ -10,10 +10,10 @@ from helios_gateway.accounts.auth import AuthService
 from helios_gateway.admission import http_protocol
 from helios_gateway.admission.access import AccessPolicy, authorize
 from helios_gateway.backend import ClusterBackend
-from helios_gateway.metrics import Gauges, Metrics
+from helios_gateway.metrics.counters import Gauges, Metrics
 
 if TYPE_CHECKING:
-    from helios_gateway.http.prometheus import Exposition
+    from helios_gateway.metrics.prometheus import Exposition
 
 HEALTH_PATH: Final = "/healthz"
 READY_PATH: Final = "/readyz"
@@ -95,7 +95,7 @@ class HealthRoutes:
             if isinstance(claims, web.Response):
                 return claims
         if self._exposition is None:
-            from helios_gateway.http.prometheus import Exposition  # noqa: PLC0415 - slow, and rarely needed
+            from helios_gateway.metrics.prometheus import Exposition  # noqa: PLC0415 - slow, and rarely needed
 
             self._exposition = Exposition(self._metrics, self._gauges)
         body, content_type = self._exposition.text(request.headers.get(hdrs.ACCEPT, ""))

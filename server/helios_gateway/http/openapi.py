@@ -36,10 +36,9 @@ from helios_desktop.core.sources.helios.rest import (
     LoginRequest,
     RefreshRequest,
 )
-from helios_gateway.demo.client import FAULTS_PATH
-from helios_gateway.demo.simulation.faults import Fault
 from helios_gateway.http.health import HEALTH_PATH, METRICS_PATH, READY_PATH
-from helios_gateway.http.rest import CLUSTERS_PATH, LOGOUT_PATHS, REVOKE_PATH, RevokeRequest
+from helios_gateway.http.rest import CLUSTERS_PATH, FAULTS_PATH, LOGOUT_PATHS, REVOKE_PATH, RevokeRequest
+from helios_gateway.simulation.engine.faults import Fault
 
 Schema = dict[str, Any]
 REFERENCE: Final = "#/components/schemas/{name}"

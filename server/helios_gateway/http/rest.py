@@ -30,12 +30,12 @@ from helios_gateway.admission import http_protocol
 from helios_gateway.admission.access import AccessPolicy, authorize, require_admin
 from helios_gateway.admission.connections import ClientLimits
 from helios_gateway.backend import AdminReads, ClusterBackend
-from helios_gateway.demo.client import FAULTS_PATH
-from helios_gateway.demo.simulated import SimulatedCluster
-from helios_gateway.demo.simulation.faults import Fault, FaultError
+from helios_gateway.simulation.engine.faults import Fault, FaultError
+from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 
 LOGOUT_PATHS: Final = ("/api/v1/auth/logout", "/api/auth/logout")
 REVOKE_PATH: Final = "/api/admin/revoke"
+FAULTS_PATH: Final = "/api/demo/faults"
 CLUSTERS_PATH: Final = "/api/clusters"
 _MAX_CHUNKS: Final = 256
 """Parsing a chunk of one byte takes as long as parsing a large one."""

@@ -58,10 +58,10 @@ from helios_gateway.backend import (
     Observed,
     SharedMessage,
 )
-from helios_gateway.config import ClusterSettings
-from helios_gateway.demo.simulation.simulation import Simulation
+from helios_gateway.config.schema import ClusterSettings
 from helios_gateway.recorder.nats.access import NatsAccess, find_access
 from helios_gateway.recorder.overview import Overview, WatchedSimulation
+from helios_gateway.simulation.engine.simulation import Simulation
 
 if TYPE_CHECKING:
     from helios_gateway.recorder.nats.stream import SharedStream

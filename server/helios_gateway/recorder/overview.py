@@ -23,8 +23,8 @@ from helios_desktop.core.model.observation import (
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.failures import explain
 from helios_gateway.backend import NodeEvent, NodeStarted, NodeStopped, Notice
-from helios_gateway.demo.simulated import SimulatedCluster
-from helios_gateway.sockets.frames import Envelopes
+from helios_gateway.simulation.simulated_cluster import SimulatedCluster
+from helios_gateway.websocket.envelopes import Envelopes
 
 MAX_EVENTS: Final = 200
 """The last beginnings and ends of incidents that are kept."""

@@ -1,6 +1,6 @@
 """Gateways mark the messages of a simulated cluster, so that the window can label invented data."""
 
-from helios_gateway.sockets.frames import Envelopes
+from helios_gateway.websocket.envelopes import Envelopes
 from tests.core.cluster.scene import Scene
 
 

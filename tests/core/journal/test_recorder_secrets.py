@@ -25,7 +25,7 @@ from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.helios.authenticator import Tokens
 from helios_desktop.core.sources.helios.rest import LoginAnswer
 from helios_desktop.core.system.log_file import logging_to
-from helios_gateway.embedded import embedded_gateway
+from helios_gateway.demo.embedded_gateway import embedded_gateway
 from tests.core.journal.life import CREATOR
 from tests.tools.go_gateway.gateway import RealGateway
 

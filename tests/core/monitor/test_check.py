@@ -21,7 +21,7 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.check import CheckResult, CheckStep, Outcome
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.helios import client
-from helios_gateway.embedded import embedded_gateway
+from helios_gateway.demo.embedded_gateway import embedded_gateway
 from helios_gateway.http.rest import AdminRoutes
 from tests.tools.go_gateway.answers import StubResponse, failure, success
 from tests.tools.go_gateway.gateway import RealGateway

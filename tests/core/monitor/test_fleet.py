@@ -16,7 +16,7 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.failures import CallError, Failure
 from helios_desktop.core.sources.helios.rest import LoginAnswer
-from helios_gateway.demo.client import DemoClient
+from helios_gateway.demo.fault_client import DemoClient
 
 
 def target_of(host: str, *, profile_id: str = "", typed: str = "pw") -> ClusterConfig:

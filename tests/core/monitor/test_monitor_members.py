@@ -9,8 +9,8 @@ from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
-from helios_gateway.demo.client import DemoClient
-from helios_gateway.embedded import embedded_gateway
+from helios_gateway.demo.embedded_gateway import embedded_gateway
+from helios_gateway.demo.fault_client import DemoClient
 
 
 async def _until(condition: Callable[[], bool]) -> None:

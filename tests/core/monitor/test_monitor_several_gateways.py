@@ -14,10 +14,10 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
 from helios_gateway.admission.limits import Limits
-from helios_gateway.demo.simulated import SimulatedCluster
-from helios_gateway.demo.simulation.faults import Start, Stop
-from helios_gateway.demo.simulation.simulation import Simulation
 from helios_gateway.gateway import Gateway, GatewayOptions
+from helios_gateway.simulation.engine.faults import Start, Stop
+from helios_gateway.simulation.engine.simulation import Simulation
+from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 
 
 @asynccontextmanager

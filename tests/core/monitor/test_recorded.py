@@ -20,10 +20,10 @@ from helios_desktop.core.monitor.recorded import KEPT_DEMOS, journal_of, remove_
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.system.files import WriterLock
-from helios_gateway.embedded import Embedded, embedded_gateway
+from helios_gateway.demo.embedded_gateway import EmbeddedGateway, embedded_gateway
 
 
-def target_of(gateway: Embedded) -> ClusterConfig:
+def target_of(gateway: EmbeddedGateway) -> ClusterConfig:
     address, credentials = parse_address(gateway.url), Credentials(gateway.username, gateway.password)
     members = gateway.members()
     return ClusterConfig(

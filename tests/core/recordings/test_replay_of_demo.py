@@ -30,8 +30,8 @@ from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.recordings.state_at import position_at
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
-from helios_gateway.demo.client import DemoClient
-from helios_gateway.embedded import embedded_gateway
+from helios_gateway.demo.embedded_gateway import embedded_gateway
+from helios_gateway.demo.fault_client import DemoClient
 from tests.core.cluster.scene import keep
 
 FAULTS = 8

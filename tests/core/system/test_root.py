@@ -22,8 +22,8 @@ from helios_desktop.core.system.files import WriterLock
 from helios_desktop.core.system.root import UntrustedError, check_opened, is_trusted, resolve_output, use_own_folders
 from helios_gateway.accounts.account_database import AccountDatabase, AccountFileError
 from helios_gateway.accounts.accounts import AccountRole
-from helios_gateway.config_checks import check_exposure
-from helios_gateway.config_reading import ConfigError, read_config
+from helios_gateway.config.checks import check_exposure
+from helios_gateway.config.reading import ConfigError, read_config
 
 USER: Final = 65534
 as_root = pytest.mark.skipif(not root.is_root(), reason="only root can create files of another user")

@@ -23,13 +23,13 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
 from helios_gateway.admission.limits import Limits
-from helios_gateway.demo.simulated import SimulatedCluster
-from helios_gateway.demo.simulation.simulation import Simulation
 from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.recorder.nats import stream as shared_stream
 from helios_gateway.recorder.nats.access import NatsAccess
 from helios_gateway.recorder.nats.lease import Lease
 from helios_gateway.recorder.observed_cluster import ObservedCluster
+from helios_gateway.simulation.engine.simulation import Simulation
+from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from tests.e2e.nats.gateways import NatsServer
 from tests.gateway.served import until
 

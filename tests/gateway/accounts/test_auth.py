@@ -16,7 +16,7 @@ from hypothesis.stateful import Bundle, RuleBasedStateMachine, invariant, multip
 from helios_desktop.core.sources.helios.rest import LoginAnswer
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS, Account, AccountRole, LoginFailure
 from helios_gateway.accounts.auth import MAX_CLOCK_SKEW_S, AuthService, SessionState, TokenLifetimes
-from helios_gateway.metrics import Metrics
+from helios_gateway.metrics.counters import Metrics
 from tests.gateway.seconds_clock import SecondsClock
 
 LIVES = TokenLifetimes(life_s=10, refresh_life_s=30, key_life_s=15)

@@ -26,9 +26,9 @@ from cryptography.hazmat.primitives.serialization import (
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
 from helios_gateway.admission.certificates import CertificateError, Certificates
 from helios_gateway.admission.limits import Limits
-from helios_gateway.demo.simulated import SimulatedCluster
-from helios_gateway.demo.simulation.simulation import Simulation
 from helios_gateway.gateway import Gateway, GatewayOptions
+from helios_gateway.simulation.engine.simulation import Simulation
+from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from tests.gateway.served import Until
 
 

@@ -25,9 +25,9 @@ from helios_gateway.accounts.account_database import AccountDatabase, AccountFil
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS, AccountRole, LoginFailure, Passwords
 from helios_gateway.admission.access import AccessPolicy, AccessRules
 from helios_gateway.admission.connections import ClientLimits
-from helios_gateway.admission.http_protocol import RejectionLog
 from helios_gateway.admission.limits import Limits
-from helios_gateway.metrics import Metrics
+from helios_gateway.admission.rejection_log import RejectionLog
+from helios_gateway.metrics.counters import Metrics
 from tests.e2e.attacks.wire import UPGRADE
 from tests.gateway.raw_socket import RawSocket
 from tests.gateway.seconds_clock import SecondsClock

@@ -22,9 +22,9 @@ from helios_desktop.core.sources.helios.subscription import (
     decode_request,
     subscribe_frame,
 )
-from helios_gateway.http.api_documents import CLOSE_CODES, asyncapi_document, server_object
+from helios_gateway.http.asyncapi import CLOSE_CODES, asyncapi_document, server_object
 from helios_gateway.http.openapi import openapi_document
-from helios_gateway.sockets import frames
+from helios_gateway.websocket import frames
 
 ASYNCAPI: Final = {**asyncapi_document("1.0.0"), "servers": server_object("127.0.0.1:8080", is_secure=False)}
 REQUESTS: Final = ("ping", "subscribe", "unsubscribe")

@@ -19,12 +19,12 @@ from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.helios.subscription import PING_FRAME, UNSUBSCRIBE_FRAME, subscribe_frame
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
 from helios_gateway.admission.limits import Limits
-from helios_gateway.demo.simulated import SimulatedCluster
-from helios_gateway.demo.simulation.faults import Add, AdvanceTime, Fault, TakeSnapshot, Transfer
-from helios_gateway.demo.simulation.simulation import Simulation
 from helios_gateway.gateway import Gateway, GatewayOptions, create_app
 from helios_gateway.http.openapi import ASYNCAPI_PATH, OPENAPI_PATH, OPERATIONS
 from helios_gateway.http.page import PAGE_FILES
+from helios_gateway.simulation.engine.faults import Add, AdvanceTime, Fault, TakeSnapshot, Transfer
+from helios_gateway.simulation.engine.simulation import Simulation
+from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from tests.gateway.served import Serve, Served, until
 
 Message = dict[str, Any]

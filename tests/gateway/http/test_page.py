@@ -11,10 +11,10 @@ from typing import Any
 import pytest
 
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
-from helios_gateway.demo.simulation.faults import Start, Stop
-from helios_gateway.demo.simulation.simulation import Simulation
 from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.recorder.overview import WatchedSimulation
+from helios_gateway.simulation.engine.faults import Start, Stop
+from helios_gateway.simulation.engine.simulation import Simulation
 from tests.gateway.http.browser import Page, browsing
 
 HOSTILE = '"><img src=x onerror="document.title=1"><script>document.title=2</script>'

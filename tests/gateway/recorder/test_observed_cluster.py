@@ -45,15 +45,15 @@ from helios_desktop.core.sources.source import Endpoint
 from helios_desktop.core.system.tasks import in_background
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
 from helios_gateway.admission.limits import Limits
-from helios_gateway.config import ClusterSettings
-from helios_gateway.demo.simulated import SimulatedCluster
-from helios_gateway.demo.simulation.faults import Start, Stop, Transfer
-from helios_gateway.demo.simulation.simulation import Simulation
+from helios_gateway.config.schema import ClusterSettings
 from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.recorder import observed_cluster
 from helios_gateway.recorder.nats.access import NatsAccess
 from helios_gateway.recorder.observed_cluster import ObservedCluster, SourceError
-from helios_gateway.sockets.hub import WHOLE_CLUSTER
+from helios_gateway.simulation.engine.faults import Start, Stop, Transfer
+from helios_gateway.simulation.engine.simulation import Simulation
+from helios_gateway.simulation.simulated_cluster import SimulatedCluster
+from helios_gateway.websocket.hub import WHOLE_CLUSTER
 from tests.core.journal.checks import check_whole
 from tests.e2e.attacks.test_attacks_on_tokens import forgeries
 from tests.gateway.served import until

@@ -23,7 +23,7 @@ from helios_desktop.qt.app.session_restore import LastOpenFile, Reopening
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK
-from helios_gateway.demo_cluster import DemoOptions
+from helios_gateway.demo.demo_cluster import DemoOptions
 from tests.qt.alerts.test_alerting import lose_leader, recover, wait
 from tests.qt.recordings import Until, journal, written
 from tests.qt.scene import NS, Story

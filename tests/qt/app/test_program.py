@@ -15,11 +15,11 @@ from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.qt.app.program import Program
-from helios_gateway.demo_cluster import DemoOptions
-from helios_gateway.embedded import Embedded, embedded_gateway
+from helios_gateway.demo.demo_cluster import DemoOptions
+from helios_gateway.demo.embedded_gateway import EmbeddedGateway, embedded_gateway
 
 
-def target_of(gateway: Embedded) -> ClusterConfig:
+def target_of(gateway: EmbeddedGateway) -> ClusterConfig:
     address = parse_address(gateway.url)
     return ClusterConfig(address.name, (address,), Credentials(gateway.username, gateway.password))
 

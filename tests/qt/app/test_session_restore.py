@@ -15,7 +15,7 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.session_restore import MOST_ATTEMPTS, LastCluster, LastOpen, LastOpenFile, Reopening
-from helios_gateway.demo_cluster import DemoOptions
+from helios_gateway.demo.demo_cluster import DemoOptions
 
 PROD = Profile(id="prod", name="prod-eu", addresses=("http://127.0.0.1:9",), username="ops")
 STAGE = Profile(id="stage", name="staging", addresses=("http://127.0.0.1:10",), username="ops")

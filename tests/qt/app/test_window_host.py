@@ -21,7 +21,7 @@ from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.clusters.saved_clusters import recent_recordings
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK, LIGHT
-from helios_gateway.demo_cluster import DemoOptions
+from helios_gateway.demo.demo_cluster import DemoOptions
 from tests.qt.recordings import Until
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)

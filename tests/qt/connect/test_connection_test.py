@@ -17,7 +17,7 @@ from helios_desktop.core.sources.check import CheckResult, CheckStep, Outcome
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.connect.connection_test import Check, ConnectionTest, check_briefly
-from helios_gateway.embedded import embedded_gateway
+from helios_gateway.demo.embedded_gateway import embedded_gateway
 from tests.qt.recordings import Until
 from tests.qt.scene import FakeHost
 from tests.tools.go_gateway.gateway import RealGateway

@@ -15,7 +15,7 @@ from helios_desktop.qt.inspector.details_page import MAX_CHARACTERS, pretty
 from helios_desktop.qt.inspector.event_details import EventDetails
 from helios_desktop.qt.style.theme import DARK, LIGHT
 from helios_desktop.qt.view import ViewContext
-from helios_gateway.demo.simulation.faults import Start, Stop
+from helios_gateway.simulation.engine.faults import Start, Stop
 from tests.qt.recordings import Until, events_of
 from tests.qt.scene import Story, strict_tasks, view_of
 from tests.qt.simulated import SimulatedStory

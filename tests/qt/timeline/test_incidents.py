@@ -27,7 +27,7 @@ from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.timeline.incident_model import IncidentModel
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.view import ViewContext
-from helios_gateway.demo.simulation.faults import Heal, Partition
+from helios_gateway.simulation.engine.faults import Heal, Partition
 from tests.qt import pictures
 from tests.qt.recorded import Recorded
 from tests.qt.recordings import Until

@@ -18,7 +18,7 @@ from helios_desktop.qt.clusters.open_clusters import short_names
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.window.wall import axis_ticks
-from helios_gateway.demo.simulation.faults import Stop
+from helios_gateway.simulation.engine.faults import Stop
 from tests.qt.recordings import Until, open_recorder
 from tests.qt.scene import FakeHost, Story
 from tests.qt.simulated import SimulatedStory

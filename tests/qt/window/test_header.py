@@ -21,7 +21,7 @@ from helios_desktop.qt.style.theme import DARK, LIGHT
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import FlatButton
 from helios_desktop.qt.window.header import Header, headline_of
-from helios_gateway.demo.simulation.faults import Add, Start, Stop
+from helios_gateway.simulation.engine.faults import Add, Start, Stop
 from tests.core.cluster.scene import latency, peer
 from tests.qt.recordings import Until, begin, written
 from tests.qt.scene import Story

@@ -15,8 +15,8 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
-from helios_gateway.demo.client import DemoClient
-from helios_gateway.embedded import embedded_gateway
+from helios_gateway.demo.embedded_gateway import embedded_gateway
+from helios_gateway.demo.fault_client import DemoClient
 from tests.qt.recordings import Until
 from tests.qt.scene import FakeHost
 

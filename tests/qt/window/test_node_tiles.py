@@ -9,7 +9,7 @@ from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.node_tiles import NodeTiles
-from helios_gateway.demo.simulation.faults import Partition, Stop
+from helios_gateway.simulation.engine.faults import Partition, Stop
 from tests.qt.scene import Story
 from tests.qt.simulated import SimulatedStory
 

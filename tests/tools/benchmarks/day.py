@@ -29,10 +29,10 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.etcd.metrics import written
 from helios_desktop.core.sources.etcd.reader import MEMBER_LIST, METRICS, STATUS
-from helios_gateway.demo.simulation.cluster import RaftCluster
-from helios_gateway.demo.simulation.network import EventQueue, NetworkProfile
-from helios_gateway.demo.simulation.raft import Raft
-from helios_gateway.demo.simulation.raft_interface import Put, RaftSettings
+from helios_gateway.simulation.engine.cluster import RaftCluster
+from helios_gateway.simulation.engine.network import EventQueue, NetworkProfile
+from helios_gateway.simulation.engine.raft import Raft
+from helios_gateway.simulation.engine.raft_interface import Put, RaftSettings
 from tests.tools.benchmarks.figure import Figure
 from tests.tools.truth.gateway import START_NS, STATUS_PERIOD_S, Gateway
 from tests.tools.truth.session import Monitor as VirtualMonitor

@@ -21,12 +21,12 @@ from helios_gateway.admission.access import AccessPolicy, AccessRules
 from helios_gateway.admission.connections import ClientLimits, Port
 from helios_gateway.admission.limits import Limits
 from helios_gateway.backend import NodeEvent, Notice
-from helios_gateway.demo.simulated import SimulatedCluster
-from helios_gateway.demo.simulation.simulation import Simulation
 from helios_gateway.gateway import create_app
-from helios_gateway.metrics import Metrics
-from helios_gateway.sockets.frames import Envelopes
-from helios_gateway.sockets.hub import Hub
+from helios_gateway.metrics.counters import Metrics
+from helios_gateway.simulation.engine.simulation import Simulation
+from helios_gateway.simulation.simulated_cluster import SimulatedCluster
+from helios_gateway.websocket.envelopes import Envelopes
+from helios_gateway.websocket.hub import Hub
 
 PASSWORD = "bench"
 CHANGE = PeerChange("node4", "added", "localhost:8004")

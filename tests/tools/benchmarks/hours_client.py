@@ -14,7 +14,7 @@ from helios_desktop.core.cluster import series
 from helios_desktop.core.cluster.event_log import EventLog
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.window.main_window import MainWindow
-from helios_gateway.demo_cluster import DemoOptions
+from helios_gateway.demo.demo_cluster import DemoOptions
 from tests.tools.benchmarks.process import own_mib
 from tests.tools.benchmarks.whole_program import measure_program
 

@@ -19,7 +19,7 @@ from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK, load_fonts
 from helios_desktop.qt.window.main_window import MainWindow
-from helios_gateway.demo_cluster import DemoOptions
+from helios_gateway.demo.demo_cluster import DemoOptions
 
 Measure = Callable[[MainWindow, WindowHost], Awaitable[object]]
 

@@ -22,7 +22,7 @@ from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.window.main_window import MainWindow
-from helios_gateway.demo_cluster import DemoOptions
+from helios_gateway.demo.demo_cluster import DemoOptions
 from tests.tools.benchmarks.whole_program import measure_program
 
 CLICK_EVERY_S: Final = 0.5

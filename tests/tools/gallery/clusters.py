@@ -10,10 +10,10 @@ from helios_desktop.core.model.observation import Cause, Kind, Observation, Phas
 from helios_desktop.core.model.topics import ALL_TOPICS
 from helios_desktop.core.sources.helios.subscription import PING_FRAME
 from helios_gateway.backend import NodeEvent, NodeStarted, NodeStopped, Notice
-from helios_gateway.demo.simulated import SimulatedCluster
-from helios_gateway.demo.simulation.faults import AdvanceTime, Fault, Start, Stop
-from helios_gateway.demo.simulation.simulation import Simulation
-from helios_gateway.sockets.frames import Envelopes
+from helios_gateway.simulation.engine.faults import AdvanceTime, Fault, Start, Stop
+from helios_gateway.simulation.engine.simulation import Simulation
+from helios_gateway.simulation.simulated_cluster import SimulatedCluster
+from helios_gateway.websocket.envelopes import Envelopes
 from tests.qt.scene import NS, START_S, Story
 
 BEAT_S: Final = 5

@@ -9,7 +9,7 @@ from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.model.messages import LARGEST_WHOLE
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.qt.style.theme import ui_font
-from helios_gateway.demo.simulation.faults import Stop
+from helios_gateway.simulation.engine.faults import Stop
 from tests.tools.gallery.clusters import GalleryCluster, elected
 
 THREE: Final = ("node1", "node2", "node3")

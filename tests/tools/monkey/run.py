@@ -31,8 +31,8 @@ from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
-from helios_gateway.demo_cluster import DemoOptions
-from helios_gateway.embedded import embedded_gateway
+from helios_gateway.demo.demo_cluster import DemoOptions
+from helios_gateway.demo.embedded_gateway import embedded_gateway
 from tests.tools.monkey.hand import Hand
 from tests.tools.monkey.pulse import Hang, Pulse
 from tests.tools.monkey.wire import Trouble, Wire, wire_to

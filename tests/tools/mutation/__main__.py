@@ -47,10 +47,10 @@ AREAS: Final = {
         slow=("connection_properties",),
     ),
     "simulation": Area(
-        "helios_gateway/demo/simulation",
-        ("cluster", "history", "network", "raft", "raft_interface", "server"),
-        "tests/gateway/demo/simulation",
-        slow=("demo_life",),
+        "helios_gateway/simulation/engine",
+        ("cluster", "history", "network", "raft", "raft_interface", "node"),
+        "tests/gateway/simulation/engine",
+        slow=("simulation_chaos",),
     ),
     "fold": Area(
         "helios_desktop/core/cluster",

@@ -5,9 +5,9 @@ from collections.abc import Hashable, Mapping
 from itertools import pairwise
 from typing import Final
 
-from helios_gateway.demo.simulation.cluster import RaftCluster
-from helios_gateway.demo.simulation.raft import Raft
-from helios_gateway.demo.simulation.raft_interface import RaftSettings
+from helios_gateway.simulation.engine.cluster import RaftCluster
+from helios_gateway.simulation.engine.raft import Raft
+from helios_gateway.simulation.engine.raft_interface import RaftSettings
 
 UNKNOWN: Final = "unknown"
 ANY: Final = "any"

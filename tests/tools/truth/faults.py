@@ -6,7 +6,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from helios_desktop.core.model.event import IncidentCause
-from helios_gateway.demo.simulation.faults import (
+from helios_gateway.simulation.engine.faults import (
     Add,
     ClusterFault,
     FaultError,

@@ -14,13 +14,13 @@ from helios_desktop.core.sources.helios.connection_io import ResumeCursor
 from helios_desktop.core.sources.helios.rest import RestCall
 from helios_gateway.admission.limits import Limits
 from helios_gateway.backend import NO_STATUS
-from helios_gateway.demo import response_bodies
-from helios_gateway.demo.simulated import SimulatedAdmin
-from helios_gateway.demo.simulation.cluster import RaftCluster
-from helios_gateway.demo.simulation.reports import NodeView
-from helios_gateway.sockets.fanout import ReplayBuffer
-from helios_gateway.sockets.frames import EncodedMessage, Envelopes
-from tests.gateway.demo.simulation.go_gateway import as_go_gateway
+from helios_gateway.simulation import response_bodies
+from helios_gateway.simulation.engine.cluster import RaftCluster
+from helios_gateway.simulation.engine.reports import NodeView
+from helios_gateway.simulation.simulated_cluster import SimulatedAdmin
+from helios_gateway.websocket.envelopes import EncodedMessage, Envelopes
+from helios_gateway.websocket.fanout import ReplayBuffer
+from tests.gateway.simulation.engine.go_gateway import as_go_gateway
 
 START_NS: Final = 1_800_000_000 * NS
 """Wall-clock time at which the simulation starts."""

@@ -13,11 +13,11 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import IncidentCause
 from helios_desktop.core.model.messages import PeerChange, StateChange
 from helios_desktop.core.model.timestamps import NS
-from helios_gateway.demo.simulation.cluster import RaftCluster
-from helios_gateway.demo.simulation.network import EventQueue, NetworkProfile
-from helios_gateway.demo.simulation.raft import Raft
-from helios_gateway.demo.simulation.raft_interface import Put, RaftSettings
-from helios_gateway.demo.simulation.reports import PeerChanged, SimulationEvent, StateChanged
+from helios_gateway.simulation.engine.cluster import RaftCluster
+from helios_gateway.simulation.engine.network import EventQueue, NetworkProfile
+from helios_gateway.simulation.engine.raft import Raft
+from helios_gateway.simulation.engine.raft_interface import Put, RaftSettings
+from helios_gateway.simulation.engine.reports import PeerChanged, SimulationEvent, StateChanged
 from tests.tools.truth.actual import ANY, FLAPPING_ELECTIONS, UNKNOWN, Answers, Truth, leaderless, led_s
 from tests.tools.truth.faults import CAUSES, KINDS, LASTING_KINDS, LOST_CAUSES
 from tests.tools.truth.gateway import STATUS_PERIOD_S, Gateway, wall_ns

@@ -38,7 +38,7 @@ from helios_desktop.core.sources.helios.connection_io import (
 )
 from helios_desktop.core.sources.helios.rest import LoginAnswer, calls_for
 from helios_desktop.core.sources.helios.subscription import PING_FRAME
-from helios_gateway.demo.simulation.network import EventQueue
+from helios_gateway.simulation.engine.network import EventQueue
 from tests.tools.truth.gateway import Gateway, Handler, Socket, wall_ns
 from tests.tools.truth.incidents import FoundIncidents
 

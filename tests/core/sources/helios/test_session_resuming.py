@@ -26,10 +26,10 @@ from helios_gateway.accounts.accounts import Account, AccountRole, FixedAccounts
 from helios_gateway.accounts.auth import TokenLifetimes
 from helios_gateway.admission.limits import Limits
 from helios_gateway.backend import NodeEvent
-from helios_gateway.demo.simulated import SimulatedCluster
-from helios_gateway.demo.simulation.simulation import Simulation
 from helios_gateway.gateway import Gateway, GatewayOptions
-from helios_gateway.sockets.frames import close_frame, text_frame
+from helios_gateway.simulation.engine.simulation import Simulation
+from helios_gateway.simulation.simulated_cluster import SimulatedCluster
+from helios_gateway.websocket.frames import close_frame, text_frame
 from tests.core.sources.helios.small_gateway import PASSWORD, SessionWatcher, SmallGateway, hold_dumbly, served, watched
 from tests.gateway.served import Clock
 

@@ -1,0 +1,64 @@
+"""The demo cluster of `helios-desktop`: a gateway with a simulation, in the same process."""
+
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
+from helios_desktop.core.sources.address_parser import parse_address
+from helios_desktop.core.sources.credentials import Credentials
+
+if TYPE_CHECKING:
+    from helios_gateway.demo.embedded_gateway import EmbeddedGateway
+
+
+@dataclass(frozen=True)
+class DemoOptions:
+    """The cluster that `--demo` starts.
+
+    speed:   simulated seconds per second
+    is_calm: do not inject random faults
+    """
+
+    nodes: int = 3
+    seed: int | None = None
+    speed: float = 1.0
+    is_calm: bool = False
+
+
+@dataclass(frozen=True)
+class DemoCluster:
+    """A running demo cluster. With `access`, the window injects faults."""
+
+    gateway: "EmbeddedGateway"
+    access: DemoAccess
+
+    def target(self) -> ClusterConfig:
+        """Return the connection settings for the current members of the cluster."""
+        return ClusterConfig(
+            "Demo",
+            (parse_address(self.gateway.url),),
+            Credentials(self.gateway.username, self.gateway.password),
+            environment="DEMO",
+            follows_members=True,
+            first_members=self.gateway.members(),
+        )
+
+
+@asynccontextmanager
+async def demo_cluster(options: DemoOptions) -> AsyncIterator[DemoCluster]:
+    """Serve a simulated cluster on a free loopback port, in this event loop. Raises OSError if that is impossible."""
+    # The gateway takes a quarter of a second to load, so the window is painted first.
+    from helios_gateway.demo.embedded_gateway import embedded_gateway  # noqa: PLC0415 - see above
+    from helios_gateway.demo.fault_client import DemoClient  # noqa: PLC0415 - see above
+
+    async with embedded_gateway(
+        nodes=options.nodes, seed=options.seed, is_calm=options.is_calm, speed=options.speed
+    ) as gateway:
+        yield DemoCluster(gateway, DemoClient(gateway.url, gateway.username, gateway.password))
+
+
+def why_no_demo(error: OSError) -> str:
+    """Return the sentence for an error of `demo_cluster`."""
+    return f"The demo cluster cannot start: {error.strerror or error}."

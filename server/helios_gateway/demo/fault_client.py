@@ -1,0 +1,49 @@
+"""Injects faults into a demo gateway over its HTTP API, as any other client can."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Final
+
+import aiohttp
+
+from helios_desktop.core.model.json_codec import decode_as, encode
+from helios_desktop.core.model.messages import Malformed
+from helios_desktop.core.sources.helios.rest import LOGIN_PATHS, LoginAnswer, LoginRequest
+from helios_gateway.http.rest import FAULTS_PATH
+
+FAULT_TIMEOUT_S: Final = 5.0
+
+
+@dataclass
+class DemoClient:
+    """The demo gateway that this program started: its base URL, and a login that other clients can use too."""
+
+    url: str
+    username: str
+    password: str = field(repr=False)
+    _token: str = field(default="", repr=False)
+
+    async def fault(self, fault: Mapping[str, object]) -> str | None:
+        """Inject a fault, such as `{"fault": "stop", "node": "node3"}`. Return an error message, None on success."""
+        try:
+            async with aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=FAULT_TIMEOUT_S)) as http:
+                if not self._token:
+                    await self._log_in(http)
+                status, text = await self._post(http, fault)
+                if status == 401:  # the token has expired
+                    await self._log_in(http)
+                    status, text = await self._post(http, fault)
+        except (aiohttp.ClientError, TimeoutError) as error:
+            return f"Demo gateway unreachable: {str(error) or type(error).__name__}"
+        return None if status == 200 else f"The demo gateway rejected the fault: {text}"
+
+    async def _log_in(self, http: aiohttp.ClientSession) -> None:
+        body = encode(LoginRequest(self.username, self.password))
+        async with http.post(self.url + LOGIN_PATHS[0], data=body) as response:
+            login = decode_as(LoginAnswer, await response.read())
+        self._token = "" if isinstance(login, Malformed) else login.token
+
+    async def _post(self, http: aiohttp.ClientSession, fault: Mapping[str, object]) -> tuple[int, str]:
+        headers = {"Authorization": f"Bearer {self._token}"}
+        async with http.post(self.url + FAULTS_PATH, data=encode(dict(fault)), headers=headers) as response:
+            return response.status, (await response.text()).strip()

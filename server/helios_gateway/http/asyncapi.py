@@ -1,0 +1,221 @@
+"""The AsyncAPI 3.0 document of the WebSocket, created from the types of its messages."""
+
+from collections.abc import Mapping
+from typing import Any, Final, get_args
+
+from helios_desktop.core.model.topics import Topic
+from helios_desktop.core.sources.helios.codec import (
+    ErrorMessage,
+    GuideMessage,
+    LatencyMessage,
+    PeerChangeMessage,
+    SnapshotMessage,
+    StatusMessage,
+    StatusUpdateMessage,
+    UptimeMessage,
+)
+from helios_desktop.core.sources.helios.rest import SOCKET_PATH
+from helios_gateway.http.openapi import Schema, components_of, reference
+from helios_gateway.websocket.frames import (
+    GOING_AWAY,
+    INVALID_DATA,
+    NO_PONG,
+    NODE_REMOVED,
+    PROTOCOL_ERROR,
+    TOKEN_EXPIRED,
+    TOKEN_REVOKED,
+    TOO_BIG,
+    TOO_MANY,
+    TOO_SLOW,
+)
+
+CLOSE_CODES: Final[Mapping[int, str]] = {
+    GOING_AWAY: "the gateway, or the node of this port, is stopping: reconnect later",
+    PROTOCOL_ERROR: "the client violated RFC 6455: fix the client",
+    INVALID_DATA: "a text message was not valid UTF-8: fix the client",
+    TOO_BIG: "a message was too large: send smaller ones",
+    TOKEN_EXPIRED: "the token expired: refresh it or log in, and reconnect",
+    TOKEN_REVOKED: "the session was revoked by a logout, an administrator or a change of the account: log in again",
+    NODE_REMOVED: "the node was removed from the cluster: choose another",
+    TOO_SLOW: "the client could not keep up, and messages were dropped: reconnect, and subscribe to fewer topics",
+    NO_PONG: "no pong in time: reconnect",
+    TOO_MANY: "rate limit exceeded: send fewer messages",
+}
+"""Meaning of each close code, and what the client should do."""
+
+_ENVELOPE: Final = ("timestamp", "boot", "simulated", "seq", "prev")
+
+_STATUS: Final[Schema] = {
+    "required": ["node_id", "state", "term", "commit_index", "last_applied", "leader", "peers"],
+    "properties": {
+        "leader": {"type": "string", "description": 'Id of the leader, "" if unknown.'},
+        "peers": {"type": "array", "items": {"type": "string"}},
+    },
+}
+
+_ALWAYS_SENT: Final[Mapping[str, Schema]] = {
+    StatusMessage.__name__: _STATUS,
+    StatusUpdateMessage.__name__: _STATUS,
+    PeerChangeMessage.__name__: {"required": ["event_type", "peer_id", "peer_address"]},
+    LatencyMessage.__name__: {"required": ["aggregated", "peers"]},
+    UptimeMessage.__name__: {"required": ["current_uptime", "total_sessions", "total_uptime"]},
+    SnapshotMessage.__name__: {
+        "required": ["index", "term", "size_bytes", "duration_ms"],
+        "properties": {"index": {"type": "integer"}},
+    },
+    ErrorMessage.__name__: {"required": ["error"]},
+}
+"""What this gateway always sends in a body. The types of the protocol are more lenient, because they also read the
+messages of the Go gateway.
+"""
+
+_REQUESTS: Final[Mapping[str, Schema]] = {
+    "ping": {"description": "Request a pong. It is sent whatever the subscription."},
+    "subscribe": {
+        "description": "Replace the subscription. Topics that are left out are turned off.",
+        "required": ["data"],
+        "properties": {
+            "data": {
+                "type": "object",
+                "properties": {topic.value: {"type": "boolean", "default": False} for topic in Topic},
+            }
+        },
+    },
+    "unsubscribe": {"description": "Turn off all topics. Only pong and error are still sent."},
+}
+
+_DESCRIPTION: Final = """\
+Each message is a JSON object in a text frame. The first one is the node's status; with `since`, the missed messages
+come before it. By default, a client gets all topics. `seq` numbers the messages of one run of the gateway, which `boot`
+identifies. `prev` is the `seq` of the previous message to this client, 0 for the first: if it is a different one,
+messages were dropped. `simulated` is true if the cluster is a simulation. `inferred` is true if the gateway inferred
+the message from what the nodes of a real cluster report. Clients must answer native pings (RFC 6455), as every
+WebSocket library does."""
+
+
+def asyncapi_document(version: str) -> dict[str, Any]:
+    """Return the document without `servers`, which depends on the request."""
+    sent = {message.__struct_config__.tag: message.__name__ for message in get_args(GuideMessage)}
+    requests = {kind: f"{kind.capitalize()}Request" for kind in _REQUESTS}
+    return {
+        "asyncapi": "3.0.0",
+        "info": {
+            "title": "Helios gateway: WebSocket",
+            "version": version,
+            "description": "Live updates of a Helios cluster. For HTTP requests, see /openapi.json.",
+        },
+        "defaultContentType": "application/json",
+        "channels": {"cluster": _channel([*sent, *requests])},
+        "operations": _operations(list(sent), list(requests)),
+        "components": {
+            "messages": {kind: _message(kind, name) for kind, name in {**sent, **requests}.items()},
+            "schemas": _schemas(requests),
+            "securitySchemes": {
+                "bearer": {"type": "http", "scheme": "bearer", "bearerFormat": "JWT"},
+                "query": {
+                    "type": "httpApiKey",
+                    "in": "query",
+                    "name": "token",
+                    "description": "For browsers, which cannot set the header. Takes precedence over the header.",
+                },
+            },
+        },
+    }
+
+
+def server_object(host: str, is_secure: bool, pathname: str = "") -> dict[str, Any]:
+    """Return `servers`, with the host name that the client used, and the path of the cluster."""
+    return {
+        "gateway": {
+            "host": host,
+            **({"pathname": pathname} if pathname else {}),
+            "protocol": "wss" if is_secure else "ws",
+            "security": [{"$ref": f"#/components/securitySchemes/{scheme}"} for scheme in ("bearer", "query")],
+        }
+    }
+
+
+def _channel(kinds: list[str]) -> dict[str, Any]:
+    codes = "\n".join(f"- {code}: {sentence}" for code, sentence in CLOSE_CODES.items())
+    return {
+        "address": SOCKET_PATH,
+        "title": "One node's view of the cluster",
+        "description": f"{_DESCRIPTION}\n\nClose codes of the gateway:\n\n{codes}",
+        "messages": {kind: {"$ref": f"#/components/messages/{kind}"} for kind in kinds},
+        "bindings": {
+            "ws": {
+                "method": "GET",
+                "query": {
+                    "type": "object",
+                    "properties": {
+                        "token": {"type": "string", "description": "The access token, without `Bearer `."},
+                        "node": {
+                            "type": "string",
+                            "description": "The node to watch; by default the node of this port.",
+                        },
+                        "since": {
+                            "type": "string",
+                            "pattern": "^[0-9A-Za-z_-]{1,64}:[0-9]{1,18}$",
+                            "description": "BOOT:SEQ of the last message received, to get the missed messages first.",
+                        },
+                    },
+                },
+                "headers": {
+                    "type": "object",
+                    "properties": {"Authorization": {"type": "string", "description": "`Bearer ` and the token."}},
+                },
+                "bindingVersion": "0.1.0",
+            }
+        },
+        "x-close-codes": {str(code): sentence for code, sentence in CLOSE_CODES.items()},
+    }
+
+
+def _operations(sent: list[str], requests: list[str]) -> dict[str, Any]:
+    channel = {"$ref": "#/channels/cluster"}
+    return {
+        "sendUpdates": {"action": "send", "channel": channel, "messages": [_message_reference(kind) for kind in sent]},
+        "receiveRequests": {
+            "action": "receive",
+            "channel": channel,
+            "messages": [_message_reference(kind) for kind in requests if kind != "ping"],
+        },
+        "ping": {
+            "action": "receive",
+            "channel": channel,
+            "messages": [_message_reference("ping")],
+            "reply": {"channel": channel, "messages": [_message_reference("pong")]},
+        },
+    }
+
+
+def _message_reference(kind: str) -> dict[str, str]:
+    return {"$ref": f"#/channels/cluster/messages/{kind}"}
+
+
+def _message(kind: str, schema: str) -> dict[str, Any]:
+    return {"name": kind, "payload": reference(schema)}
+
+
+def _schemas(requests: Mapping[str, str]) -> dict[str, Schema]:
+    components = components_of([GuideMessage])
+    for message in get_args(GuideMessage):
+        components[message.__name__] = _with_envelope(components[message.__name__], _ALWAYS_SENT.get(message.__name__))
+    return {**components, **{requests[kind]: _request(kind, schema) for kind, schema in _REQUESTS.items()}}
+
+
+def _with_envelope(schema: Schema, sent: Schema | None) -> Schema:
+    """Add the fields that this gateway always sends to the schema of a message."""
+    properties = schema["properties"]
+    if sent is not None:
+        properties = {**properties, "data": {"allOf": [properties["data"], sent]}}
+    return {**schema, "properties": properties, "required": [*schema["required"], *_ENVELOPE]}
+
+
+def _request(kind: str, schema: Schema) -> Schema:
+    return {
+        "type": "object",
+        **schema,
+        "required": ["type", *schema.get("required", ())],
+        "properties": {"type": {"enum": [kind]}, **schema.get("properties", {})},
+    }

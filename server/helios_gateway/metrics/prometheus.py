@@ -1,0 +1,102 @@
+"""The metrics in Prometheus's text format and in OpenMetrics.
+
+The first request to `/metrics` imports this module, because most gateways never get one and prometheus-client loads
+slowly.
+"""
+
+from collections.abc import Callable, Iterator, Mapping
+from typing import Any, get_args
+
+from prometheus_client import CollectorRegistry, ProcessCollector
+from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
+from prometheus_client.exposition import choose_encoder
+from prometheus_client.registry import Collector
+
+from helios_gateway.metrics.counters import AbuseReason, Gauges, LoginOutcome, Metrics, RejectionReason, ResumeOutcome
+
+
+class Exposition:
+    """The response body of `/metrics`. `gauges` returns the current values."""
+
+    def __init__(self, metrics: Metrics, gauges: Callable[[], Gauges]) -> None:
+        self._registry = CollectorRegistry(auto_describe=False)
+        self._registry.register(_GatewayCollector(metrics, gauges))
+        # Memory, CPU time and open files, if the system provides them.
+        ProcessCollector(registry=self._registry)
+
+    def text(self, accept: str) -> tuple[bytes, str]:
+        """Return the metrics and their media type, in the format that the Accept header prefers."""
+        try:
+            encode, content_type = choose_encoder(accept)
+        except (TypeError, ValueError):
+            # prometheus-client raises on an invalid version in the header, and anyone can send one.
+            encode, content_type = choose_encoder("")
+        return encode(self._registry), content_type
+
+
+class _GatewayCollector(Collector):
+    def __init__(self, metrics: Metrics, gauges: Callable[[], Gauges]) -> None:
+        self._metrics = metrics
+        self._gauges = gauges
+
+    def collect(self) -> Iterator[Metric]:
+        """Create the metric families. prometheus-client expects new ones for each scrape."""
+        yield from self._counters()
+        gauges = self._gauges()
+        yield _gauge("ready", "1 if new clients are accepted, as in /readyz", gauges.is_ready)
+        yield _gauge("connections", "Open connections of any kind", gauges.connections)
+        yield _gauge_by_label("sockets", "Open sockets, by the node that they watch", "node", gauges.sockets)
+        yield _gauge_by_label("node_running", "1 if the node is running, 0 if it is stopped", "node", gauges.running)
+
+    def _counters(self) -> Iterator[Metric]:
+        metrics = self._metrics
+        yield _counter_by_label("logins", "Login attempts, by outcome", "outcome", metrics.logins, LoginOutcome)
+        yield _counter_by_label(
+            "refused", "Rejected connections and requests, by reason", "reason", metrics.refused, RejectionReason
+        )
+        yield _counter_by_label(
+            "abused", "Violations of limits on open sockets, by reason", "reason", metrics.abused, AbuseReason
+        )
+        yield _counter_by_label(
+            "sockets_closed", "Sockets that the gateway closed, by close code", "code", metrics.closed
+        )
+        yield _counter_by_label(
+            "resumed", "Sockets that asked for missed messages, by outcome", "outcome", metrics.resumed, ResumeOutcome
+        )
+        yield _counter_by_label(
+            "messages_published",
+            "Published messages, by type, however many clients received them",
+            "type",
+            metrics.published,
+        )
+        yield _counter("messages_delivered", "Messages written to clients", metrics.delivered)
+        yield _counter("messages_lost", "Messages that were dropped for slow clients", metrics.lost)
+        yield _counter("sent_bytes", "Size of all frames written, before TLS", metrics.bytes_out)
+
+
+def _counter_by_label(
+    name: str, description: str, label: str, counts: Mapping[str, int] | Mapping[int, int], labels: Any = None
+) -> Metric:
+    """Return a counter with one series per label value.
+
+    The values of the type `labels` exist from the start with 0: otherwise `rate()` would miss the first increment.
+    """
+    family = CounterMetricFamily(f"helios_gateway_{name}", description, labels=[label])
+    for value, count in (dict.fromkeys(get_args(labels), 0) | dict(counts)).items():
+        family.add_metric([str(value)], count)
+    return family
+
+
+def _counter(name: str, description: str, count: int) -> Metric:
+    return CounterMetricFamily(f"helios_gateway_{name}", description, value=count)
+
+
+def _gauge_by_label(name: str, description: str, label: str, values: Mapping[str, int]) -> Metric:
+    family = GaugeMetricFamily(f"helios_gateway_{name}", description, labels=[label])
+    for key, value in values.items():
+        family.add_metric([key], value)
+    return family
+
+
+def _gauge(name: str, description: str, value: int) -> Metric:
+    return GaugeMetricFamily(f"helios_gateway_{name}", description, value=value)

@@ -1,0 +1,357 @@
+"""A node of the simulation: a machine with a disk, on which a Raft server can run."""
+
+import random
+from collections import deque
+from collections.abc import Callable, Mapping
+from functools import partial
+from typing import Final, Protocol
+
+from helios_gateway.simulation.engine.history import RoundTrips, RunHistory, SnapshotTracker
+from helios_gateway.simulation.engine.network import EventQueue, Network
+from helios_gateway.simulation.engine.raft import Raft
+from helios_gateway.simulation.engine.raft_interface import (
+    AppendEntries,
+    AppendReply,
+    Configuration,
+    InstallSnapshot,
+    LogEntry,
+    Message,
+    NodeEnvironment,
+    RaftSettings,
+    RaftSnapshot,
+    RaftState,
+    Request,
+    RequestVote,
+    SnapshotReply,
+    Storage,
+    VoteReply,
+)
+from helios_gateway.simulation.engine.reports import (
+    MetricView,
+    NodeView,
+    PeerChanged,
+    PeerView,
+    SimulationEvent,
+    SnapshotTaken,
+    Started,
+    StateChanged,
+    Stopped,
+)
+
+BASE_PORT: Final = 8000
+SNAPSHOT_SETUP_S: Final = 0.004
+_REPLIES: Final = (AppendReply, VoteReply, SnapshotReply)
+_REQUESTS: Final = (AppendEntries, RequestVote, InstallSnapshot)
+
+
+class RaftFactory(Protocol):
+    """Starts a Raft server: `Raft` itself, or a variant of it in a test."""
+
+    def __call__(
+        self,
+        node: str,
+        storage: Storage,
+        environment: NodeEnvironment,
+        settings: RaftSettings,
+        rng: random.Random,
+        now: float,
+    ) -> Raft:
+        """Start a server with the state in `storage`."""
+
+
+class EventSink(Protocol):
+    """Receives what happens on a node."""
+
+    def committed(self, entries: list[LogEntry]) -> None:
+        """Handle entries that a leader has committed."""
+
+    def add_event(self, event: SimulationEvent) -> None:
+        """Add an event to those that the simulation reports."""
+
+
+def address_of(node: str) -> str:
+    """Return the address of a node, such as localhost:8001 for node1."""
+    return f"localhost:{BASE_PORT + int(node.removeprefix('node'))}"
+
+
+class SimulatedNode:
+    """A node of the cluster.
+
+    raft:    None while the process is stopped
+    is_frozen: the process is suspended: it keeps its state, and receives later what arrives now
+    storage: survives the process, and even the removal of the node: without its old vote, a node that is added again
+             could vote twice in a term
+    metrics: the latest values that clients have reported
+    disk_delay_s: how long each write to a slow disk takes
+    """
+
+    __slots__ = (
+        "_applied",
+        "_backlog",
+        "_disk_bytes_per_s",
+        "_event_queue",
+        "_event_sink",
+        "_make_raft",
+        "_network",
+        "_rng",
+        "_round_trips",
+        "_servers",
+        "_settings",
+        "_snapshot_started_s",
+        "_timer_s",
+        "address",
+        "disk_delay_s",
+        "id",
+        "is_frozen",
+        "metrics",
+        "raft",
+        "snapshots",
+        "storage",
+        "uptime",
+    )
+
+    def __init__(
+        self,
+        node: str,
+        storage: Storage,
+        *,
+        event_sink: EventSink,
+        servers: "Mapping[str, SimulatedNode]",
+        event_queue: EventQueue,
+        network: Network,
+        rng: random.Random,
+        settings: RaftSettings,
+        make_raft: RaftFactory,
+    ) -> None:
+        self.id = node
+        self.address = address_of(node)
+        self.storage = storage
+        self.raft: Raft | None = None
+        self.is_frozen = False
+        self.disk_delay_s = 0.0
+        self.uptime = RunHistory()
+        self.snapshots = SnapshotTracker(settings.snapshot_threshold)
+        self.metrics: dict[str, MetricView] = {}
+        self._event_sink = event_sink
+        self._servers = servers
+        self._event_queue = event_queue
+        self._network = network
+        self._rng = rng
+        self._settings = settings
+        self._make_raft = make_raft
+        self._round_trips = RoundTrips()
+        self._applied: deque[tuple[float, int]] = deque()
+        self._backlog: list[Callable[[], None]] = []
+        self._disk_bytes_per_s = rng.uniform(4e6, 12e6)
+        self._snapshot_started_s = 0.0
+        self._timer_s = float("inf")
+
+    def start(self) -> None:
+        """Start the process, which must be stopped."""
+        now = self._event_queue.now
+        self._round_trips = RoundTrips()
+        self.metrics = {}
+        self.raft = self._make_raft(self.id, self.storage, self, self._settings, self._rng, now)
+        self.uptime.started(now, self.storage.term)
+        if self.storage.snapshot.index:
+            self.snapshots.restored(self.storage.snapshot, now)
+        self._event_sink.add_event(Started(now, self.id))
+        self.update_timer()
+
+    def stop(self, reason: str) -> None:
+        """Stop the process, which must be running. `reason` is that of `Stopped`."""
+        now = self._event_queue.now
+        self.uptime.stopped(now, self.storage.term, self.raft.leader if self.raft else "", reason)
+        self.raft = None
+        self.is_frozen = False
+        self._backlog.clear()
+        self._timer_s = float("inf")
+        self._event_sink.add_event(Stopped(now, self.id, reason))
+
+    def freeze(self) -> None:
+        """Suspend the process, which must be running, as SIGSTOP does."""
+        self.is_frozen = True
+
+    def thaw(self) -> None:
+        """Continue a frozen process. It first handles what has arrived meanwhile, then its timers."""
+        self.is_frozen = False
+        backlog, self._backlog = self._backlog, []
+        for handle in backlog:
+            handle()
+        self.update_timer()
+
+    def erase_disk(self) -> None:
+        """Delete everything that a stopped node has stored. It still knows the members, from its configuration."""
+        self.storage = Storage(self.storage.configurations[-1][1])
+        self.uptime = RunHistory()
+        self.snapshots = SnapshotTracker(self._settings.snapshot_threshold)
+
+    @property
+    def is_responding(self) -> bool:
+        """Whether the process runs and is not frozen."""
+        return self.raft is not None and not self.is_frozen
+
+    def receive(self, message: Message) -> None:
+        """Pass a message from the network to the server. While the process is stopped, the message is lost."""
+        raft = self.raft
+        if self.is_frozen:
+            self._backlog.append(partial(self.receive, message))
+        elif raft is not None:
+            now = self._event_queue.now
+            if isinstance(message, _REPLIES):
+                self._round_trips.reply_received(message, now)
+            raft.receive(message, now)
+            if self.disk_delay_s:
+                self._applied.append((now, raft.last_applied))
+                self._drop_old_applied(now)
+            if raft.deadline < self._timer_s:
+                self.update_timer()
+        elif isinstance(message, _REQUESTS) and self._network.is_open(self.id, message.sender):
+            sender = self._servers.get(message.sender)
+            if sender is not None:
+                sender.connection_refused(message)
+
+    def _drop_old_applied(self, now: float) -> None:
+        """Let the first item be the index that a slow disk has applied by now."""
+        applied = self._applied
+        while len(applied) > 1 and applied[1][0] <= now - self.disk_delay_s:
+            applied.popleft()
+
+    def connection_refused(self, request: Request) -> None:
+        """Record that a request was refused, because no process listens at its destination."""
+        self._round_trips.connection_refused(request)
+
+    def change_membership(self, voter: str, *, is_add: bool) -> bool:
+        """Call `Raft.change_membership`. Return False if the process is stopped."""
+        if self.raft is None:
+            return False
+        # A process that was never started cannot catch up before it becomes a voter.
+        has_learner = voter not in self._servers or self._servers[voter].uptime.has_started
+        is_done = self.raft.change_membership(
+            voter=voter, is_add=is_add, now=self._event_queue.now, has_learner=has_learner
+        )
+        self.update_timer()
+        return is_done
+
+    def update_timer(self) -> None:
+        """Schedule the server's deadline, if it is earlier than the one that is scheduled."""
+        if self.raft is not None and self.raft.deadline < self._timer_s:
+            # The deadline of a process that was frozen can be in the past.
+            self._timer_s = at_s = max(self.raft.deadline, self._event_queue.now)
+            self._event_queue.schedule(at_s, self._on_timer, at_s)
+
+    def _on_timer(self, at_s: float) -> None:
+        # Each heartbeat moves a follower's deadline. Instead of rescheduling the timer every time, check it here.
+        raft = self.raft
+        if at_s == self._timer_s and raft is not None:
+            self._timer_s = float("inf")
+            if self.is_frozen:
+                return
+            if raft.deadline <= at_s:
+                self._round_trips.expire(at_s)
+                raft.tick(at_s)
+            self.update_timer()
+
+    def view(self) -> NodeView:
+        """Return the current state of the node, as it reports it."""
+        now, raft, storage = self._event_queue.now, self.raft, self.storage
+        configuration = storage.configurations[-1][1]
+        peers = [peer for peer in configuration.voters if peer != self.id]
+        self._round_trips.expire(now)
+        applied = commit_index = raft.last_applied if raft else storage.snapshot.index
+        if self.disk_delay_s and self._applied:
+            self._drop_old_applied(now)
+            applied = min(applied, self._applied[0][1])
+        return NodeView(
+            id=self.id,
+            address=self.address,
+            is_running=self.is_responding,
+            role=str(raft.role if raft else RaftState.FOLLOWER),
+            term=storage.term,
+            commit_index=commit_index,
+            last_applied=applied,
+            last_log_index=storage.log.last_index,
+            last_log_term=storage.log.last_term,
+            leader=raft.leader if raft else "",
+            peers=tuple(self._view_peer(peer) for peer in peers),
+            latency=self._round_trips.to_record({peer: address_of(peer) for peer in peers}) if raft else {},
+            uptime=self.uptime.to_record(now),
+            snapshots=self.snapshots.to_record(),
+            metrics=self.metrics,
+        )
+
+    def _view_peer(self, peer: str) -> PeerView:
+        leader_state = self.raft.leader_state if self.raft else None
+        progress = leader_state.progress.get(peer) if leader_state else None
+        if progress is None:
+            return PeerView(peer, address_of(peer), None, None)
+        return PeerView(peer, address_of(peer), progress.match_index, progress.next_index)
+
+    # Called by the Raft server (`NodeEnvironment`)
+
+    def send_request(self, request: Request) -> None:
+        """Send a request and measure its round trip."""
+        self._round_trips.request_sent(request, self._event_queue.now)
+        self.send(request)
+
+    def send(self, message: Message) -> None:
+        """Send a message over the network."""
+        event_queue = self._event_queue
+        receiver = self._servers.get(message.receiver)
+        if receiver is not None:
+            # It responds, and requests votes, only after that is on its disk.
+            sent_s = event_queue.now + self.disk_delay_s
+            if isinstance(message, InstallSnapshot):
+                sent_s += self._network.transfer_s(message.snapshot.size_bytes)
+            for at_s in self._network.arrivals(self.id, message.receiver, sent_s):
+                event_queue.schedule(at_s, receiver.receive, message)
+
+    def role_changed(self, old: RaftState, new: RaftState) -> None:
+        """Record and report the new role."""
+        now, term = self._event_queue.now, self.storage.term
+        self.uptime.role_changed(now, new, term, self.raft.leader if self.raft else "")
+        self._event_sink.add_event(StateChanged(now, self.id, str(old), str(new), term))
+
+    def configuration_changed(self, old: Configuration, new: Configuration) -> None:
+        """Report which peers were added and removed."""
+        now = self._event_queue.now
+        for event_type, peers in (
+            ("added", [peer for peer in new.voters if peer not in old.voters]),
+            ("removed", [peer for peer in old.voters if peer not in new.voters]),
+        ):
+            for peer in peers:
+                if peer != self.id:
+                    self._event_sink.add_event(PeerChanged(now, self.id, event_type, peer, address_of(peer)))
+
+    def committed(self, entries: list[LogEntry]) -> None:
+        """Pass the entries on to the clients that wait for them."""
+        self._event_sink.committed(entries)
+
+    def snapshot_started(self, snapshot: RaftSnapshot) -> None:
+        """Write the snapshot at the speed of the disk."""
+        self._snapshot_started_s = now = self._event_queue.now
+        duration_s = SNAPSHOT_SETUP_S + self.disk_delay_s + snapshot.size_bytes / self._disk_bytes_per_s
+        self._event_queue.schedule(now + duration_s, self._on_snapshot_written, (self.raft, snapshot))
+
+    def snapshot_installed(self, snapshot: RaftSnapshot, sender: str, entries_compacted: int) -> None:
+        """Record the snapshot."""
+        self.snapshots.received(snapshot, sender, self._event_queue.now, entries_compacted)
+
+    def _on_snapshot_written(self, started: tuple[Raft | None, RaftSnapshot]) -> None:
+        if self.is_frozen:
+            self._backlog.append(partial(self._on_snapshot_written, started))
+            return
+        raft, snapshot = started
+        now = self._event_queue.now
+        if raft is None or raft is not self.raft:
+            self.snapshots.failed(snapshot, now, "the process stopped while the snapshot was being written")
+            return
+        entries_compacted = raft.finish_snapshot()
+        if entries_compacted < 0:
+            self.snapshots.failed(snapshot, now, "replaced by a newer snapshot from the leader")
+            return
+        duration_ms = (now - self._snapshot_started_s) * 1e3
+        self.snapshots.created(snapshot, now, duration_ms, entries_compacted)
+        self._event_sink.add_event(
+            SnapshotTaken(now, self.id, snapshot.index, snapshot.term, snapshot.size_bytes, duration_ms)
+        )

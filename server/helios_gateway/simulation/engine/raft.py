@@ -1,0 +1,619 @@
+"""A Raft server: the rules of the Raft paper (figures 2 and 13), and three extensions from the Raft thesis.
+
+These are membership changes of one server at a time (chapter 4), leadership transfer (3.10), and leaders that step
+down without a quorum (6.2).
+
+A server has no clock and no network. The node it runs on passes messages and the time to it, calls `tick` at
+`deadline`, and sends its messages through `NodeEnvironment`. All times are in simulated seconds.
+"""
+
+import random
+
+from helios_gateway.simulation.engine.raft_interface import (
+    AppendEntries,
+    AppendReply,
+    Configuration,
+    InstallSnapshot,
+    LogEntry,
+    Message,
+    NodeEnvironment,
+    Put,
+    RaftSettings,
+    RaftSnapshot,
+    RaftState,
+    RequestVote,
+    SnapshotReply,
+    StateMachine,
+    Storage,
+    TimeoutNow,
+    VoteReply,
+)
+
+
+class FollowerProgress:
+    """A leader's view of one follower, or of a learner: a new server that receives the log before it can vote.
+
+    last_contact_s:   time of the last reply to an AppendEntries or InstallSnapshot of this term
+    next_snapshot_s:  send no other snapshot before this time, because the first may still be on its way
+    round_started_s:  start of the learner's current catch-up round
+    round_last_index: last index of that round (Raft thesis, 4.2.1); -1 for a voter
+    """
+
+    __slots__ = (
+        "last_contact_s",
+        "match_index",
+        "next_index",
+        "next_snapshot_s",
+        "peer",
+        "round_last_index",
+        "round_started_s",
+    )
+
+    def __init__(self, peer: str, next_index: int, now: float) -> None:
+        self.peer = peer
+        self.next_index = next_index
+        self.match_index = 0
+        self.last_contact_s = now
+        self.next_snapshot_s = now
+        self.round_started_s = now
+        self.round_last_index = -1
+
+    def start_round(self, last_index: int, now: float) -> None:
+        """Start a catch-up round, which ends when the learner has the log up to `last_index`."""
+        self.round_started_s = now
+        self.round_last_index = last_index
+
+
+class LeaderState:
+    """The volatile state of a leader, for one term (Raft paper, figure 2).
+
+    next_quorum_check_s: time of the next check that a majority still responds
+    transfer_target:     server that is to become leader, or "". The leader accepts no requests during a transfer
+    transfer_deadline_s: time at which the transfer is given up
+    """
+
+    __slots__ = ("next_quorum_check_s", "progress", "transfer_deadline_s", "transfer_target")
+
+    def __init__(self, progress: dict[str, FollowerProgress], next_quorum_check_s: float) -> None:
+        self.progress = progress
+        self.next_quorum_check_s = next_quorum_check_s
+        self.transfer_target = ""
+        self.transfer_deadline_s = 0.0
+
+    def add_learner(self, peer: str, last_index: int, now: float) -> None:
+        """Start replicating to a new server. Any previous learner is dropped."""
+        self.remove_peers_except({peer for peer, progress in self.progress.items() if progress.round_last_index < 0})
+        self.progress[peer] = progress = FollowerProgress(peer, last_index + 1, now)
+        progress.start_round(last_index, now)
+
+    def remove_peers_except(self, peers: set[str]) -> None:
+        """Stop replicating to all other peers."""
+        for peer in [peer for peer in self.progress if peer not in peers]:
+            del self.progress[peer]
+        if self.transfer_target not in self.progress:
+            self.transfer_target = ""
+
+    def majority_match_index(self, configuration: Configuration, leader: str, last_index: int) -> int:
+        """Return the highest index that is stored on a majority of the voters."""
+        progress = self.progress
+        matches = sorted(
+            [last_index if voter == leader else progress[voter].match_index for voter in configuration.voters]
+        )
+        return matches[len(matches) - configuration.quorum]
+
+    def count_active(self, configuration: Configuration, leader: str, since_s: float) -> int:
+        """Return how many voters have replied since `since_s`, including the leader."""
+        return sum(voter == leader or self.progress[voter].last_contact_s >= since_s for voter in configuration.voters)
+
+
+class Raft:
+    """A running server. Its persistent state is in `storage`.
+
+    leader:       the known leader of the current term, or ""
+    deadline:     when to call `tick` next
+    leader_state: None unless this server is the leader
+    """
+
+    __slots__ = (
+        "_election_timeout_s",
+        "_environment",
+        "_last_leader_contact_s",
+        "_last_request_id",
+        "_pending_snapshot",
+        "_rng",
+        "_settings",
+        "_snapshot_stagger",
+        "_votes",
+        "commit_index",
+        "configuration",
+        "deadline",
+        "id",
+        "last_applied",
+        "leader",
+        "leader_state",
+        "machine",
+        "role",
+        "storage",
+    )
+
+    def __init__(
+        self,
+        node: str,
+        storage: Storage,
+        environment: NodeEnvironment,
+        settings: RaftSettings,
+        rng: random.Random,
+        now: float,
+    ) -> None:
+        self.id = node
+        self.storage = storage
+        self.machine = StateMachine(storage.snapshot)
+        self.configuration = storage.configurations[-1][1]
+        self.role = RaftState.FOLLOWER
+        self.leader = ""
+        self.leader_state: LeaderState | None = None
+        self.commit_index = self.last_applied = storage.snapshot.index
+        self._environment = environment
+        self._settings = settings
+        self._rng = rng
+        self._votes: set[str] = set()
+        self._last_leader_contact_s = float("-inf")
+        self._last_request_id = 0
+        self._pending_snapshot: RaftSnapshot | None = None
+        # Without it, all servers would take their snapshots at the same time.
+        self._snapshot_stagger = int(rng.uniform(0.0, 0.4) * settings.snapshot_threshold)
+        self._election_timeout_s = 0.0
+        self.deadline = 0.0
+        self._reset_election_timeout(now)
+
+    # Called by the node
+
+    def tick(self, now: float) -> None:
+        """Handle the `deadline`: a leader sends heartbeats, any other voter starts an election."""
+        if self.leader_state is not None:
+            self._send_heartbeats(self.leader_state, now)
+        elif self._can_campaign():
+            self._campaign(now, is_transfer=False)
+        else:
+            self._reset_election_timeout(now)
+
+    def receive(self, message: Message, now: float) -> None:
+        """Handle a message from another server."""
+        if isinstance(message, AppendEntries):
+            self._on_append_entries(message, now)
+        elif isinstance(message, AppendReply):
+            self._on_append_reply(message, now)
+        elif isinstance(message, RequestVote):
+            self._on_request_vote(message, now)
+        elif isinstance(message, VoteReply):
+            self._on_vote_reply(message, now)
+        elif isinstance(message, InstallSnapshot):
+            self._on_install_snapshot(message, now)
+        elif isinstance(message, SnapshotReply):
+            self._on_snapshot_reply(message, now)
+        elif message.term == self.storage.term and self.leader_state is None and self._can_campaign():
+            self._campaign(now, is_transfer=True)
+
+    def propose(self, put: Put) -> bool:
+        """Append a client's request, which the next heartbeat replicates. Return False if it is not accepted now."""
+        if self.leader_state is None or self.leader_state.transfer_target:
+            return False
+        self.storage.append(LogEntry(self.storage.term, put))
+        return True
+
+    def change_membership(self, *, voter: str, is_add: bool, now: float, has_learner: bool = True) -> bool:
+        """Add or remove a voter. Call it again until it returns True: then the change is committed.
+
+        Only one change is made at a time, and a new voter receives the log first, unless `has_learner` is False. A
+        server that is not the leader does nothing.
+        """
+        leader_state = self.leader_state
+        if leader_state is None or self.storage.configurations[-1][0] > self.commit_index:
+            return False
+        voters = self.configuration.voters
+        if (voter in voters) == is_add:
+            if not is_add:
+                leader_state.progress.pop(voter, None)
+            return True
+        # A leader may not know the latest configuration until an entry of its own term is committed. The thesis's
+        # first version of single-server changes had this bug.
+        if self.storage.log.term_at(self.commit_index) != self.storage.term:
+            return False
+        if is_add and not has_learner:
+            leader_state.progress[voter] = FollowerProgress(voter, self.storage.log.last_index + 1, now)
+            self._append_configuration(leader_state, Configuration(tuple(sorted({*voters, voter}))), now)
+        elif is_add:
+            if voter not in leader_state.progress:
+                leader_state.add_learner(voter, self.storage.log.last_index, now)
+        elif len(voters) > 1:
+            self._append_configuration(leader_state, Configuration(tuple(v for v in voters if v != voter)), now)
+        return False
+
+    def reset_progress(self, peer: str, now: float) -> None:
+        """Forget which entries a peer has, because it has lost its disk."""
+        if self.leader_state is not None and peer in self.leader_state.progress:
+            self.leader_state.progress[peer] = FollowerProgress(peer, self.storage.log.last_index + 1, now)
+
+    def transfer_leadership(self, target: str, now: float) -> None:
+        """Transfer leadership to the voter `target`. The leader gives up after an election timeout."""
+        if self.leader_state is not None and target in self.leader_state.progress:
+            self.leader_state.transfer_target = target
+            self.leader_state.transfer_deadline_s = now + self._settings.election_max_s
+            self._replicate(self.leader_state.progress[target], now)
+            self._send_timeout_now(self.leader_state)
+
+    def start_snapshot(self) -> bool:
+        """Start a snapshot. Return False if one is being written, or if nothing was applied since the last one."""
+        if self._pending_snapshot is not None or self.last_applied == self.storage.snapshot.index:
+            return False
+        index, machine = self.last_applied, self.machine
+        self._pending_snapshot = RaftSnapshot(
+            index,
+            self.storage.log.term_at(index),
+            self.storage.configuration_at(index),
+            dict(machine.values),
+            machine.size_bytes,
+        )
+        self._environment.snapshot_started(self._pending_snapshot)
+        return True
+
+    def finish_snapshot(self) -> int:
+        """Save the snapshot that is now on disk, compact the log, and return how many entries were deleted.
+
+        Return -1 if the leader has sent a newer snapshot in the meantime.
+        """
+        snapshot, self._pending_snapshot = self._pending_snapshot, None
+        if snapshot is None or snapshot.index <= self.storage.snapshot.index:
+            return -1
+        return self.storage.save_snapshot(snapshot, self._settings.trailing_entries)
+
+    # Roles
+
+    def _reset_election_timeout(self, now: float) -> None:
+        """Choose a new random election timeout and start to wait for it (section 5.2)."""
+        settings = self._settings
+        self._election_timeout_s = self._rng.uniform(settings.election_min_s, settings.election_max_s)
+        self.deadline = now + self._election_timeout_s
+
+    def _set_role(self, role: RaftState) -> None:
+        old, self.role = self.role, role
+        if role is not RaftState.LEADER:
+            self.leader_state = None
+        if old is not role:
+            self._environment.role_changed(old, role)
+
+    def _become_follower(self, term: int, now: float) -> None:
+        if term > self.storage.term:
+            self.storage.term = term
+            self.storage.voted_for = ""
+        self.leader = ""
+        was_follower = self.role is RaftState.FOLLOWER
+        self._set_role(RaftState.FOLLOWER)
+        if not was_follower:
+            self._reset_election_timeout(now)
+
+    def _become_leader(self, now: float) -> None:
+        self.leader = self.id
+        last_index = self.storage.log.last_index
+        self.leader_state = LeaderState(
+            {
+                peer: FollowerProgress(peer, last_index + 1, now)
+                for peer in self.configuration.voters
+                if peer != self.id
+            },
+            now + self._settings.election_max_s,
+        )
+        self._set_role(RaftState.LEADER)
+        self.storage.append(LogEntry(self.storage.term, None))
+        self._send_heartbeats(self.leader_state, now)
+
+    # Elections
+
+    def _can_campaign(self) -> bool:
+        """Return whether this server is a voter.
+
+        A server whose removal is not committed yet counts as one: if no other server has that entry, only this one
+        can win the election (Raft thesis, 4.2.2).
+        """
+        index, latest = self.storage.configurations[-1]
+        if self.id in latest.voters:
+            return True
+        return index > self.commit_index and self.id in self.storage.configurations[-2][1].voters
+
+    def _campaign(self, now: float, *, is_transfer: bool) -> None:
+        """Become a candidate in a new term and request votes."""
+        storage, log = self.storage, self.storage.log
+        storage.term += 1
+        storage.voted_for = self.id
+        self.leader = ""
+        self._votes = {self.id}
+        self._set_role(RaftState.CANDIDATE)
+        self._reset_election_timeout(now)
+        if self._has_won():
+            self._become_leader(now)
+            return
+        for peer in self.configuration.voters:
+            if peer != self.id:
+                request_id = self._next_request_id()
+                self._environment.send_request(
+                    RequestVote(self.id, peer, storage.term, request_id, log.last_index, log.last_term, is_transfer)
+                )
+
+    def _has_won(self) -> bool:
+        return len(self._votes.intersection(self.configuration.voters)) >= self.configuration.quorum
+
+    def _on_request_vote(self, request: RequestVote, now: float) -> None:
+        storage = self.storage
+        if request.term > storage.term and (request.is_transfer or not self._has_active_leader(now)):
+            self._become_follower(request.term, now)
+        is_granted = request.term == storage.term and self._can_grant_vote(request)
+        if is_granted:
+            storage.voted_for = request.sender
+            self.deadline = now + self._election_timeout_s
+        self._environment.send(VoteReply(self.id, request.sender, storage.term, request.request_id, is_granted))
+
+    def _has_active_leader(self, now: float) -> bool:
+        """Return whether to ignore elections, so that a removed server cannot disrupt the cluster (thesis, 4.2.3)."""
+        if not self._settings.check_quorum:
+            return False
+        return self.leader_state is not None or now - self._last_leader_contact_s < self._settings.election_min_s
+
+    def _can_grant_vote(self, request: RequestVote) -> bool:
+        """Return whether the vote is free, and the candidate's log is at least as up to date as ours (5.4.1)."""
+        log = self.storage.log
+        return self.storage.voted_for in ("", request.sender) and (request.last_term, request.last_index) >= (
+            log.last_term,
+            log.last_index,
+        )
+
+    def _on_vote_reply(self, reply: VoteReply, now: float) -> None:
+        if reply.term > self.storage.term:
+            self._become_follower(reply.term, now)
+        elif self.role is RaftState.CANDIDATE and reply.term == self.storage.term and reply.is_granted:
+            self._votes.add(reply.sender)
+            if self._has_won():
+                self._become_leader(now)
+
+    # Replication: the leader
+
+    def _send_heartbeats(self, leader_state: LeaderState, now: float) -> None:
+        self.deadline = now + self._settings.heartbeat_s
+        if self._settings.check_quorum and now >= leader_state.next_quorum_check_s:
+            since = now - self._settings.election_max_s
+            if leader_state.count_active(self.configuration, self.id, since) < self.configuration.quorum:
+                self._become_follower(self.storage.term, now)
+                return
+            leader_state.next_quorum_check_s = now + self._settings.election_max_s
+        for progress in leader_state.progress.values():
+            self._replicate(progress, now)
+        if leader_state.transfer_target:
+            if now >= leader_state.transfer_deadline_s:
+                leader_state.transfer_target = ""
+            self._send_timeout_now(leader_state)
+        if self.configuration.voters == (self.id,):
+            self._advance_commit_index(leader_state, now)
+
+    def _replicate(self, progress: FollowerProgress, now: float) -> None:
+        """Send the entries that the follower lacks, or a heartbeat.
+
+        `next_index` advances without waiting for the reply; a rejection moves it back.
+        """
+        storage = self.storage
+        log = storage.log
+        prev_index = progress.next_index - 1
+        entries: tuple[LogEntry, ...] = ()
+        if prev_index == log.last_index:
+            prev_term = log.last_term
+        elif prev_index >= log.base_index:
+            prev_term = log.term_at(prev_index)
+            start = prev_index - log.base_index
+            entries = tuple(log.entries[start : start + self._settings.max_append_entries])
+            progress.next_index += len(entries)
+        else:
+            if now >= progress.next_snapshot_s:
+                progress.next_snapshot_s = now + self._settings.election_max_s
+                self._environment.send_request(
+                    InstallSnapshot(self.id, progress.peer, storage.term, self._next_request_id(), storage.snapshot)
+                )
+            # Send a heartbeat too, or the follower would start an election while it waits for the snapshot.
+            prev_index, prev_term = log.base_index, log.base_term
+        # What `_next_request_id` does, without a call for each heartbeat.
+        self._last_request_id = request_id = self._last_request_id + 1
+        self._environment.send_request(
+            AppendEntries(
+                self.id, progress.peer, storage.term, request_id, prev_index, prev_term, entries, self.commit_index
+            )
+        )
+
+    def _next_request_id(self) -> int:
+        self._last_request_id += 1
+        return self._last_request_id
+
+    def _on_append_reply(self, reply: AppendReply, now: float) -> None:
+        storage, leader_state = self.storage, self.leader_state
+        if reply.term != storage.term or leader_state is None:
+            if reply.term > storage.term:
+                self._become_follower(reply.term, now)
+            return
+        progress = leader_state.progress.get(reply.sender)
+        if progress is None:
+            return
+        progress.last_contact_s = now
+        if reply.is_success:
+            if reply.index > progress.match_index:
+                self._on_match(leader_state, progress, reply.index, now)
+            is_far_behind = storage.log.last_index - progress.next_index >= self._settings.max_append_entries
+            if is_far_behind and self.leader_state is leader_state:
+                self._replicate(progress, now)
+        elif reply.index >= progress.match_index:
+            progress.next_index = min(progress.next_index, reply.index + 1)
+            if reply.index >= storage.log.base_index or now >= progress.next_snapshot_s:
+                self._replicate(progress, now)
+
+    def _on_snapshot_reply(self, reply: SnapshotReply, now: float) -> None:
+        leader_state = self.leader_state
+        if reply.term > self.storage.term:
+            self._become_follower(reply.term, now)
+        elif leader_state is not None and reply.term == self.storage.term:
+            progress = leader_state.progress.get(reply.sender)
+            if progress is not None:
+                progress.last_contact_s = now
+                progress.next_snapshot_s = now
+                if reply.index > progress.match_index:
+                    self._on_match(leader_state, progress, reply.index, now)
+
+    def _on_match(self, leader_state: LeaderState, progress: FollowerProgress, index: int, now: float) -> None:
+        """Raise the match index of a follower to `index`, and do what that allows."""
+        progress.match_index = index
+        if progress.next_index <= index:
+            progress.next_index = index + 1
+        if index > self.commit_index:
+            self._advance_commit_index(leader_state, now)
+        if self.leader_state is not leader_state:
+            return
+        if 0 <= progress.round_last_index <= index:
+            self._finish_round(leader_state, progress, now)
+        if leader_state.transfer_target:
+            self._send_timeout_now(leader_state)
+
+    def _advance_commit_index(self, leader_state: LeaderState, now: float) -> None:
+        index = leader_state.majority_match_index(self.configuration, self.id, self.storage.log.last_index)
+        if index > self.commit_index and self._can_commit(index):
+            self._commit(index)
+            if self.id not in self.configuration.voters and self.storage.configurations[-1][0] <= index:
+                # A leader that removes itself stays leader until its removal is committed (Raft thesis, 4.2.2).
+                self._become_follower(self.storage.term, now)
+
+    def _can_commit(self, index: int) -> bool:
+        """Only entries of the leader's own term are committed by counting (section 5.4.2, figure 8)."""
+        return self.storage.log.term_at(index) == self.storage.term
+
+    def _commit(self, index: int) -> None:
+        """Commit and apply the entries up to `index`."""
+        log = self.storage.log
+        entries = log.entries[self.last_applied - log.base_index : index - log.base_index]
+        self.machine.apply(entries)
+        self.commit_index = self.last_applied = index
+        if self.leader_state is not None:
+            self._environment.committed(entries)
+        if index - self.storage.snapshot.index >= self._settings.snapshot_threshold + self._snapshot_stagger:
+            self.start_snapshot()
+
+    # Membership changes and leadership transfer: the leader
+
+    def _finish_round(self, leader_state: LeaderState, progress: FollowerProgress, now: float) -> None:
+        """Make a learner a voter if its last catch-up round was short, else start another round (thesis, 4.2.1).
+
+        A round is short if it took less than an election timeout, or if the log has not grown since.
+        """
+        last_index = self.storage.log.last_index
+        if now - progress.round_started_s >= self._settings.election_min_s and progress.match_index < last_index:
+            progress.start_round(last_index, now)
+        else:
+            # No other change can be pending here, because it would have dropped the learner.
+            progress.round_last_index = -1
+            voters = tuple(sorted({*self.configuration.voters, progress.peer}))
+            self._append_configuration(leader_state, Configuration(voters), now)
+
+    def _append_configuration(self, leader_state: LeaderState, configuration: Configuration, now: float) -> None:
+        self.storage.append(LogEntry(self.storage.term, configuration))
+        self._update_configuration()
+        leader_state.remove_peers_except({*configuration.voters} - {self.id})
+        for progress in leader_state.progress.values():
+            self._replicate(progress, now)
+
+    def _update_configuration(self) -> None:
+        """Use the latest configuration in the log."""
+        old, new = self.configuration, self.storage.configurations[-1][1]
+        if old != new:
+            self.configuration = new
+            self._environment.configuration_changed(old, new)
+
+    def _send_timeout_now(self, leader_state: LeaderState) -> None:
+        """Let the target of the leadership transfer start its election, if it has the whole log."""
+        progress = leader_state.progress.get(leader_state.transfer_target)
+        if progress is not None and progress.match_index == self.storage.log.last_index:
+            self._environment.send(TimeoutNow(self.id, progress.peer, self.storage.term))
+
+    # Replication: the follower
+
+    def _on_leader_contact(self, term: int, leader: str, now: float) -> None:
+        """Follow the leader of this term or a newer one."""
+        self._become_follower(term, now)
+        self.leader = leader
+        self._last_leader_contact_s = now
+        self.deadline = now + self._election_timeout_s
+
+    def _on_append_entries(self, request: AppendEntries, now: float) -> None:
+        storage = self.storage
+        log = storage.log
+        if request.term < storage.term:
+            self._reply_to_append(request, is_success=False, index=log.last_index)
+            return
+        if request.term == storage.term and self.role is RaftState.FOLLOWER:
+            # What `_on_leader_contact` does, without a call for each heartbeat.
+            self.leader = request.sender
+            self._last_leader_contact_s = now
+            self.deadline = now + self._election_timeout_s
+        else:
+            self._on_leader_contact(request.term, request.sender, now)
+        prev_index = request.prev_index
+        if prev_index > log.last_index:
+            self._reply_to_append(request, is_success=False, index=log.last_index)
+            return
+        if prev_index >= log.base_index and log.term_at(prev_index) != request.prev_term:
+            self._reply_to_append(request, is_success=False, index=self._index_before_term_of(prev_index))
+            return
+        match_index = prev_index + len(request.entries)
+        if request.entries:
+            self._append_entries(request.entries, prev_index)
+        if request.commit_index > self.commit_index:
+            index = min(request.commit_index, match_index)
+            if index > self.commit_index:
+                self._commit(index)
+        self._reply_to_append(request, is_success=True, index=match_index)
+
+    def _append_entries(self, entries: tuple[LogEntry, ...], prev_index: int) -> None:
+        """Append the entries that are not in the log yet (AppendEntries, rules 3 and 4).
+
+        Only a conflict truncates the log: an old request that arrives late must not delete newer entries.
+        """
+        storage, log = self.storage, self.storage.log
+        known = 0
+        for index, entry in enumerate(entries, prev_index + 1):
+            if index > log.last_index:
+                break
+            if index > log.base_index and log.term_at(index) != entry.term:
+                storage.truncate(index)
+                break
+            known += 1
+        if known < len(entries):
+            storage.extend(entries[known:])
+            self._update_configuration()
+
+    def _index_before_term_of(self, index: int) -> int:
+        """Return the last index before the conflicting term, so that the leader can skip all of it (section 5.3)."""
+        log = self.storage.log
+        term = log.term_at(index)
+        while index > self.commit_index and log.term_at(index) == term:
+            index -= 1
+        return index
+
+    def _reply_to_append(self, request: AppendEntries, *, is_success: bool, index: int) -> None:
+        self._environment.send(
+            AppendReply(self.id, request.sender, self.storage.term, request.request_id, is_success, index)
+        )
+
+    def _on_install_snapshot(self, request: InstallSnapshot, now: float) -> None:
+        storage, snapshot = self.storage, request.snapshot
+        if request.term >= storage.term:
+            self._on_leader_contact(request.term, request.sender, now)
+            if snapshot.index > self.commit_index:
+                entries_compacted = storage.install_snapshot(snapshot)
+                self.machine = StateMachine(snapshot)
+                self.commit_index = self.last_applied = snapshot.index
+                self._environment.snapshot_installed(snapshot, request.sender, entries_compacted)
+                self._update_configuration()
+        self._environment.send(
+            SnapshotReply(self.id, request.sender, storage.term, request.request_id, self.commit_index)
+        )

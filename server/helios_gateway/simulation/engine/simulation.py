@@ -1,0 +1,309 @@
+"""The simulation: a cluster that really runs Raft, its clients, and random faults.
+
+It is deterministic: the same seed and the same calls give exactly the same events.
+"""
+
+import math
+import random
+from collections import deque
+from collections.abc import Callable
+from functools import partial
+from typing import Final
+
+from helios_gateway.simulation.engine.cluster import RaftCluster
+from helios_gateway.simulation.engine.faults import ClusterFault, FaultError
+from helios_gateway.simulation.engine.network import EventQueue, NetworkProfile
+from helios_gateway.simulation.engine.node import RaftFactory, SimulatedNode
+from helios_gateway.simulation.engine.raft import Raft
+from helios_gateway.simulation.engine.raft_interface import LogEntry, Put, RaftSettings
+from helios_gateway.simulation.engine.reports import MetricsChanged, MetricView, NodeView, SimulationEvent
+
+MAX_NODES: Final = 9
+"""The maximum at the start. More nodes can be added later."""
+START_TIMEOUT_S: Final = 600.0
+
+HISTOGRAM_BUCKETS_S: Final = (0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0)
+KEY_COUNT: Final = 2000
+MEAN_SESSIONS: Final = 26
+THINK_TIME_S: Final = 1.0
+RETRY_S: Final = 0.25
+REQUEST_TIMEOUT_S: Final = 1.5
+METRICS_INTERVAL_S: Final = 5.0
+
+CHAOS_RETRY_S: Final = 2.0
+TRANSFER_TIMEOUT_S: Final = 2.5
+
+
+class Simulation:
+    """A Raft cluster with clients. The constructor returns once all nodes follow a leader.
+
+    is_calm:   do not inject random faults
+    make_raft: starts the server process of a node
+    inspect:   called with the cluster after each step, including those during the start; can raise
+    """
+
+    def __init__(
+        self,
+        *,
+        seed: int,
+        nodes: int = 3,
+        is_calm: bool = False,
+        settings: RaftSettings | None = None,
+        network_profile: NetworkProfile | None = None,
+        make_raft: RaftFactory = Raft,
+        inspect: Callable[[RaftCluster], None] | None = None,
+    ) -> None:
+        if not 1 <= nodes <= MAX_NODES:
+            raise ValueError(f"a simulation starts with 1 to {MAX_NODES} nodes, not {nodes}")
+        self._event_queue = EventQueue()
+        # Each part has its own generator, so that the clients do not influence the network.
+        self._cluster = RaftCluster(
+            self._event_queue,
+            random.Random(f"{seed} servers"),
+            nodes=nodes,
+            settings=settings or RaftSettings(),
+            network_profile=network_profile or NetworkProfile(),
+            make_raft=make_raft,
+        )
+        self._inspect = None if inspect is None else partial(inspect, self._cluster)
+        while not self._cluster.is_in_sync():
+            if self._event_queue.now > START_TIMEOUT_S:
+                raise RuntimeError(f"the nodes do not follow a leader after {START_TIMEOUT_S:g} simulated seconds")
+            self._run(0.1)
+        Clients(self._cluster, random.Random(f"{seed} clients"))
+        if not is_calm:
+            Chaos(self._cluster, random.Random(f"{seed} life"))
+        self._cluster.events.clear()
+
+    @property
+    def now_s(self) -> float:
+        """Simulated seconds since the servers started."""
+        return self._event_queue.now
+
+    def advance(self, seconds: float) -> list[SimulationEvent]:
+        """Advance the time, and return the events in order. Needs a finite number of seconds that is not negative."""
+        if not 0.0 <= seconds < math.inf:
+            raise ValueError(f"time advances by a finite number of seconds, not {seconds}")
+        self._run(seconds)
+        return self._cluster.take_events()
+
+    def _run(self, seconds: float) -> None:
+        # Rounded to nanoseconds, so that a thousand small steps end at the same time as one large step.
+        self._event_queue.run_until(round(self._event_queue.now + seconds, 9), self._inspect)
+
+    def apply(self, fault: ClusterFault) -> list[SimulationEvent]:
+        """Inject a fault, and return its immediate events. Raises `FaultError` if the fault is not possible now."""
+        self._cluster.apply(fault)
+        if self._inspect is not None:
+            self._inspect()
+        return self._cluster.take_events()
+
+    def members(self) -> tuple[str, ...]:
+        """Return the names of all nodes, running or not, in the order of their numbers."""
+        return self._cluster.members()
+
+    def view(self, node: str) -> NodeView:
+        """Return the state of a node. Raises `KeyError` if it does not exist."""
+        return self._cluster.servers[node].view()
+
+
+class Clients:
+    """About 10 to 40 client sessions, a number that varies over time. Each sends one request at a time."""
+
+    __slots__ = (
+        "_cluster",
+        "_created_s",
+        "_durations_s",
+        "_errors",
+        "_event_queue",
+        "_last_request_id",
+        "_observations",
+        "_pending",
+        "_period_s",
+        "_phase",
+        "_requests",
+        "_rng",
+        "_sessions",
+        "_target_sessions",
+    )
+
+    def __init__(self, cluster: RaftCluster, rng: random.Random) -> None:
+        self._cluster = cluster
+        self._event_queue = cluster.event_queue
+        self._rng = rng
+        self._last_request_id = 0
+        self._sessions = self._target_sessions = 0
+        self._requests = self._errors = self._observations = 0
+        self._durations_s: deque[float] = deque(maxlen=1000)
+        self._pending: dict[int, tuple[float, int]] = {}  # the time of each request, and its session
+        self._created_s = self._event_queue.now
+        self._period_s = rng.uniform(40.0, 70.0)
+        self._phase = rng.uniform(0.0, math.tau)
+        cluster.on_committed = self._on_committed
+        self._update_sessions(0)
+        self._event_queue.schedule(self._event_queue.now + METRICS_INTERVAL_S, self._report_metrics, 0)
+
+    def _update_sessions(self, _: int) -> None:
+        """Every second, open sessions up to the target, and retry requests that have timed out."""
+        now = self._event_queue.now
+        angle = math.tau * now / self._period_s + self._phase
+        self._target_sessions = round(MEAN_SESSIONS * (1.0 + 0.4 * math.sin(angle) + 0.15 * math.sin(2.7 * angle)))
+        while self._sessions < self._target_sessions:
+            self._sessions += 1
+            self._schedule_request(self._sessions)
+        timed_out = [number for number, (sent_s, _) in self._pending.items() if sent_s < now - REQUEST_TIMEOUT_S]
+        for request_id in timed_out:
+            self._errors += 1
+            self._send_request(self._pending.pop(request_id)[1])
+        self._event_queue.schedule(now + 1.0, self._update_sessions, 0)
+
+    def _schedule_request(self, session: int) -> None:
+        # Exponentially distributed pauses, so that the requests of all sessions form a Poisson process.
+        pause_s = -THINK_TIME_S * math.log(1.0 - self._rng.random())
+        self._event_queue.schedule(self._event_queue.now + pause_s, self._send_request, session)
+
+    def _send_request(self, session: int) -> None:
+        if self._sessions > self._target_sessions:
+            self._sessions -= 1  # close this session
+            return
+        leaders = self._cluster.leaders()
+        raft = leaders[0].raft if len(leaders) == 1 else self._rng.choice(leaders).raft if leaders else None
+        self._last_request_id = request_id = self._last_request_id + 1
+        draw = self._rng.random()
+        # With the square, a few keys are written much more often than the others.
+        put = Put(request_id, int(draw * draw * KEY_COUNT), 200 + request_id * 37 % 600)
+        if raft is None or not raft.propose(put):
+            self._event_queue.schedule(self._event_queue.now + RETRY_S, self._send_request, session)
+            return
+        self._pending[request_id] = (self._event_queue.now, session)
+
+    def _on_committed(self, entries: list[LogEntry]) -> None:
+        now = self._event_queue.now
+        for entry in entries:
+            command = entry.command
+            if isinstance(command, Put):
+                pending = self._pending.pop(command.id, None)
+                if pending is not None:
+                    self._requests += 1
+                    self._observations += 1
+                    self._durations_s.append(now - pending[0])
+                    self._schedule_request(pending[1])
+
+    def _report_metrics(self, _: int) -> None:
+        """Report the metrics to every running node, as clients of a gateway do."""
+        now = self._event_queue.now
+        metrics = self._metrics()
+        for server in self._cluster.servers.values():
+            if server.is_responding:
+                changed = {
+                    name: metric
+                    for name, metric in metrics.items()
+                    if name not in server.metrics or server.metrics[name].value != metric.value
+                }
+                if changed:
+                    server.metrics = {**server.metrics, **changed}
+                    self._cluster.add_event(MetricsChanged(now, server.id, changed))
+        self._event_queue.schedule(now + METRICS_INTERVAL_S, self._report_metrics, 0)
+
+    def _metrics(self) -> dict[str, MetricView]:
+        created_s, now = self._created_s, self._event_queue.now
+        return {
+            "request_count": MetricView(
+                "counter", "Completed requests", self._requests, {"op": "put"}, None, created_s, now
+            ),
+            "request_errors": MetricView(
+                "counter", "Requests that timed out", self._errors, {"op": "put"}, None, created_s, now
+            ),
+            "active_sessions": MetricView("gauge", "Open client sessions", self._sessions, None, None, created_s, now),
+            "request_duration_seconds": MetricView(
+                "histogram",
+                "Time from a request to its response",
+                self._observations,
+                {"op": "put"},
+                HISTOGRAM_BUCKETS_S,
+                created_s,
+                now,
+                tuple(self._durations_s),
+            ),
+        }
+
+
+class Chaos:
+    """Injects three kinds of random faults, each at its own pace, and only while the cluster is healthy.
+
+    A node joins for a while, a leader crashes, and leadership is transferred. After the start, they happen within 30,
+    100 and 150 seconds, so that a monitor of any one node sees a change of its role within three minutes.
+    """
+
+    __slots__ = ("_cluster", "_event_queue", "_rng")
+
+    def __init__(self, cluster: RaftCluster, rng: random.Random) -> None:
+        self._cluster = cluster
+        self._event_queue = cluster.event_queue
+        self._rng = rng
+        self._schedule(12.0, 30.0, self._add_node, "")
+        self._schedule(70.0, 100.0, self._crash_leader, "")
+        self._schedule(130.0, 150.0, self._transfer_leadership, "")
+
+    def _schedule(self, min_s: float, max_s: float, action: Callable[[str], None], node: str) -> None:
+        self._event_queue.schedule(self._event_queue.now + self._rng.uniform(min_s, max_s), action, node)
+
+    def _retry(self, action: Callable[[str], None], node: str) -> None:
+        self._schedule(CHAOS_RETRY_S, CHAOS_RETRY_S, action, node)
+
+    def _add_node(self, _: str) -> None:
+        if not self._cluster.is_healthy:
+            self._retry(self._add_node, "")
+            return
+        try:
+            node = self._cluster.add()
+        except FaultError:  # the cluster has the maximum number of nodes
+            self._schedule(120.0, 240.0, self._add_node, "")
+            return
+        self._schedule(35.0, 50.0, self._remove_node, node)
+
+    def _remove_node(self, node: str) -> None:
+        # The user may have removed it in the meantime.
+        if node in self._cluster.members():
+            if not self._cluster.is_healthy:
+                self._retry(self._remove_node, node)
+                return
+            self._cluster.remove(node)
+        self._schedule(120.0, 240.0, self._add_node, "")
+
+    def _crash_leader(self, _: str) -> None:
+        leader = self._cluster.leader
+        if leader is None or not self._cluster.is_healthy:
+            self._retry(self._crash_leader, "")
+            return
+        self._cluster.stop(leader.id, "crash")
+        self._schedule(6.0, 12.0, self._restart_node, leader.id)
+
+    def _restart_node(self, node: str) -> None:
+        server = self._cluster.servers.get(node)
+        if server is not None and server.raft is None:
+            server.start()
+        self._schedule(240.0, 480.0, self._crash_leader, "")
+
+    def _transfer_leadership(self, _: str) -> None:
+        leader = self._cluster.leader
+        followers = [server for server in self._cluster.servers.values() if server is not leader]
+        if leader is None or not followers or not self._cluster.is_healthy:
+            self._retry(self._transfer_leadership, "")
+            return
+        target = min(followers, key=_last_leader_key).id
+        self._cluster.transfer_leadership(target)
+        self._schedule(TRANSFER_TIMEOUT_S, TRANSFER_TIMEOUT_S, self._check_transfer, target)
+
+    def _check_transfer(self, target: str) -> None:
+        leader = self._cluster.leader
+        if leader is not None and leader.id == target:
+            self._schedule(200.0, 400.0, self._transfer_leadership, "")
+        else:
+            self._transfer_leadership("")
+
+
+def _last_leader_key(server: SimulatedNode) -> tuple[float, int]:
+    """Sort nodes by the time of their last leadership, those without one first."""
+    last_leader_s = server.uptime.last_leader_s
+    return (-1.0 if last_leader_s is None else last_leader_s, int(server.id.removeprefix("node")))

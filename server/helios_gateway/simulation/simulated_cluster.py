@@ -1,0 +1,419 @@
+"""A simulated cluster that runs in real time, and serves its data like a real one."""
+
+import asyncio
+import math
+from bisect import bisect_left
+from collections.abc import Callable, Iterable
+from pathlib import Path
+from typing import Any, Final, TypeVar, assert_never
+
+from msgspec import Struct
+
+from helios_desktop.core.model.messages import (
+    Latency,
+    Metric,
+    MetricsTable,
+    PeerChange,
+    PeerLatency,
+    ServerError,
+    Snapshot,
+    SnapshotStatistics,
+    StateChange,
+    Status,
+    StatusClusterHealth,
+    StatusIndices,
+    StatusLeader,
+    StatusNode,
+    StatusPeer,
+    StatusPeerLatency,
+    Uptime,
+    UptimeStatistics,
+)
+from helios_desktop.core.model.timestamps import NS, ZERO_TIME_S
+from helios_gateway.backend import (
+    NO_STATUS,
+    JsonObject,
+    NodeEvent,
+    NodeRemoved,
+    NodeStarted,
+    NodeStopped,
+    Notice,
+    StateInvalidated,
+)
+from helios_gateway.simulation import response_bodies
+from helios_gateway.simulation.engine.faults import AdvanceTime, Fault, Pause, Resume, Speed, check
+from helios_gateway.simulation.engine.reports import (
+    MetricsChanged,
+    NodeView,
+    PeerChanged,
+    PeerRecord,
+    PeerView,
+    SimulationEvent,
+    SnapshotTaken,
+    Started,
+    StateChanged,
+    Stopped,
+)
+from helios_gateway.simulation.engine.simulation import Simulation
+from helios_gateway.simulation.response_bodies import WallNs
+
+TICK_S: Final = 0.02
+_MAX_TICK_S: Final = 0.5
+"""After a longer stall, the simulation does not catch up."""
+_STEP_SLICE_S: Final = 1.0
+_MAX_CLOCK_POINTS: Final = 1000
+_CLOCK_JUMP_NS: Final = 500_000_000
+
+_UPTIME_IN_STATUS: Final = (
+    *("current_uptime_ms", "current_uptime_str", "total_uptime_ms", "total_uptime_str", "total_sessions"),
+    *("uptime_percentage_24h", "uptime_percentage_7d", "uptime_percentage_all", "total_restarts", "total_crashes"),
+    *("leadership_ratio", "total_elections", "first_tracked_time"),
+)
+_SNAPSHOT_IN_STATUS: Final = (
+    *("has_snapshot", "latest_snapshot_id", "latest_snapshot_index", "latest_snapshot_term", "latest_snapshot_size"),
+    *("latest_snapshot_time", "latest_snapshot_age_ms", "latest_snapshot_age", "total_snapshots"),
+    *("total_snapshots_created", "total_snapshots_received", "total_restores", "total_bytes_written"),
+    *("failed_creations", "failed_restores", "avg_creation_time_ms", "snapshot_interval", "snapshot_threshold"),
+)
+S = TypeVar("S", bound=Struct)
+
+
+class SimulationClock:
+    """Converts simulated time to wall-clock time, across changes of speed, pauses and steps.
+
+    It interpolates between points at which both times are known. The result is never in the future and never before
+    the start of the cluster. It stays the same for each point in time, except while a step is computed and after
+    hundreds of speed changes.
+    """
+
+    def __init__(self, simulated_s: float, wall_ns: int) -> None:
+        self._simulated_s = [simulated_s]
+        self._wall_ns = [wall_ns]
+        self._now_s, self._now_ns = simulated_s, wall_ns
+
+    def advance(self, simulated_s: float, wall_ns: int) -> None:
+        """Set the current time, which was reached at a constant speed since the last point."""
+        self._now_s, self._now_ns = simulated_s, wall_ns
+
+    def add_point(self, simulated_s: float, wall_ns: int) -> None:
+        """Set the current time, and allow a different speed from here on."""
+        self.advance(simulated_s, wall_ns)
+        self._simulated_s.append(simulated_s)
+        self._wall_ns.append(wall_ns)
+        if len(self._wall_ns) > _MAX_CLOCK_POINTS:
+            # Keep the first point, so that no time is converted to one before the start of the cluster.
+            del self._simulated_s[1 : _MAX_CLOCK_POINTS // 2], self._wall_ns[1 : _MAX_CLOCK_POINTS // 2]
+
+    def resume(self, wall_ns: int) -> None:
+        """Continue at `wall_ns`. If the wall clock has jumped, earlier times keep their conversion."""
+        if abs(wall_ns - self._now_ns) > _CLOCK_JUMP_NS:
+            self.add_point(self._now_s, self._now_ns)
+            self.add_point(self._now_s, wall_ns)
+
+    def wall_ns(self, simulated_s: float) -> int:
+        """Return the wall-clock time in nanoseconds since the epoch. Before the first point, the speed counts as 1."""
+        index = bisect_left(self._simulated_s, simulated_s)
+        if index == 0:
+            return self._wall_ns[0] - round((self._simulated_s[0] - simulated_s) * 1e9)
+        from_s, from_ns = self._simulated_s[index - 1], self._wall_ns[index - 1]
+        if index < len(self._wall_ns):
+            to_s, to_ns = self._simulated_s[index], self._wall_ns[index]
+        else:
+            to_s, to_ns = self._now_s, self._now_ns
+        if to_s <= from_s:
+            return to_ns
+        fraction = min(1.0, (simulated_s - from_s) / (to_s - from_s))
+        return from_ns + round(fraction * (to_ns - from_ns))
+
+
+class SimulatedAdmin:
+    """Implements `AdminReads` for a simulation. `now_s` returns the simulated time."""
+
+    def __init__(self, view: Callable[[str], NodeView], now_s: Callable[[], float], wall_ns: WallNs) -> None:
+        self._view = view
+        self._now_s = now_s
+        self._wall_ns = wall_ns
+
+    def status(self, node: str) -> JsonObject:
+        """Return the nested status. Unlike in the Go gateway, followers name their leader."""
+        view = self._view(node)
+        now_s = self._now_s()
+        addresses = {view.id: view.address} | {peer.id: peer.address for peer in view.peers}
+        health = _cluster_health(view, now_s)
+        return {
+            "node": StatusNode(view.id, view.role, view.term),
+            "leader": StatusLeader(view.leader, addresses.get(view.leader, ""), view.role == "Leader"),
+            "indices": StatusIndices(view.last_log_index, view.last_log_term, view.commit_index, view.last_applied),
+            "peers": [self._status_peer(peer, view.latency.get(peer.id), now_s) for peer in view.peers],
+            "sessions": {"active_count": 0},
+            "tls": {"enabled": False, "verify_peer": False},
+            "uptime": response_bodies.uptime(view.uptime, now_s).current_uptime,
+            "uptime_stats": _select_fields(_UPTIME_IN_STATUS, self.uptime(node)),
+            **({} if health is None else {"cluster_health": health}),
+            "snapshot": _select_fields(_SNAPSHOT_IN_STATUS, self.snapshot(node)),
+            "custom_metrics": response_bodies.metrics_table(view.metrics, self._wall_ns),
+        }
+
+    def peers(self, node: str) -> list[JsonObject]:
+        """Return the other members. The Go gateway always reports the state "Active"."""
+        return [{"id": peer.id, "address": peer.address, "state": "Active"} for peer in self._view(node).peers]
+
+    def latency(self, node: str) -> JsonObject:
+        """Return the latency to each peer and to all of them."""
+        view = self._view(node)
+        now_s = self._now_s()
+        healthy = sum(response_bodies.is_healthy(record, now_s) for record in view.latency.values())
+        total = len(view.latency)
+        return {
+            "aggregated": response_bodies.full_stats(
+                response_bodies.combined(record.aggregated for record in view.latency.values())
+            ),
+            "health_summary": {"healthy": healthy, "total": total, "unhealthy": total - healthy},
+            "peers": response_bodies.peer_table(view, now_s, self._wall_ns),
+        }
+
+    def peer_latency(self, node: str, peer: str) -> PeerLatency | None:
+        """Return the latency to one peer."""
+        record = self._view(node).latency.get(peer)
+        return None if record is None else response_bodies.peer_latency(peer, record, self._now_s(), self._wall_ns)
+
+    def uptime(self, node: str) -> UptimeStatistics:
+        """Return the uptime statistics."""
+        return response_bodies.uptime_statistics(self._view(node).uptime, self._now_s(), self._wall_ns)
+
+    def uptime_history(self, node: str, max_events: int, max_sessions: int) -> JsonObject:
+        """Return the last events and sessions."""
+        record = self._view(node).uptime
+        return response_bodies.uptime_history(node, record, self._now_s(), self._wall_ns, max_events, max_sessions)
+
+    def snapshot(self, node: str) -> SnapshotStatistics:
+        """Return the snapshot statistics."""
+        return response_bodies.snapshot_statistics(self._view(node).snapshots, self._now_s(), self._wall_ns)
+
+    def snapshot_history(self, node: str, max_events: int, max_snapshots: int) -> JsonObject:
+        """Return the last events and snapshots."""
+        record = self._view(node).snapshots
+        return response_bodies.snapshot_history(node, record, self._wall_ns, max_events, max_snapshots)
+
+    def metrics(self, node: str) -> MetricsTable:
+        """Return all custom metrics."""
+        return response_bodies.metrics_table(self._view(node).metrics, self._wall_ns)
+
+    def metric(self, node: str, name: str) -> Metric | None:
+        """Return one custom metric."""
+        metric = self._view(node).metrics.get(name)
+        if metric is None:
+            return None
+        return response_bodies.full_metric(name, metric, self._wall_ns, has_observations=True)
+
+    def _status_peer(self, peer: PeerView, record: PeerRecord | None, now_s: float) -> StatusPeer:
+        return StatusPeer(
+            id=peer.id,
+            address=peer.address,
+            match_index=peer.match_index or None,
+            next_index=peer.next_index or None,
+            latency=None if record is None else self._status_peer_latency(record, now_s),
+        )
+
+    def _status_peer_latency(self, record: PeerRecord, now_s: float) -> StatusPeerLatency:
+        stats = response_bodies.full_stats(record.aggregated)
+        contact_s = record.last_contact_s
+        return StatusPeerLatency(
+            avg_latency_ms=stats.avg_value_ms,
+            min_latency_ms=stats.min_value_ms,
+            max_latency_ms=stats.max_value_ms,
+            p50_latency_ms=stats.p50_value_ms,
+            p90_latency_ms=stats.p90_value_ms,
+            p99_latency_ms=stats.p99_value_ms,
+            last_latency_ms=stats.last_value_ms,
+            sample_count=stats.count,
+            error_count=record.aggregated.error_count,
+            error_rate=response_bodies.error_rate(record.aggregated),
+            last_contact_unix=ZERO_TIME_S if contact_s is None else self._wall_ns(contact_s) // NS,
+            reachable=record.reachable,
+            connection_healthy=response_bodies.is_healthy(record, now_s),
+            consecutive_errors=record.consecutive_errors,
+        )
+
+
+def _select_fields(names: tuple[str, ...], struct: S) -> S:
+    return type(struct)(**{name: getattr(struct, name) for name in names})
+
+
+def _cluster_health(view: NodeView, now_s: float) -> StatusClusterHealth | None:
+    if not view.latency:
+        return None
+    healthy = sum(response_bodies.is_healthy(record, now_s) for record in view.latency.values())
+    combined = response_bodies.combined(record.aggregated for record in view.latency.values())
+    stats = response_bodies.full_stats(combined)
+    return StatusClusterHealth(
+        healthy_peers=healthy,
+        unhealthy_peers=len(view.latency) - healthy,
+        total_peers=len(view.latency),
+        avg_cluster_latency_ms=stats.avg_value_ms,
+        max_cluster_latency_ms=stats.max_value_ms,
+        cluster_error_rate=response_bodies.error_rate(combined),
+    )
+
+
+class SimulatedCluster:
+    """Implements `Cluster` with a simulation, which advances while `run` is running.
+
+    now_ns:      returns the wall-clock time in nanoseconds since the epoch
+    speed:       simulated seconds per second
+    last_tick_s: time of the last iteration of `run`, by the clock of the event loop; it advances during a pause too
+    """
+
+    is_simulated = True
+    observations_protocol = ""
+
+    def __init__(
+        self, simulation: Simulation, *, now_ns: Callable[[], int], speed: float = 1.0, description: str = ""
+    ) -> None:
+        self._simulation = simulation
+        self._now_ns = now_ns
+        self._speed = speed
+        self.last_tick_s = -math.inf
+        self.description = description
+        self._is_paused = False
+        self._step_lock = asyncio.Lock()
+        self._clock = SimulationClock(simulation.now_s, now_ns())
+        self._listeners: list[Callable[[Notice], None]] = []
+        self._members = simulation.members()
+        self._views: dict[str, NodeView] = {}
+        self.admin = SimulatedAdmin(self._view, lambda: simulation.now_s, self._clock.wall_ns)
+
+    def members(self) -> tuple[str, ...]:
+        """Return the names of all nodes, running or not."""
+        return self._members
+
+    def is_running(self, node: str) -> bool:
+        """Return whether the node exists and its process runs."""
+        return node in self._members and self._view(node).is_running
+
+    def listen(self, listener: Callable[[Notice], None]) -> None:
+        """Call `listener` with each notice."""
+        self._listeners.append(listener)
+
+    def main_node(self) -> str:
+        """Return the first node."""
+        return self._members[0]
+
+    def status(self, node: str) -> Status | ServerError:
+        """Return the body of `status`; if the node is stopped, an error."""
+        return response_bodies.status(self._view(node)) if self.is_running(node) else NO_STATUS
+
+    def latency(self, node: str) -> Latency:
+        """Return the body of `latency`, for the RPCs that this node has sent since it started."""
+        return response_bodies.latency(self._view(node), self._simulation.now_s, self._clock.wall_ns)
+
+    def uptime(self, node: str) -> Uptime:
+        """Return the body of `uptime`."""
+        return response_bodies.uptime(self._view(node).uptime, self._simulation.now_s)
+
+    def overview(self) -> Any:
+        """Return nothing: only a monitor knows how a cluster is, and this package has none."""
+
+    async def write_recording(self, _target: Path, _since_ns: int, _until_ns: int) -> bool:
+        """Return False: a simulation is not recorded."""
+        return False
+
+    def checkpoint(self) -> None:
+        """Return nothing: a simulation is not observed."""
+
+    async def run(self) -> None:
+        """Advance the simulation in real time until cancelled."""
+        loop = asyncio.get_running_loop()
+        before = self.last_tick_s = loop.time()
+        while True:
+            await asyncio.sleep(TICK_S)
+            now = self.last_tick_s = loop.time()
+            self._advance(now - before)
+            before = now
+
+    async def apply(self, fault: Fault) -> None:
+        """Inject a fault. Raises `FaultError` if that is not possible; then nothing has changed."""
+        check(fault)
+        events: list[SimulationEvent] = []
+        match fault:
+            case Speed(factor):
+                self._add_clock_point()
+                self._speed = factor
+            case Pause():
+                self._add_clock_point()
+                self._is_paused = True
+            case Resume():
+                self._add_clock_point()
+                self._is_paused = False
+            case AdvanceTime(seconds):
+                await self._step(seconds)
+            case _:
+                events = self._simulation.apply(fault)
+                self._publish(events)
+        restarted = {event.node for event in events if isinstance(event, Started | Stopped)}
+        nodes = tuple(node for node in self._members if node not in restarted and self.is_running(node))
+        self._notify(StateInvalidated(nodes))
+
+    def _advance(self, elapsed_s: float) -> None:
+        if self._is_paused or self._step_lock.locked():
+            return
+        elapsed_s = min(elapsed_s, _MAX_TICK_S)
+        now_ns = self._now_ns()
+        self._clock.resume(now_ns - round(elapsed_s * 1e9))
+        events = self._simulation.advance(elapsed_s * self._speed)
+        self._clock.advance(self._simulation.now_s, now_ns)
+        self._publish(events)
+
+    async def _step(self, seconds: float) -> None:
+        async with self._step_lock:
+            self._add_clock_point()
+            while seconds > 0.0:
+                slice_s = min(seconds, _STEP_SLICE_S)
+                events = self._simulation.advance(slice_s)
+                self._clock.advance(self._simulation.now_s, self._now_ns())
+                self._publish(events)
+                seconds -= slice_s
+                # An hour takes seconds to compute, and the event loop must not block that long.
+                await asyncio.sleep(0)
+            self._add_clock_point()
+
+    def _add_clock_point(self) -> None:
+        self._clock.add_point(self._simulation.now_s, self._now_ns())
+
+    def _view(self, node: str) -> NodeView:
+        view = self._views.get(node)
+        if view is None:
+            view = self._views[node] = self._simulation.view(node)
+        return view
+
+    def _publish(self, events: Iterable[SimulationEvent]) -> None:
+        """Update the cached state, and notify the listeners of new events and removed nodes."""
+        self._views.clear()
+        before, self._members = self._members, self._simulation.members()
+        for event in events:
+            self._notify(_notice(event))
+        for node in before:
+            if node not in self._members:
+                self._notify(NodeRemoved(node))
+
+    def _notify(self, notice: Notice) -> None:
+        for listener in self._listeners:
+            listener(notice)
+
+
+def _notice(event: SimulationEvent) -> Notice:
+    match event:
+        case StateChanged(_, node, old_state, new_state, term):
+            return NodeEvent(node, StateChange(old_state, new_state, term))
+        case PeerChanged(_, node, event_type, peer_id, peer_address):
+            return NodeEvent(node, PeerChange(peer_id, event_type, peer_address))
+        case SnapshotTaken(_, node, index, term, size_bytes, duration_ms):
+            return NodeEvent(node, Snapshot(index, term, size_bytes, round(duration_ms)))
+        case MetricsChanged(_, node, metrics):
+            return NodeEvent(node, response_bodies.changed_metrics(metrics))
+        case Stopped(_, node):
+            return NodeStopped(node)
+        case Started(_, node):
+            return NodeStarted(node)
+        case _:
+            assert_never(event)

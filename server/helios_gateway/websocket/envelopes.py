@@ -1,0 +1,90 @@
+"""The envelope of each message: its type, timestamp and sequence number."""
+
+from collections.abc import Callable
+from typing import Any, Final, NamedTuple
+
+from helios_desktop.core.model.json_codec import encode
+from helios_desktop.core.model.timestamps import format_timestamp
+from helios_desktop.core.model.topics import Topic, topic_of
+
+_REPORTED: Final = frozenset({"status", "status_update", "error", "pong"})
+"""What a real node reports itself. All other messages about a real cluster are inferred from that."""
+
+_PER_SHARED_MESSAGE: Final = 1_000_000
+"""How many numbers each message of a shared stream has. What a gateway sends on its own gets one of the upper half."""
+
+
+class EncodedMessage(NamedTuple):
+    """An encoded message without its `prev`, which differs between clients. Topic None means all subscriptions."""
+
+    topic: Topic | None
+    seq: int
+    head: bytes
+
+    def text(self, prev: int) -> bytes:
+        """Return the complete message for clients whose previous message is `prev` (0: none)."""
+        return b"%b%d}" % (self.head, prev)
+
+
+class Envelopes:
+    """Numbers and encodes the messages of one run of the gateway.
+
+    If several gateways share a stream, their messages have the same numbers. They begin with the number of the message
+    in the stream, and `boot` identifies the stream. So a client can resume at any of them.
+
+    boot:         identifies the run
+    last:         number of the newest message
+    is_simulated: sent as `simulated` in each message; those about a real cluster are marked as `inferred` if they are
+    """
+
+    def __init__(self, boot: str, now_ns: Callable[[], int], *, is_simulated: bool = False) -> None:
+        self.last = 0
+        self._published = 0
+        """The number of the newest message to all clients."""
+        self._now_ns = now_ns
+        self._shared_ns: int | None = None
+        self._is_simulated = is_simulated
+        self._set_boot(boot)
+
+    def _set_boot(self, boot: str) -> None:
+        self.boot = boot
+        # Encoded once, so that the mark of a simulation costs nothing per message.
+        self._boot = encode(boot) + b',"simulated":' + encode(self._is_simulated)
+        self._inferred = self._boot if self._is_simulated else self._boot + b',"inferred":true'
+
+    def begin_shared(self, stream: str, number: int, at_ns: int) -> None:
+        """Number the following messages as those that follow from this message of a stream, until `end_shared`."""
+        if stream != self.boot:
+            self._set_boot(stream)
+        self._published = self.last = number * _PER_SHARED_MESSAGE
+        self._shared_ns = at_ns
+
+    def end_shared(self) -> None:
+        """Continue with messages that only this gateway sends."""
+        self._published = self.last = self._published - self._published % _PER_SHARED_MESSAGE + _PER_SHARED_MESSAGE // 2
+        self._shared_ns = None
+
+    def has_reached(self, seq: int) -> bool:
+        """Return whether a message with this number can exist, also if another gateway with the same stream sent it."""
+        return seq <= self.last or seq // _PER_SHARED_MESSAGE <= self._published // _PER_SHARED_MESSAGE > 0
+
+    def wrap(self, message_type: str, body: Any, after: int | None = None) -> EncodedMessage:
+        """Encode a message up to its `prev`. If `body` is None, `data` is left out, as in `pong`.
+
+        after: the number of the client's last message, if only one client gets this one. Others may get the same number
+        """
+        if after is None:
+            self._published = self.last + 1
+        seq = self._published if after is None else max(self._published, after) + 1
+        if after is None or self._shared_ns is None:
+            # All gateways must use the same numbers for what follows from a shared message, whatever each client gets.
+            self.last = max(self.last, seq)
+        data = b"" if body is None else b',"data":' + encode(body)
+        head = b'{"type":"%b","timestamp":"%b"%b,"boot":%b,"seq":%d,"prev":' % (
+            message_type.encode(),
+            format_timestamp(self._shared_ns or self._now_ns(), 6).encode(),
+            data,
+            self._boot if message_type in _REPORTED else self._inferred,
+            seq,
+        )
+        return EncodedMessage(topic_of(message_type), seq, head)

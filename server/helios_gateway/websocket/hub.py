@@ -1,0 +1,357 @@
+"""The hub: manages the clients of all nodes, and sends them messages, periodically and when something happens."""
+
+import asyncio
+import logging
+import math
+from collections.abc import Callable, Collection
+from functools import partial
+from typing import Final
+
+from helios_desktop.core.model.messages import Metric, PeerChange, ServerError, Snapshot, StateChange
+from helios_desktop.core.model.topics import Topic
+from helios_desktop.core.system.tasks import keep_running
+from helios_gateway.accounts.auth import AuthService, SessionState
+from helios_gateway.admission.limits import Limits
+from helios_gateway.backend import (
+    ClusterBackend,
+    NodeEvent,
+    NodeRemoved,
+    NodeStarted,
+    NodeStopped,
+    Notice,
+    Observed,
+    SharedMessage,
+    StateInvalidated,
+)
+from helios_gateway.metrics.counters import Metrics
+from helios_gateway.websocket.envelopes import Envelopes
+from helios_gateway.websocket.fanout import Channel, Client, ResumePoint
+from helios_gateway.websocket.frames import (
+    GOING_AWAY,
+    NO_PONG,
+    NODE_REMOVED,
+    TOKEN_EXPIRED,
+    TOKEN_REVOKED,
+    TOO_SLOW,
+    ping_frame,
+)
+
+WHOLE_CLUSTER: Final = ""
+"""The `node` of clients that get observations of the whole cluster."""
+OVERVIEW: Final = "/overview"
+"""The `node` of the web page. No node can have this name, because it could not be in a URL."""
+_OVERVIEW_PERIOD_S: Final = 1.0
+_CATCH_UP_S: Final = 5.0
+"""How long a client waits until this gateway has applied what the client knows already from another one."""
+_log = logging.getLogger(__name__)
+
+
+class Hub:
+    """All clients of `cluster`. `run` sends the periodic messages; call `close` at the end."""
+
+    def __init__(
+        self, cluster: ClusterBackend, auth: AuthService, envelopes: Envelopes, limits: Limits, metrics: Metrics
+    ) -> None:
+        self.cluster = cluster
+        self._auth = auth
+        self._envelopes = envelopes
+        self._limits = limits
+        self._metrics = metrics
+        self._channels: dict[str, Channel] = {}
+        self._periodic: Final = (
+            (limits.status_s, self._publish_statuses),
+            (limits.latency_s, self._publish_latencies),
+            (limits.uptime_s, self._publish_uptimes),
+        )
+        self._is_shared = False
+        """Whether other gateways send the same messages. Then the observations say when the periodic ones are due."""
+        self._applied = asyncio.Event()
+        cluster.listen(self.publish)
+        auth.listen(self.end_logins)
+
+    def add(self, client: Client, since: ResumePoint | None = None) -> None:
+        """Add a new client, and send it the status, whatever its subscription will be.
+
+        With `since`, the missed messages come before the status. They are those of the default subscription, because
+        the client has not subscribed yet. If some of them are no longer available, an `error` comes instead. Periodic
+        messages are sent only while a client is connected, so there are none to miss at other times. A client that gets
+        observations always starts with a checkpoint, and can read what it missed in the history.
+        """
+        channel = self._channel(client.node)
+        if since is None or client.node == WHOLE_CLUSTER:
+            channel.join(client)
+        elif error := self._resume(channel, client, since):
+            channel.join(client)
+            channel.send(client, "error", ServerError(f"cannot resume after {since.seq}: {error}"))
+        self._send_status(client, "status")
+
+    async def catch_up(self, since: ResumePoint) -> bool:
+        """Wait until this gateway has applied what a client knows from another one. Return False on timeout."""
+        if not self._is_shared or since.boot != self._envelopes.boot:
+            return True
+        try:
+            async with asyncio.timeout(_CATCH_UP_S):
+                while not self._envelopes.has_reached(since.seq):
+                    self._applied.clear()
+                    await self._applied.wait()
+        except TimeoutError:
+            return False
+        return True
+
+    def leave(self, client: Client) -> None:
+        """Remove a client whose socket was closed."""
+        if channel := self._channels.get(client.node):
+            channel.leave(client)
+
+    def subscribe(self, client: Client, topics: frozenset[Topic]) -> None:
+        """Replace the client's subscription. If that turns `status` on, send a `status_update` immediately."""
+        had_status = Topic.STATUS in client.topics
+        self._channel(client.node).subscribe(client, topics)
+        if Topic.STATUS in topics and not had_status:
+            self._send_status(client, "status_update")
+
+    def pong(self, client: Client) -> None:
+        """Respond to the client's JSON ping."""
+        self._channel(client.node).send(client, "pong", None)
+
+    def send_error(self, client: Client, reason: str) -> None:
+        """Send an `error` to a client whose message was rejected."""
+        self._channel(client.node).send(client, "error", ServerError(reason))
+
+    def end(self, client: Client, code: int, reason: str, grace_s: float | None = None) -> None:
+        """Close a socket, and disconnect the client after `grace_s` seconds if it has not responded."""
+        channel = self._channel(client.node)
+        # Pending messages, and the number of dropped ones, must be sent before the close frame.
+        channel.flush()
+        if dropped := channel.dropped_count(client):
+            channel.send_final(client, "error", _dropped_messages_error(dropped))
+        channel.leave(client)
+        if not client.is_ended:
+            self._metrics.closed[code] += 1
+        client.end(code, reason, self._limits.grace_s if grace_s is None else grace_s)
+
+    def on_caught_up(self, client: Client, dropped: int) -> None:
+        """Report the dropped messages to a client that reads again, and send it the current status."""
+        channel = self._channel(client.node)
+        channel.send(client, "error", _dropped_messages_error(dropped))
+        self._send_status(client, "status")
+
+    def on_too_slow(self, client: Client, dropped: int) -> None:
+        """Close the socket of a client that did not recover."""
+        waiting = client.transport.get_write_buffer_size()
+        _log.warning(
+            "a client of %s is too slow: %d bytes are unsent, %d messages were dropped; its socket is closed",
+            client.node,
+            waiting,
+            dropped,
+        )
+        self.end(client, TOO_SLOW, "too slow")
+
+    def audience(self, node: str) -> int:
+        """Return the number of clients that watch this node."""
+        return len(self._channels.get(node, ()))
+
+    def end_all_at(self, port_of: str, reason: str) -> None:
+        """Close all sockets on the port of this node, whichever node they watch."""
+        for channel in self._channels.values():
+            for client in channel:
+                if client.port_node == port_of:
+                    self.end(client, GOING_AWAY, reason)
+
+    def end_logins(self, sids: Collection[str]) -> None:
+        """Close all sockets of the sessions `sids`."""
+        for channel in self._channels.values():
+            for client in channel:
+                if client.sid in sids:
+                    self.end(client, TOKEN_REVOKED, "token revoked")
+
+    def publish(self, notice: Notice) -> None:
+        """Send a notice from the cluster to the clients."""
+        match notice:
+            case NodeEvent(node, body):
+                self._channel(node).publish(_message_type(body), body)
+            case NodeStopped(node) | NodeStarted(node):
+                self._publish_status(node, "status_update")
+                if isinstance(notice, NodeStopped) and self.cluster.main_node() != node:
+                    self._move_clients(node)
+            case NodeRemoved(node):
+                for client in self._channel(node):
+                    self.end(client, NODE_REMOVED, f"{node} was removed from the cluster")
+                self._channels.pop(node, None)
+            case StateInvalidated(nodes):
+                for node in nodes:
+                    self._publish_status(node, "status_update")
+            case Observed(body, is_checkpoint):
+                self._channel(WHOLE_CLUSTER).publish("checkpoint" if is_checkpoint else "observations", body)
+            case SharedMessage(is_applied=False):
+                self._envelopes.begin_shared(notice.stream, notice.number, notice.until_ns)
+                self._is_shared = True
+            case SharedMessage():
+                self._end_shared(notice)
+
+    async def run(self) -> None:
+        """Send the periodic messages, and check the clients, until cancelled."""
+        actions: list[tuple[float, Callable[[], None]]] = [
+            *((period_s, partial(self._publish_unless_shared, publish)) for period_s, publish in self._periodic),
+            (_OVERVIEW_PERIOD_S, self._publish_overview),
+            (self._limits.sweep_s, self._sweep),
+        ]
+        async with asyncio.TaskGroup() as group:
+            for period_s, action in actions:
+                # What one cluster reports must not stop the gateway, which serves others, too.
+                group.create_task(keep_running(partial(_repeat, period_s, action), "a periodic task of the gateway"))
+
+    def start_drain(self, within_s: float) -> None:
+        """Send a close frame to every client.
+
+        Those that have not responded after `within_s` seconds are disconnected.
+        """
+        for channel in self._channels.values():
+            channel.flush()
+            for client in channel:
+                self.end(client, GOING_AWAY, "the gateway is stopping", within_s)
+
+    def close(self) -> None:
+        """Close all sockets, and disconnect clients that do not respond shortly after."""
+        for channel in self._channels.values():
+            channel.flush()
+            for client in channel:
+                self.end(client, GOING_AWAY, "the gateway is stopping", grace_s=0.2)
+                client.close()
+
+    def _publish_unless_shared(self, publish: Callable[[], None]) -> None:
+        if not self._is_shared:
+            publish()
+
+    def _end_shared(self, message: SharedMessage) -> None:
+        """Publish the periodic messages that are due. All gateways do so after the same message of their stream."""
+        for period_s, publish in self._periodic:
+            period_ns = round(period_s * 1e9)
+            if message.since_ns // period_ns != message.until_ns // period_ns:
+                publish()
+        self._envelopes.end_shared()
+        for node in self.cluster.members():
+            self._channel(node)  # from here on, it can send what a client has missed
+        self._applied.set()
+
+    def _channel(self, node: str) -> Channel:
+        channel = self._channels.get(node)
+        if channel is None:
+            channel = self._channels[node] = Channel(self._envelopes, self._limits, self._metrics, self)
+        return channel
+
+    def _resume(self, channel: Channel, client: Client, since: ResumePoint) -> str:
+        """Send the missed messages. Return why that is not possible, or "" on success."""
+        if since.boot != self._envelopes.boot:
+            outcome, error = "other_boot", "the gateway has restarted"
+        elif not self._envelopes.has_reached(since.seq):
+            outcome, error = "gone", "this message does not exist yet"
+        elif not channel.resume(client, since.seq):
+            outcome, error = "gone", "the messages after it are no longer available"
+        else:
+            outcome, error = "whole", ""
+        self._metrics.resumed[outcome] += 1
+        return error
+
+    def _send_status(self, client: Client, message_type: str) -> None:
+        channel = self._channel(client.node)
+        if client.node == WHOLE_CLUSTER:
+            channel.send(client, "checkpoint", self.cluster.checkpoint())
+            return
+        if client.node == OVERVIEW:
+            channel.send(client, "overview", self.cluster.overview())
+            return
+        status = self.cluster.status(client.node)
+        channel.send(client, "error" if isinstance(status, ServerError) else message_type, status)
+
+    def _publish_status(self, node: str, message_type: str) -> None:
+        status = self.cluster.status(node)
+        self._channel(node).publish("error" if isinstance(status, ServerError) else message_type, status)
+
+    def _publish_statuses(self) -> None:
+        # All nodes at the same time, so that their statuses can be compared.
+        for node in self.cluster.members():
+            if self._has_audience(node):
+                self._publish_status(node, "status")
+
+    def _publish_latencies(self) -> None:
+        for node, channel in self._running():
+            if latency := self.cluster.latency(node):
+                channel.publish("latency", latency)
+
+    def _publish_uptimes(self) -> None:
+        for node, channel in self._running():
+            if uptime := self.cluster.uptime(node):
+                channel.publish("uptime", uptime)
+
+    def _publish_overview(self) -> None:
+        # Also if nothing has changed: otherwise a calm cluster looks like a silent gateway to the page.
+        if self.audience(OVERVIEW):
+            self._channel(OVERVIEW).publish("overview", self.cluster.overview())
+
+    def _running(self) -> list[tuple[str, Channel]]:
+        running = (node for node in self.cluster.members() if self.cluster.is_running(node))
+        return [(node, self._channel(node)) for node in running if self._has_audience(node)]
+
+    def _has_audience(self, node: str) -> bool:
+        """Return whether somebody needs the periodic messages, who may come from another gateway."""
+        return self._is_shared or self.audience(node) > 0
+
+    def _move_clients(self, node: str) -> None:
+        """Make the clients of a stopped node reconnect, unless they asked for it: they get the main node then."""
+        for client in self._channel(node):
+            if not client.port_node:
+                self.end(client, GOING_AWAY, f"{node} stopped reporting")
+
+    def _sweep(self) -> None:
+        now = asyncio.get_running_loop().time()
+        for channel in self._channels.values():
+            channel.check_slow_clients()
+            for client in channel:
+                self._check_client(client, now)
+
+    def _check_client(self, client: Client, now: float) -> None:
+        state = self._auth.session_state(client.sid)
+        if state is SessionState.EXPIRED:
+            self.end(client, TOKEN_EXPIRED, "token expired")
+        elif state is SessionState.REVOKED:
+            # The session was revoked while the socket was being opened.
+            self.end(client, TOKEN_REVOKED, "token revoked")
+        elif client.ponged_at < client.pinged_at:
+            if now - client.pinged_at >= self._limits.pong_timeout_s:
+                self.end(client, NO_PONG, "no pong")
+        elif now - client.pinged_at >= self._limits.ping_interval_s:
+            client.pinged_at = now
+            client.transport.write(ping_frame())
+
+
+def _message_type(body: StateChange | PeerChange | Snapshot | dict[str, Metric]) -> str:
+    match body:
+        case StateChange():
+            return "state_change"
+        case PeerChange():
+            return "peer_change"
+        case Snapshot():
+            return "snapshot"
+        case dict():
+            return "custom_metrics"
+
+
+def _dropped_messages_error(dropped: int) -> ServerError:
+    return ServerError(
+        f"{'1 message was' if dropped == 1 else f'{dropped} messages were'} dropped: the client reads too slowly",
+        lost=dropped,
+    )
+
+
+async def _repeat(period_s: float, action: Callable[[], None]) -> None:
+    """Call `action` once per period, without drift.
+
+    Calls that were missed while the event loop was blocked are skipped.
+    """
+    loop = asyncio.get_running_loop()
+    due = loop.time() + period_s
+    while True:
+        await asyncio.sleep(due - loop.time())
+        action()
+        due += period_s * max(1, math.ceil((loop.time() - due) / period_s))

@@ -1,0 +1,49 @@
+"""What a Go gateway believes about its node and the others, which is not always true (wire.md §9)."""
+
+from typing import Final
+
+from msgspec.structs import replace
+
+from helios_gateway.simulation.engine.reports import NodeView, PeerRecord, PeerView
+
+_REFUSALS_UNTIL_UNREACHABLE: Final = 3
+
+
+def as_go_gateway(view: NodeView) -> NodeView:
+    """Return the view of a node as its Go gateway would report it, which is not always true (wire.md §9).
+
+    - Only a refused connection counts as an error, so a peer whose packets are dropped stays reachable.
+    - Only the leader knows who the leader is.
+    - After the first snapshot the log index starts again at 1, while the commit index stays. Nothing more is applied
+      until the new index has passed the old commit index.
+    """
+    is_leader = view.role == "Leader"
+    view = replace(
+        view,
+        leader=view.id if is_leader else "",
+        latency={peer: _without_timeouts(record) for peer, record in view.latency.items()},
+    )
+    if not view.snapshots.snapshots:
+        return view
+    base = view.snapshots.snapshots[0].index
+    last_log = max(0, view.last_log_index - base)
+    commit_index = max(base, min(last_log, view.commit_index - base))
+    return replace(
+        view,
+        last_log_index=last_log,
+        commit_index=commit_index,
+        last_applied=commit_index,
+        peers=tuple(_after_snapshot(peer, base) for peer in view.peers),
+    )
+
+
+def _without_timeouts(record: PeerRecord) -> PeerRecord:
+    refusals = record.consecutive_refusals
+    return replace(record, reachable=refusals < _REFUSALS_UNTIL_UNREACHABLE, consecutive_errors=refusals)
+
+
+def _after_snapshot(peer: PeerView, base: int) -> PeerView:
+    if peer.match_index is None:
+        return peer
+    match_index = max(0, peer.match_index - base)
+    return replace(peer, match_index=match_index, next_index=match_index + 1)

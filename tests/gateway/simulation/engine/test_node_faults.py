@@ -1,0 +1,172 @@
+"""Faults of a process and of its disk, and what a Go gateway believes about them."""
+
+import pytest
+
+from helios_gateway.simulation.engine.faults import (
+    Add,
+    Freeze,
+    Partition,
+    Slow,
+    SlowDisk,
+    Start,
+    Stop,
+    TakeSnapshot,
+    Thaw,
+)
+from helios_gateway.simulation.engine.raft_interface import RaftSettings
+from helios_gateway.simulation.engine.simulation import Simulation
+from tests.gateway.simulation.engine.go_gateway import as_go_gateway
+
+
+def running_cluster(*, settings: RaftSettings | None = None) -> tuple[Simulation, str, str]:
+    """Return a calm cluster that has run for ten seconds, its leader, and a follower."""
+    simulation = Simulation(seed=2, is_calm=True, settings=settings)
+    simulation.advance(10.0)
+    leader = leader_of(simulation)
+    return simulation, leader, next(node for node in simulation.members() if node != leader)
+
+
+def leader_of(simulation: Simulation) -> str:
+    views = [simulation.view(node) for node in simulation.members()]
+    return max((view for view in views if view.is_running and view.role == "Leader"), key=lambda view: view.term).id
+
+
+def test_frozen_leader_is_replaced_and_follows_once_thawed() -> None:
+    simulation, leader, _follower = running_cluster()
+    before = simulation.view(leader)
+    simulation.apply(Freeze(leader))
+    simulation.advance(10.0)
+    frozen = simulation.view(leader)
+    assert not frozen.is_running
+    assert (frozen.term, frozen.commit_index) == (before.term, before.commit_index)
+    successor = leader_of(simulation)
+    simulation.apply(Thaw(leader))
+    simulation.advance(1.0)
+    thawed = simulation.view(leader)
+    assert (thawed.role, thawed.leader) == ("Follower", successor)
+    assert thawed.uptime.session_started_s == before.uptime.session_started_s
+    assert thawed.commit_index > before.commit_index
+
+
+def test_frozen_process_can_be_stopped() -> None:
+    simulation, leader, _follower = running_cluster()
+    simulation.apply(Freeze(leader))
+    simulation.advance(1.0)
+    simulation.apply(Stop(leader))
+    simulation.apply(Start(leader))
+    assert simulation.view(leader).is_running
+
+
+def test_node_with_an_empty_disk_receives_the_log_again() -> None:
+    simulation, leader, follower = running_cluster()
+    simulation.apply(Stop(follower))
+    simulation.apply(Start(follower, empty_disk=True))
+    empty = simulation.view(follower)
+    assert (empty.term, empty.last_log_index, len(empty.uptime.sessions)) == (0, 0, 1)
+    simulation.advance(1.0)
+    assert simulation.view(follower).commit_index >= simulation.view(leader).commit_index - 10
+
+
+def test_cluster_with_empty_disks_starts_in_term_1() -> None:
+    simulation, _leader, _follower = running_cluster()
+    commit_index = max(simulation.view(node).commit_index for node in simulation.members())
+    for node in simulation.members():
+        simulation.apply(Stop(node))
+    for node in simulation.members():
+        simulation.apply(Start(node, empty_disk=True))
+    simulation.advance(3.0)
+    restarted = simulation.view(leader_of(simulation))
+    assert restarted.term <= 2
+    assert restarted.commit_index < commit_index
+
+
+def test_member_that_was_never_started_counts_for_the_quorum() -> None:
+    simulation, leader, _follower = running_cluster()
+    simulation.apply(Add("node4", start=False))
+    simulation.advance(1.0)
+    assert not simulation.view("node4").is_running
+    assert "node4" in {peer.id for peer in simulation.view(leader).peers}
+    assert simulation.view(leader).latency["node4"].last_contact_s is None
+    simulation.apply(Start("node4"))
+    simulation.advance(3.0)
+    assert simulation.view("node4").leader == leader
+
+
+def test_slow_disk_delays_round_trips_and_applied_entries() -> None:
+    simulation, leader, follower = running_cluster()
+    simulation.apply(SlowDisk(follower, 300.0))
+    simulation.advance(20.0)
+    assert simulation.view(leader).latency[follower].append_entries.p50_ms == pytest.approx(302.0, abs=5.0)
+    slow = simulation.view(follower)
+    assert slow.last_applied < slow.commit_index
+    simulation.apply(SlowDisk(follower, 0.0))
+    assert simulation.view(follower).last_applied == simulation.view(follower).commit_index
+
+
+def test_jitter_varies_the_delay() -> None:
+    simulation, leader, follower = running_cluster()
+    simulation.apply(Slow(10.0, follower, jitter_ms=200.0))
+    simulation.advance(20.0)
+    latency = simulation.view(leader).latency[follower].append_entries
+    assert 20.0 < latency.p50_ms < 420.0
+    assert latency.p99_ms > latency.p50_ms + 50.0
+
+
+def test_leader_without_check_quorum_keeps_its_role_while_partitioned() -> None:
+    simulation, leader, _follower = running_cluster(settings=RaftSettings(check_quorum=False))
+    simulation.apply(Partition((leader,)))
+    simulation.advance(38.0)
+    assert simulation.view(leader).role == "Leader"
+    assert leader_of(simulation) != leader
+
+
+# What a Go gateway believes (wire.md §9)
+
+
+def test_go_gateway_calls_a_peer_reachable_although_its_packets_are_dropped() -> None:
+    simulation, leader, follower = running_cluster()
+    simulation.apply(Partition((follower,)))
+    simulation.advance(20.0)
+    assert not simulation.view(leader).latency[follower].reachable
+    view = as_go_gateway(simulation.view(leader))
+    record = view.latency[follower]
+    assert (record.reachable, record.consecutive_errors) == (True, 0)
+    assert record.last_contact_s is not None
+    assert record.last_contact_s < simulation.now_s - 19.0
+    match_index = next(peer.match_index for peer in view.peers if peer.id == follower)
+    assert match_index is not None
+    assert match_index < view.commit_index
+
+
+def test_go_gateway_calls_a_stopped_peer_unreachable() -> None:
+    simulation, leader, follower = running_cluster()
+    simulation.apply(Stop(follower))
+    simulation.advance(1.0)
+    record = as_go_gateway(simulation.view(leader)).latency[follower]
+    assert not record.reachable
+    assert record.consecutive_errors >= 3
+    simulation.apply(Start(follower))
+    simulation.advance(1.0)
+    assert as_go_gateway(simulation.view(leader)).latency[follower].consecutive_errors == 0
+
+
+def test_go_gateway_names_the_leader_only_if_its_node_leads() -> None:
+    simulation, leader, follower = running_cluster()
+    assert simulation.view(follower).leader == leader
+    assert as_go_gateway(simulation.view(follower)).leader == ""
+    assert as_go_gateway(simulation.view(leader)).leader == leader
+
+
+def test_log_index_of_a_go_gateway_restarts_after_a_snapshot() -> None:
+    simulation, leader, _follower = running_cluster()
+    simulation.apply(TakeSnapshot(leader))
+    simulation.advance(3.0)
+    view = simulation.view(leader)
+    snapshot = view.snapshots.snapshots[0]
+    reported = as_go_gateway(view)
+    assert reported.last_log_index == view.last_log_index - snapshot.index < reported.commit_index
+    assert reported.commit_index == reported.last_applied == snapshot.index
+    # Once the new index has passed the old commit index, entries are applied again.
+    simulation.advance(15.0)
+    reported = as_go_gateway(simulation.view(leader))
+    assert snapshot.index < reported.commit_index <= reported.last_log_index

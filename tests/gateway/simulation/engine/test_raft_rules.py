@@ -1,0 +1,466 @@
+"""The rules of the Raft paper (figures 2 and 13) and of the Raft thesis, tested on one server message by message."""
+
+import random
+from typing import Any
+
+from helios_gateway.simulation.engine.raft import Raft
+from helios_gateway.simulation.engine.raft_interface import (
+    AppendEntries,
+    AppendReply,
+    Configuration,
+    InstallSnapshot,
+    LogEntry,
+    Message,
+    Put,
+    RaftSettings,
+    RaftSnapshot,
+    RaftState,
+    RequestVote,
+    SnapshotReply,
+    Storage,
+    TimeoutNow,
+    VoteReply,
+)
+
+THREE = Configuration(("a", "b", "c"))
+SETTINGS = RaftSettings(
+    heartbeat_s=0.1, election_min_s=1.0, election_max_s=1.5, snapshot_threshold=1_000, max_append_entries=4
+)
+LATER_S = 100.0
+
+
+class FakeEnvironment:
+    """Records the messages that the server sends, and its other calls."""
+
+    def __init__(self) -> None:
+        self.sent: list[Message] = []
+        self.calls: list[tuple[Any, ...]] = []
+
+    def send_request(self, request: Message) -> None:
+        """Record a request."""
+        self.sent.append(request)
+
+    send = send_request
+
+    def __getattr__(self, name: str) -> Any:
+        return lambda *arguments: self.calls.append((name, *arguments))
+
+
+class SingleServer:
+    """The server "a" of three. Its log has entries with these terms."""
+
+    def __init__(self, *terms: int, term: int = 0, configuration: Configuration = THREE) -> None:
+        storage = Storage(configuration)
+        for index, entry_term in enumerate(terms, 1):
+            storage.append(LogEntry(entry_term, Put(index, index, 1)))
+        storage.term = term or storage.log.last_term
+        self.environment = FakeEnvironment()
+        self.raft = Raft("a", storage, self.environment, SETTINGS, random.Random(1), 0.0)
+
+    def receive(self, message: Message, now: float = 0.0) -> list[Message]:
+        """Deliver a message, and return what the server sends."""
+        self.environment.sent.clear()
+        self.raft.receive(message, now)
+        return list(self.environment.sent)
+
+    def tick(self, now: float) -> list[Message]:
+        """Call `tick`, and return what the server sends."""
+        self.environment.sent.clear()
+        self.raft.tick(now)
+        return list(self.environment.sent)
+
+    @property
+    def terms(self) -> list[int]:
+        """The terms of the entries in the log."""
+        return [entry.term for entry in self.raft.storage.log.entries]
+
+    def become_leader(self) -> None:
+        """Win an election with the vote of "b"."""
+        self.tick(0.0)
+        self.receive(VoteReply("b", "a", self.raft.storage.term, 1, True))
+        assert self.raft.role is RaftState.LEADER
+
+
+def append(prev: tuple[int, int], *terms: int, term: int = 9, commit: int = 0) -> AppendEntries:
+    """Return a request of "b" with entries that follow the previous (index, term)."""
+    entries = tuple(LogEntry(entry_term, None) for entry_term in terms)
+    return AppendEntries("b", "a", term, 5, *prev, entries, commit)
+
+
+def vote(term: int, last: tuple[int, int], *, sender: str = "b", is_transfer: bool = False) -> RequestVote:
+    """Return a request of a candidate whose last entry has this (index, term)."""
+    return RequestVote(sender, "a", term, 5, *last, is_transfer)
+
+
+def test_append_entries_of_an_older_term_is_rejected() -> None:
+    server = SingleServer(1, 2, term=3)
+    assert server.receive(append((2, 2), 2, term=2)) == [AppendReply("a", "b", 3, 5, False, 2)]
+    assert (server.terms, server.raft.leader) == ([1, 2], "")
+
+
+def test_append_entries_after_a_gap_is_rejected_with_the_last_index() -> None:
+    server = SingleServer(1, 2)
+    assert server.receive(append((4, 2), 2)) == [AppendReply("a", "b", 9, 5, False, 2)]
+    assert (server.raft.leader, server.raft.storage.term) == ("b", 9)
+
+
+def test_append_entries_with_a_conflict_is_rejected_with_the_index_before_that_term() -> None:
+    server = SingleServer(1, 1, 2, 2, 2)
+    assert server.receive(append((5, 4), 4)) == [AppendReply("a", "b", 9, 5, False, 2)]
+    server.receive(append((4, 2), term=9, commit=4))
+    assert server.receive(append((5, 4), 4)) == [
+        AppendReply("a", "b", 9, 5, False, 4)
+    ]  # committed entries always match
+
+
+def test_log_is_truncated_only_by_a_conflict() -> None:
+    server = SingleServer(1, 1, 2, 2)
+    assert server.receive(append((1, 1), 1, 2)) == [AppendReply("a", "b", 9, 5, True, 3)]
+    assert server.terms == [1, 1, 2, 2]
+    assert server.receive(append((1, 1), 1, 3)) == [AppendReply("a", "b", 9, 5, True, 3)]
+    assert server.terms == [1, 1, 3]
+    assert server.receive(append((3, 3), 3, 9)) == [AppendReply("a", "b", 9, 5, True, 5)]
+    assert server.terms == [1, 1, 3, 3, 9]
+
+
+def test_follower_commits_only_entries_that_match_the_leader() -> None:
+    server = SingleServer(1, 1, 1, 1)
+    committed = []
+    for prev_index, commit in ((2, 4), (2, 1), (4, 3), (4, 9)):
+        server.receive(append((prev_index, 1), commit=commit))
+        committed.append((server.raft.commit_index, len(server.raft.machine.values)))
+    assert committed == [(2, 2), (2, 2), (3, 3), (4, 4)]
+
+
+def test_vote_is_granted_once_per_term_and_only_for_an_up_to_date_log() -> None:
+    server = SingleServer(1, 2, 2)
+    granted = []
+    for term, last, sender in (
+        (3, (9, 1), "b"),
+        (4, (2, 2), "b"),
+        (5, (3, 2), "b"),
+        (5, (9, 9), "c"),
+        (5, (3, 2), "b"),
+        (6, (1, 3), "c"),
+        (5, (9, 9), "b"),
+    ):
+        (reply,) = server.receive(vote(term, last, sender=sender), LATER_S)
+        assert isinstance(reply, VoteReply)
+        granted.append((reply.term, reply.is_granted))
+    assert granted == [(3, False), (4, False), (5, True), (5, False), (5, True), (6, True), (6, False)]
+
+
+def test_vote_is_kept_for_the_whole_term() -> None:
+    def lost_election(server: SingleServer) -> None:
+        server.tick(2.0)
+        server.receive(append((1, 1), term=2), 2.0)
+
+    def deposed(server: SingleServer) -> None:
+        server.become_leader()
+        server.tick(LATER_S)
+
+    def sent_a_snapshot(server: SingleServer) -> None:
+        server.receive(vote(2, (9, 9)))
+        server.receive(InstallSnapshot("b", "a", 2, 5, RaftSnapshot(5, 1, THREE, {}, 0)))
+
+    for event in (lost_election, deposed, sent_a_snapshot):
+        server = SingleServer(1)
+        event(server)
+        assert (server.raft.role, server.raft.storage.term) == (RaftState.FOLLOWER, 2)
+        assert server.receive(vote(2, (9, 9), sender="c"), 2 * LATER_S) == [VoteReply("a", "c", 2, 5, False)]
+
+
+def test_vote_requests_are_ignored_while_there_is_a_leader_except_in_a_transfer() -> None:
+    server = SingleServer(1)
+    server.receive(append((1, 1), term=2), LATER_S)
+    assert server.receive(vote(3, (9, 9)), LATER_S + 0.99) == [VoteReply("a", "b", 2, 5, False)]
+    assert server.raft.leader == "b"
+    assert server.receive(vote(3, (9, 9), is_transfer=True), LATER_S + 0.99) == [VoteReply("a", "b", 3, 5, True)]
+    server.receive(append((1, 1), term=3), LATER_S)
+    assert server.receive(vote(4, (9, 9)), LATER_S + 1.0) == [VoteReply("a", "b", 4, 5, True)]
+
+
+def test_candidate_requests_votes_and_becomes_leader_with_a_majority() -> None:
+    server = SingleServer(1, 2)
+    requests = server.tick(2.0)
+    assert requests == [RequestVote("a", peer, 3, number, 2, 2, False) for number, peer in enumerate("bc", 1)]
+    assert 3.0 <= server.raft.deadline <= 3.5
+    for reply in (VoteReply("b", "a", 3, 1, False), VoteReply("b", "a", 2, 1, True), VoteReply("x", "a", 3, 1, True)):
+        assert server.receive(reply) == []
+    assert server.raft.role is RaftState.CANDIDATE
+    heartbeats = server.receive(VoteReply("c", "a", 3, 2, True), 2.5)
+    assert (server.raft.role, server.raft.leader, server.terms, server.raft.deadline) == (
+        RaftState.LEADER,
+        "a",
+        [1, 2, 3],
+        2.6,
+    )
+    assert heartbeats == [
+        AppendEntries("a", peer, 3, number, 2, 2, (LogEntry(3, None),), 0) for number, peer in enumerate("bc", 3)
+    ]
+
+
+def test_candidate_votes_for_itself_and_follows_the_leader_of_its_term() -> None:
+    server = SingleServer(1)
+    server.tick(2.0)
+    assert server.receive(vote(2, (9, 9)), LATER_S) == [VoteReply("a", "b", 2, 5, False)]
+    assert server.raft.role is RaftState.CANDIDATE
+    server.receive(append((1, 1), term=2), LATER_S)
+    assert (server.raft.role, server.raft.leader, server.raft.storage.term) == (RaftState.FOLLOWER, "b", 2)
+
+
+def test_configuration_is_used_as_soon_as_it_is_in_the_log() -> None:
+    two, four = Configuration(("a", "b")), Configuration(("a", "b", "c", "d"))
+    server = SingleServer(1)
+    configurations = []
+    for prev, entry in (((1, 1), LogEntry(2, two)), ((1, 1), LogEntry(3, four)), ((1, 1), LogEntry(4, None))):
+        server.receive(AppendEntries("b", "a", 9, 5, *prev, (entry,), 0))
+        configurations.append(server.raft.configuration)
+    assert configurations == [two, four, THREE]
+    assert server.environment.calls == [
+        ("configuration_changed", THREE, two),
+        ("configuration_changed", two, four),
+        ("configuration_changed", four, THREE),
+    ]
+
+
+def test_leader_steps_down_on_a_newer_term_in_any_reply() -> None:
+    for answer in (
+        VoteReply("b", "a", 7, 1, False),
+        AppendReply("b", "a", 7, 1, False, 0),
+        SnapshotReply("b", "a", 7, 1, 0),
+    ):
+        server = SingleServer(1)
+        server.become_leader()
+        server.receive(answer)
+        assert (server.raft.role, server.raft.storage.term, server.raft.leader) == (RaftState.FOLLOWER, 7, "")
+        assert server.raft.storage.voted_for == ""
+
+
+def test_leader_commits_with_a_majority_and_moves_next_index_back_after_a_rejection() -> None:
+    server = SingleServer(1, 1, 1)
+    server.become_leader()
+    (again,) = server.receive(AppendReply("b", "a", 2, 9, False, 1))
+    assert isinstance(again, AppendEntries)
+    assert (again.prev_index, [entry.term for entry in again.entries]) == (1, [1, 1, 2])
+    assert server.receive(AppendReply("b", "a", 2, 9, True, 3)) == []
+    assert server.raft.commit_index == 0  # entries of an older term are not counted (section 5.4.2)
+    server.receive(AppendReply("b", "a", 2, 9, True, 4))
+    assert (server.raft.commit_index, server.raft.last_applied) == (4, 4)
+    assert server.environment.calls[-1] == ("committed", server.raft.storage.log.entries)
+
+
+def test_snapshot_reply_raises_the_match_index() -> None:
+    server = SingleServer(1, 1)
+    server.become_leader()
+    raft = server.raft
+    server.receive(SnapshotReply("b", "a", 1, 9, 3))
+    server.receive(SnapshotReply("x", "a", 2, 9, 3))
+    assert raft.commit_index == 0
+    assert raft.leader_state is not None
+    raft.leader_state.progress["b"].next_snapshot_s = LATER_S
+    server.receive(SnapshotReply("b", "a", 2, 9, 3), 1.0)
+    assert (raft.commit_index, raft.leader_state.progress["b"].next_index) == (3, 4)
+    assert raft.leader_state.progress["b"].next_snapshot_s == raft.leader_state.progress["b"].last_contact_s == 1.0
+
+
+def test_follower_that_needs_compacted_entries_gets_a_snapshot() -> None:
+    server = SingleServer(1)
+    snapshot = RaftSnapshot(5, 3, THREE, {}, 0)
+    server.receive(InstallSnapshot("c", "a", 3, 5, snapshot))
+    server.become_leader()
+    sent = [server.receive(AppendReply("b", "a", 4, 9, False, 4), now) for now in (0.0, 1.4, 1.5)]
+    assert [[message.snapshot for message in some if isinstance(message, InstallSnapshot)] for some in sent] == [
+        [snapshot],
+        [],  # the first may still be on its way
+        [snapshot],
+    ]
+    request_ids = [message.request_id for some in sent for message in some if not isinstance(message, TimeoutNow)]
+    assert request_ids == sorted(set(request_ids))  # a reply is matched to its request by this id
+    server.receive(SnapshotReply("b", "a", 4, 9, 5), 1.5)
+    to_b, _ = server.tick(1.5)
+    assert isinstance(to_b, AppendEntries)
+    assert (to_b.prev_index, to_b.entries) == (5, (LogEntry(4, None),))
+
+
+def test_follower_far_behind_gets_entries_without_waiting_for_heartbeats() -> None:
+    server = SingleServer(*[1] * 12)
+    server.become_leader()
+    sent = server.receive(AppendReply("b", "a", 2, 9, False, 0))
+    for index in (4, 8, 12):
+        sent += server.receive(AppendReply("b", "a", 2, 9, True, index))
+    assert [(request.prev_index, len(request.entries)) for request in sent if isinstance(request, AppendEntries)] == [
+        (0, 4),
+        (4, 4),
+        (8, 4),
+    ]
+
+
+def test_leader_steps_down_without_quorum() -> None:
+    for last_reply_s, role in ((1.4, RaftState.FOLLOWER), (1.6, RaftState.LEADER)):
+        server = SingleServer(1)
+        server.become_leader()
+        server.tick(1.5)
+        server.receive(AppendReply("b", "a", 2, 9, True, 2), last_reply_s)
+        server.tick(3.1)
+        assert (server.raft.role, server.raft.storage.term) == (role, 2)
+
+
+def test_requests_are_accepted_only_by_a_leader_without_a_pending_transfer() -> None:
+    server = SingleServer(1)
+    put = Put(9, 9, 1)
+    assert not server.raft.propose(put)
+    server.become_leader()
+    assert server.raft.propose(put)
+    assert server.raft.storage.log.entries[-1] == LogEntry(2, put)
+    server.raft.transfer_leadership("x", 0.0)
+    assert server.raft.propose(put)
+    server.raft.transfer_leadership("b", 0.0)
+    assert not server.raft.propose(put)
+
+
+def test_leadership_transfer_waits_for_the_log_and_times_out() -> None:
+    server = SingleServer(1)
+    server.become_leader()
+    server.environment.sent.clear()
+    server.raft.transfer_leadership("b", 0.0)
+    timeout_now = TimeoutNow("a", "b", 2)
+    assert timeout_now not in server.environment.sent
+    assert timeout_now not in server.receive(AppendReply("b", "a", 2, 9, True, 1))
+    assert timeout_now in server.receive(AppendReply("b", "a", 2, 9, True, 2))
+    assert timeout_now in server.tick(0.1)
+    server.tick(1.5)
+    assert timeout_now not in server.tick(1.6)
+    assert server.raft.propose(Put(9, 9, 1))
+
+
+def test_removing_the_target_cancels_a_leadership_transfer() -> None:
+    for target, is_cancelled in (("c", True), ("b", False)):
+        server = SingleServer(1)
+        server.become_leader()
+        server.receive(AppendReply("b", "a", 2, 9, True, 2))
+        server.raft.transfer_leadership(target, 0.0)
+        server.raft.change_membership(voter="c", is_add=False, now=0.0)
+        assert server.raft.propose(Put(9, 9, 1)) is is_cancelled
+
+
+def test_timeout_now_starts_an_election_unless_its_term_is_old() -> None:
+    server = SingleServer(1, term=3)
+    assert server.receive(TimeoutNow("b", "a", 2)) == []
+    requests = server.receive(TimeoutNow("b", "a", 3))
+    assert requests == [RequestVote("a", peer, 4, number, 1, 1, True) for number, peer in enumerate("bc", 1)]
+
+
+def test_installed_snapshot_replaces_uncommitted_entries_and_an_older_one_is_ignored() -> None:
+    server = SingleServer(1, 1, 1)
+    values = {1: Put(7, 1, 40)}
+    sent = RaftSnapshot(5, 4, Configuration(("a", "b")), values, 40)
+    assert server.receive(InstallSnapshot("b", "a", 9, 5, sent)) == [SnapshotReply("a", "b", 9, 5, 5)]
+    raft = server.raft
+    assert (raft.commit_index, raft.last_applied, raft.machine.values) == (5, 5, values)
+    assert raft.configuration.voters == ("a", "b")
+    assert ("snapshot_installed", sent, "b", 3) in server.environment.calls
+    call_count = len(server.environment.calls)
+    for index in (4, 5):
+        known = RaftSnapshot(index, 4, THREE, {}, 0)
+        assert server.receive(InstallSnapshot("b", "a", 9, 6, known)) == [SnapshotReply("a", "b", 9, 6, 5)]
+    assert server.receive(InstallSnapshot("b", "a", 8, 7, RaftSnapshot(9, 8, THREE, {}, 0))) == [
+        SnapshotReply("a", "b", 9, 7, 5)
+    ]
+    assert (raft.storage.snapshot, len(server.environment.calls)) == (sent, call_count)
+
+
+def test_snapshot_has_the_state_at_its_start_and_only_one_is_written_at_a_time() -> None:
+    server = SingleServer(1, 1, 1)
+    assert not server.raft.start_snapshot()
+    assert server.raft.finish_snapshot() == -1
+    server.receive(append((3, 1), commit=2))
+    assert server.raft.start_snapshot()
+    assert not server.raft.start_snapshot()
+    server.receive(append((3, 1), commit=3))
+    assert server.raft.finish_snapshot() == 0  # the trailing entries stay in the log
+    taken = server.raft.storage.snapshot
+    assert (taken.index, taken.term, sorted(taken.values), taken.size_bytes) == (2, 1, [1, 2], 2)
+    assert server.raft.start_snapshot()
+
+
+def test_learner_gets_the_log_before_it_becomes_a_voter() -> None:
+    server = SingleServer(1)
+    raft = server.raft
+    assert not raft.change_membership(voter="d", is_add=True, now=0.0)
+    server.become_leader()
+    assert raft.change_membership(voter="b", is_add=True, now=0.0)
+    assert not raft.change_membership(voter="d", is_add=True, now=0.0)
+    assert raft.leader_state is not None
+    assert "d" not in raft.leader_state.progress  # nothing of its own term is committed yet
+    server.receive(AppendReply("b", "a", 2, 9, True, 2))
+    assert not raft.change_membership(voter="d", is_add=True, now=0.0)
+    assert "d" in raft.leader_state.progress
+    raft.propose(Put(9, 9, 1))
+    server.receive(AppendReply("d", "a", 2, 9, True, 2), 1.0)
+    assert raft.configuration == THREE  # the round was too long and the log has grown, so there is another round
+    raft.propose(Put(10, 10, 1))
+    server.receive(AppendReply("d", "a", 2, 9, True, 3), 1.5)
+    four = Configuration(("a", "b", "c", "d"))
+    assert raft.configuration == four
+    assert ("configuration_changed", THREE, four) in server.environment.calls
+    assert not raft.change_membership(voter="c", is_add=False, now=1.5)
+    assert raft.configuration == four
+    for peer in ("b", "d"):
+        server.receive(AppendReply(peer, "a", 2, 9, True, 5), 1.5)
+    assert raft.change_membership(voter="d", is_add=True, now=1.5)
+    assert not raft.change_membership(voter="c", is_add=False, now=1.5)
+    assert raft.configuration.voters == ("a", "b", "d")
+
+
+def test_slow_learner_becomes_a_voter_if_the_log_has_not_grown() -> None:
+    server = SingleServer(1)
+    server.become_leader()
+    server.receive(AppendReply("b", "a", 2, 9, True, 2))
+    server.raft.change_membership(voter="d", is_add=True, now=0.0)
+    server.receive(AppendReply("d", "a", 2, 9, True, 2), LATER_S)
+    assert server.raft.configuration.voters == ("a", "b", "c", "d")
+
+
+def test_leader_that_removes_itself_steps_down_after_the_commit() -> None:
+    server = SingleServer(1)
+    server.become_leader()
+    server.receive(AppendReply("b", "a", 2, 9, True, 2))
+    server.raft.change_membership(voter="a", is_add=False, now=0.0)
+    assert (server.raft.configuration.voters, server.raft.role) == (("b", "c"), RaftState.LEADER)
+    server.receive(AppendReply("b", "a", 2, 9, True, 3))
+    assert server.raft.role is RaftState.LEADER
+    server.receive(AppendReply("c", "a", 2, 9, True, 3))
+    assert (server.raft.role, server.raft.commit_index) == (RaftState.FOLLOWER, 3)
+    assert server.tick(LATER_S) == []
+
+
+def test_leader_that_removes_itself_ignores_earlier_commits() -> None:
+    server = SingleServer(1)
+    server.become_leader()
+    server.receive(AppendReply("b", "a", 2, 9, True, 2))
+    server.raft.change_membership(voter="c", is_add=False, now=0.0)
+    server.receive(AppendReply("b", "a", 2, 9, True, 3))
+    server.raft.propose(Put(9, 9, 1))
+    server.raft.change_membership(voter="a", is_add=False, now=0.0)
+    roles = []
+    for index in (4, 5):
+        server.receive(AppendReply("b", "a", 2, 9, True, index))
+        roles.append((server.raft.commit_index, server.raft.role))
+    assert roles == [(4, RaftState.LEADER), (5, RaftState.FOLLOWER)]
+
+
+def test_removed_server_can_campaign_until_its_removal_is_committed() -> None:
+    for commit, peers in ((1, ["b", "c"]), (2, [])):
+        server = SingleServer(1)
+        removal = LogEntry(9, Configuration(("b", "c")))
+        server.receive(AppendEntries("b", "a", 9, 5, 1, 1, (removal,), commit))
+        assert [request.receiver for request in server.tick(LATER_S)] == peers
+
+
+def test_last_voter_cannot_be_removed() -> None:
+    server = SingleServer(1, configuration=Configuration(("a",)))
+    server.tick(0.0)
+    assert (server.raft.role, server.raft.commit_index) == (RaftState.LEADER, 2)
+    assert not server.raft.change_membership(voter="a", is_add=False, now=0.0)
+    assert server.raft.configuration.voters == ("a",)

@@ -1,0 +1,85 @@
+"""The random faults and the load of the demo, with many seeds."""
+
+from collections import defaultdict
+
+import pytest
+
+from helios_gateway.simulation.engine.reports import (
+    MetricsChanged,
+    PeerChanged,
+    SimulationEvent,
+    SnapshotTaken,
+    Started,
+    StateChanged,
+    Stopped,
+)
+from helios_gateway.simulation.engine.simulation import Simulation
+from tests.examples import IS_FUZZING
+from tests.gateway.simulation.engine.invariants import Safety
+
+SEEDS = 1000 if IS_FUZZING else 6
+
+
+def by_node(events: list[SimulationEvent]) -> dict[str, list[SimulationEvent]]:
+    grouped: dict[str, list[SimulationEvent]] = defaultdict(list)
+    for event in events:
+        grouped[event.node].append(event)
+    return grouped
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("nodes", [3, 5])
+def test_each_node_reports_events_of_all_types_in_the_first_minutes(nodes: int) -> None:
+    for seed in range(SEEDS):
+        simulation = Simulation(seed=seed, nodes=nodes)
+        first_minute = by_node(simulation.advance(60.0))
+        later = by_node(simulation.advance(120.0))
+        for number in range(1, nodes + 1):
+            kinds = {type(event) for event in first_minute[f"node{number}"]}
+            assert {SnapshotTaken, PeerChanged, MetricsChanged} <= kinds, (seed, number, kinds)
+        elections = [
+            event
+            for node_events in later.values()
+            for event in node_events
+            if isinstance(event, StateChanged) and event.new_state == "Leader"
+        ]
+        assert elections, seed
+        assert any(isinstance(event, StateChanged) for event in later["node1"]), seed
+
+
+@pytest.mark.parametrize("nodes", [1, 2, 9])
+def test_chaos_works_with_any_number_of_nodes(nodes: int) -> None:
+    simulation = Simulation(seed=3, nodes=nodes, inspect=Safety())
+    kinds = {type(event) for event in simulation.advance(180.0)}
+    assert {StateChanged, PeerChanged, SnapshotTaken, MetricsChanged, Started, Stopped} <= kinds
+    before = simulation.view("node1").commit_index
+    simulation.advance(60.0)
+    assert simulation.view("node1").commit_index > before
+
+
+def test_calm_simulation_has_only_load_and_snapshots() -> None:
+    for seed in range(3):
+        simulation = Simulation(seed=seed, is_calm=True)
+        assert {type(event) for event in simulation.advance(300.0)} == {SnapshotTaken, MetricsChanged}
+
+
+def test_load_varies_over_time() -> None:
+    simulation = Simulation(seed=5, is_calm=True)
+    committed = []
+    for _ in range(30):
+        before = simulation.view("node1").commit_index
+        simulation.advance(5.0)
+        committed.append((simulation.view("node1").commit_index - before) / 5.0)
+    assert min(committed) >= 8
+    assert max(committed) <= 60
+    assert max(committed) > 1.5 * min(committed)
+
+
+def test_chaos_adds_and_removes_the_same_node_repeatedly() -> None:
+    simulation = Simulation(seed=8)
+    changes = [
+        (event.event_type, event.peer_id)
+        for event in simulation.advance(900.0)
+        if isinstance(event, PeerChanged) and event.node == "node1"
+    ]
+    assert changes[:4] == [("added", "node4"), ("removed", "node4"), ("added", "node4"), ("removed", "node4")]

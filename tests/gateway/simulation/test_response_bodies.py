@@ -1,0 +1,66 @@
+"""The bodies of latency and uptime, built from the records of a simulated node."""
+
+import pytest
+
+from helios_desktop.core.model.timestamps import ZERO_TIME_S
+from helios_gateway.simulation import response_bodies
+from helios_gateway.simulation.engine.history import RpcTimings
+from helios_gateway.simulation.engine.reports import PeerRecord, RpcRecord, SessionRecord, UptimeRecord
+
+EMPTY = RpcRecord(0, 0.0, 0.0, 0.0, 0.0, 0.0, 0.0, 0.0, 0.0, 0, None)
+
+
+def record_of(*durations_s: float) -> RpcRecord:
+    timings = RpcTimings()
+    for duration_s in durations_s:
+        timings.add(duration_s)
+    return timings.to_record()
+
+
+FAST = record_of(*(0.0005 + index * 0.00001 for index in range(300)))
+SLOW = record_of(*(0.005 + index * 0.0001 for index in range(100)))
+
+
+def wall_ns(simulated_s: float) -> int:
+    return round((1_800_000_000 + simulated_s) * 1e9)
+
+
+def test_combined_latency_has_a_weighted_average_and_the_extremes() -> None:
+    combined = response_bodies.combined([FAST, EMPTY, SLOW])
+    assert combined.count == 400
+    assert combined.avg_ms == pytest.approx((300 * FAST.avg_ms + 100 * SLOW.avg_ms) / 400)
+    assert (combined.min_ms, combined.max_ms) == (FAST.min_ms, SLOW.max_ms)
+
+
+def test_combining_one_record_changes_nothing() -> None:
+    combined = response_bodies.combined([SLOW])
+    assert combined.count == SLOW.count
+    assert (combined.p50_ms, combined.p99_ms) == pytest.approx((SLOW.p50_ms, SLOW.p99_ms))
+    assert response_bodies.combined([]) == EMPTY
+
+
+def test_rpc_types_without_replies_are_left_out() -> None:
+    peer = PeerRecord("localhost:8002", FAST, EMPTY, EMPTY, FAST, 3.0, True, 0)
+    assert set(response_bodies.latency_by_rpc([peer, peer])) == {"append_entries"}
+    assert response_bodies.latency_by_rpc([]) == {}
+
+
+def test_unreachable_peer_has_the_zero_time_as_last_contact() -> None:
+    latency = response_bodies.peer_latency(
+        "node2", PeerRecord("a", EMPTY, EMPTY, EMPTY, EMPTY, None, False, 4), 9.0, wall_ns
+    )
+    assert (latency.last_contact, latency.last_contact_unix) == ("0001-01-01T00:00:00Z", ZERO_TIME_S)
+    assert (latency.reachable, latency.connection_healthy, latency.consecutive_errors) == (False, False, 4)
+
+
+def test_uptime_statistics_count_sessions_and_crashes() -> None:
+    crashed = SessionRecord(0.0, 60.0, "crash", 30.0, 29.0, 1.0, 1)
+    running = SessionRecord(90.0, None, None, 0.0, 30.0, 0.0, 0)
+    record = UptimeRecord(90.0, (crashed, running), (), 0.0)
+    statistics = response_bodies.uptime_statistics(record, 120.0, wall_ns)
+    assert (statistics.total_uptime_ms, statistics.total_downtime_ms) == (90_000, 30_000)
+    assert (statistics.total_restarts, statistics.total_crashes, statistics.mtbf_str) == (1, 1, "1m30s")
+    assert statistics.uptime_percentage_all == statistics.uptime_percentage_24h == pytest.approx(75.0)
+    assert statistics.leadership_ratio == pytest.approx(1 / 3)
+    assert response_bodies.uptime(record, 120.0).current_uptime == "30s"
+    assert response_bodies.uptime(record, 120.0).total_uptime == "1m30s"
