@@ -69,7 +69,7 @@ docs: venv
 	@echo "Open build/docs/index.html"
 
 screenshots: venv
-	QT_QPA_PLATFORM=offscreen .venv/bin/python -m tests.qt.pictures docs/pictures
+	QT_QPA_PLATFORM=offscreen .venv/bin/python -m tests.tools.pictures docs/pictures
 	QT_QPA_PLATFORM=offscreen .venv/bin/python -m tests.tools.gallery.style docs/pictures
 
 bench: venv

@@ -26,10 +26,10 @@ from helios_desktop.core.system.threads import is_cancelled
 T = TypeVar("T")
 FAILURES: Final = (sqlite3.Error, OSError, SchemaError, DamagedError)
 """Errors from reading a file."""
-_PATIENCE: Final = 5
+_WALL_TIME_FACTOR: Final = 5
 BLOCK: Final = 64
 """About a screen of rows: reading them by key takes less than a millisecond."""
-MOST_KEPT: Final = 2_000
+_MAX_CACHED_ROWS: Final = 2_000
 
 
 class Priority(IntEnum):
@@ -64,16 +64,16 @@ class OpenFile:
                 reader.close()
 
 
-def at_once(file: OpenFile, question: Callable[[JournalReader], T], within_s: float) -> T | None:
+def at_once(file: OpenFile, query: Callable[[JournalReader], T], within_s: float) -> T | None:
     """Run a query in this thread. Return None if it takes longer than `within_s`, or fails.
 
     Most queries take less time than switching to another thread. `within_s` is processor time, so that a busy machine
-    does not run a query twice; with a slow disk it may take `_PATIENCE` times as long.
+    does not run a query twice; with a slow disk it may take `_WALL_TIME_FACTOR` times as long.
     """
-    until, patience_until = time.thread_time() + within_s, time.perf_counter() + _PATIENCE * within_s
-    token = is_cancelled.set(lambda: time.thread_time() > until or time.perf_counter() > patience_until)
+    until, wall_until = time.thread_time() + within_s, time.perf_counter() + _WALL_TIME_FACTOR * within_s
+    token = is_cancelled.set(lambda: time.thread_time() > until or time.perf_counter() > wall_until)
     try:
-        return question(file.reader())
+        return query(file.reader())
     except FAILURES:
         return None
     finally:
@@ -97,11 +97,11 @@ class JournalWorker(QObject):
         self._failed = failed
         self._file = OpenFile(path)
         self._jobs: queue.PriorityQueue[tuple[int, int, int, Any, Any]] = queue.PriorityQueue()
-        self._turn = itertools.count()
+        self._order = itertools.count()
         self._generation = 0
         self._lock = threading.Lock()
         self._answered.connect(self._answer, Qt.ConnectionType.QueuedConnection)
-        self._ended.connect(self._let_go, Qt.ConnectionType.QueuedConnection)
+        self._ended.connect(self._release, Qt.ConnectionType.QueuedConnection)
         self._thread = threading.Thread(target=self._work, name="timeline", daemon=True)
         self._thread.start()
 
@@ -110,9 +110,9 @@ class JournalWorker(QObject):
         """The path of the file."""
         return self._file.path
 
-    def ask(self, haste: Priority, question: Callable[[JournalReader], T], then: Callable[[T], None]) -> None:
-        """Run `question` in the thread, then call `then` with the result, or `failed` with the error, on the loop."""
-        self._jobs.put((haste, next(self._turn), self._generation, question, then))
+    def ask(self, priority: Priority, query: Callable[[JournalReader], T], then: Callable[[T], None]) -> None:
+        """Run `query` in the thread, then call `then` with the result, or `failed` with the error, on the loop."""
+        self._jobs.put((priority, next(self._order), self._generation, query, then))
 
     def forget(self) -> None:
         """Cancel the running query, and drop all waiting ones."""
@@ -121,7 +121,7 @@ class JournalWorker(QObject):
 
     def close(self) -> None:
         """Stop the thread soon. No more results are delivered."""
-        _ENDING.add(self)
+        _CLOSING.add(self)
         self.forget()
         self._jobs.put((-1, 0, -1, None, None))
 
@@ -129,7 +129,7 @@ class JournalWorker(QObject):
         """Wait for the end of the thread, after `close`."""
         self._thread.join(timeout_s)
 
-    def _is_forgotten(self, generation: int) -> bool:
+    def _is_cancelled(self, generation: int) -> bool:
         return generation != self._generation
 
     def _answer(self, answer: _Answer) -> None:
@@ -137,25 +137,25 @@ class JournalWorker(QObject):
         if generation == self._generation:
             then(value)
 
-    def _let_go(self) -> None:
+    def _release(self) -> None:
         """Release the object after its thread has ended. Not immediately, since this is a call of that object."""
         self._thread.join()
-        QTimer.singleShot(0, partial(_ENDING.discard, self))
+        QTimer.singleShot(0, partial(_CLOSING.discard, self))
 
     def _work(self) -> None:
         while True:
-            _haste, _turn, generation, question, then = self._jobs.get()
-            if question is None:
+            _priority, _order, generation, query, then = self._jobs.get()
+            if query is None:
                 break
             with self._lock:
                 if generation != self._generation:
                     continue
-            token = is_cancelled.set(partial(self._is_forgotten, generation))
+            token = is_cancelled.set(partial(self._is_cancelled, generation))
             try:
-                answer = (generation, then, question(self._file.reader()))
+                answer = (generation, then, query(self._file.reader()))
             except (*FAILURES, PatternError) as error:
                 answer = (generation, self._failed, error)
-            except Exception as error:  # noqa: BLE001 - raised again on the loop, and the next question is answered
+            except Exception as error:  # noqa: BLE001 - raised again on the loop, and the next query is answered
                 answer = (generation, _raise, error)
             finally:
                 is_cancelled.reset(token)
@@ -170,7 +170,7 @@ def _raise(error: Exception) -> None:
     raise error
 
 
-_ENDING: Final[set[JournalWorker]] = set()
+_CLOSING: Final[set[JournalWorker]] = set()
 
 """Closed workers whose threads still run. Qt objects must not be destroyed in another thread."""
 
@@ -185,19 +185,19 @@ class EventRowCache:
         self._log = log
         self._file = file
         self._reads_all = reads_all
-        self._kept: OrderedDict[int, JournalRow | None] = OrderedDict()
-        self._made: dict[int, tuple[Event, JournalRow]] = {}
+        self._file_rows: OrderedDict[int, JournalRow | None] = OrderedDict()
+        self._memory_rows: dict[int, tuple[Event, JournalRow]] = {}
 
     def row(self, number: int, near: Callable[[], Sequence[int]]) -> JournalRow | None:
         """Return a row; None if it was deleted. `near` returns the numbers of rows to read at the same time."""
         event = self.in_memory(number)
         if event is not None:
             return self._row_of(number, event)
-        if number not in self._kept:
+        if number not in self._file_rows:
             self._load(near())
-        if number in self._kept:
-            self._kept.move_to_end(number)
-        return self._kept.get(number)
+        if number in self._file_rows:
+            self._file_rows.move_to_end(number)
+        return self._file_rows.get(number)
 
     def event(self, number: int) -> Event | None:
         """Return the complete event; None if it was deleted."""
@@ -218,22 +218,22 @@ class EventRowCache:
 
     def forget(self) -> None:
         """Forget all rows from the file."""
-        self._kept.clear()
+        self._file_rows.clear()
 
     def forget_missing(self) -> None:
         """Forget which rows were not found: they may have been written since."""
-        for number in [number for number, row in self._kept.items() if row is None]:
-            del self._kept[number]
+        for number in [number for number, row in self._file_rows.items() if row is None]:
+            del self._file_rows[number]
 
     def _row_of(self, number: int, event: Event) -> JournalRow:
         # Qt asks thirty things of a row each time it paints it; what completed it is another event.
-        known = self._made.get(number)
+        known = self._memory_rows.get(number)
         if known is not None and known[0] is event:
             return known[1]
-        if len(self._made) >= MOST_KEPT:
-            self._made.clear()
+        if len(self._memory_rows) >= _MAX_CACHED_ROWS:
+            self._memory_rows.clear()
         row = row_of(number, event)
-        self._made[number] = (event, row)
+        self._memory_rows[number] = (event, row)
         return row
 
     def _load(self, numbers: Sequence[int]) -> None:
@@ -242,9 +242,9 @@ class EventRowCache:
             with suppress(*FAILURES):
                 rows = self._file.reader().rows(numbers)
         for number in numbers:
-            self._kept[number] = rows.get(number)
-        while len(self._kept) > MOST_KEPT:
-            self._kept.popitem(last=False)
+            self._file_rows[number] = rows.get(number)
+        while len(self._file_rows) > _MAX_CACHED_ROWS:
+            self._file_rows.popitem(last=False)
 
 
 def row_of(number: int, event: Event) -> JournalRow:

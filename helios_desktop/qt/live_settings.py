@@ -12,7 +12,7 @@ from helios_desktop.core.config.setting_reader import Mistake
 from helios_desktop.core.config.settings import Settings
 from helios_desktop.core.config.settings_file import SettingsFile
 
-SETTLE_MS: Final = 100
+_DEBOUNCE_MS: Final = 100
 """Many editors delete the file for a moment before they write the new one."""
 
 
@@ -26,27 +26,27 @@ class FileWatch(QObject):
         super().__init__(parent)
         self._paths = tuple(paths)
         self._watcher = QFileSystemWatcher(self)
-        self._settling = QTimer(self)
-        self._settling.setSingleShot(True)
-        self._settling.setInterval(SETTLE_MS)
-        self._settling.timeout.connect(self.changed)
+        self._debounce = QTimer(self)
+        self._debounce.setSingleShot(True)
+        self._debounce.setInterval(_DEBOUNCE_MS)
+        self._debounce.timeout.connect(self.changed)
         for changed_signal in (self._watcher.fileChanged, self._watcher.directoryChanged):
-            changed_signal.connect(self._see)
+            changed_signal.connect(self._on_change)
         with suppress(OSError):  # then changes are noticed at the next start
             for path in self._paths:
                 path.parent.mkdir(parents=True, exist_ok=True)
-        self._follow()
+        self._watch_paths()
 
-    def _see(self, _path: str) -> None:
-        self._follow()
-        self._settling.start()
+    def _on_change(self, _path: str) -> None:
+        self._watch_paths()
+        self._debounce.start()
 
-    def _follow(self) -> None:
+    def _watch_paths(self) -> None:
         """Watch all paths again: Qt stops watching a file that was replaced, and a link leads to another folder."""
-        places = {place for path in self._paths for place in (path.parent, path.resolve().parent, path)}
+        paths = {place for path in self._paths for place in (path.parent, path.resolve().parent, path)}
         known = {*self._watcher.files(), *self._watcher.directories()}
         # Before Python 3.14 `Path.exists` raises PermissionError.
-        missing = [str(place) for place in places if str(place) not in known and os.access(place, os.F_OK)]
+        missing = [str(place) for place in paths if str(place) not in known and os.access(place, os.F_OK)]
         if missing:
             self._watcher.addPaths(missing)
 
@@ -55,7 +55,7 @@ class LiveSettings(QObject):
     """The settings. After `watch`, changes by other programs are noticed too."""
 
     changed = Signal()
-    """`now` or `mistakes` changed."""
+    """`current` or `mistakes` changed."""
     profiles_changed = Signal()
     """The saved clusters may have changed."""
 
@@ -67,7 +67,7 @@ class LiveSettings(QObject):
         self._watch: FileWatch | None = None
 
     @property
-    def now(self) -> Settings:
+    def current(self) -> Settings:
         """The present settings."""
         return self.read[0]
 
@@ -90,10 +90,10 @@ class LiveSettings(QObject):
         """Follow the file, and that of the saved clusters. Needs a QApplication."""
         if self._watch is None:
             self._watch = FileWatch((self.file.path, profiles), self)
-            self._watch.changed.connect(self.look)
+            self._watch.changed.connect(self.reload)
             self._watch.changed.connect(self.profiles_changed)
 
-    def look(self) -> None:
+    def reload(self) -> None:
         """Read the file again, and emit `changed` if the settings are different."""
         read = self.file.read()
         if read != self.read:
@@ -103,4 +103,4 @@ class LiveSettings(QObject):
     def put(self, path: tuple[str, ...], value: object) -> None:
         """Save the value of the setting `path`, and apply it. If it raises `SettingsError`, nothing changed."""
         self.file.put(path, value)
-        self.look()
+        self.reload()

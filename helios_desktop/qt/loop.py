@@ -21,9 +21,9 @@ import qasync
 from PySide6.QtCore import QAbstractEventDispatcher, QEvent, QEventLoop, QObject, QTimer, qInstallMessageHandler
 from PySide6.QtWidgets import QApplication, QWidget
 
-EVERY_MS: Final = 200
+_GC_BUSY_MS: Final = 200
 """Garbage waits in memory until then: some thousand objects if there are many messages."""
-IDLE_MS: Final = 1_000
+_GC_IDLE_MS: Final = 1_000
 """The same while there is little garbage."""
 _GROWTH: Final = 1.25
 """Python's own rule: a full collection takes long, so it waits until there are a quarter more objects."""
@@ -34,7 +34,7 @@ STOPPED_BY_QT: Final = 1
 
 
 @contextmanager
-def collecting_here() -> Iterator[None]:
+def gc_in_this_thread() -> Iterator[None]:
     """Collect garbage only in this thread, with Python's own thresholds. Needs Qt's event loop in this thread."""
     was_enabled = gc.isenabled()
     gc.disable()
@@ -52,8 +52,8 @@ class Collector:
 
     def __init__(self) -> None:
         self._survivors = len(gc.get_objects())
-        self._timer = QTimer(interval=EVERY_MS)
-        self._timer.timeout.connect(self._look)
+        self._timer = QTimer(interval=_GC_BUSY_MS)
+        self._timer.timeout.connect(self._on_timer)
         self._timer.start()
 
     def stop(self) -> None:
@@ -64,8 +64,8 @@ class Collector:
         self._timer.timeout.disconnect()
         del self._timer
 
-    def _look(self) -> None:
-        self._timer.setInterval(EVERY_MS if self.collect_due() else IDLE_MS)
+    def _on_timer(self) -> None:
+        self._timer.setInterval(_GC_BUSY_MS if self.collect_due() else _GC_IDLE_MS)
 
     def collect_due(self) -> bool:
         """Collect what Python would collect now if its collector were enabled. Return whether that was anything."""
@@ -82,7 +82,7 @@ class Collector:
         return True
 
 
-class _Watcher(QObject):
+class _PaintWatcher(QObject):
     def __init__(self, widget: QWidget) -> None:
         super().__init__(widget)
         self.painted = asyncio.Event()
@@ -96,7 +96,7 @@ class _Watcher(QObject):
 
 async def first_paint(widget: QWidget, within_s: float = 1.0) -> None:
     """Return when `widget` has been painted, or after `within_s` if it is not visible, for example minimised."""
-    watcher = _Watcher(widget)
+    watcher = _PaintWatcher(widget)
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(within_s):
             await watcher.painted.wait()
@@ -148,7 +148,7 @@ def run(
     # The last window's close must not end Qt under asyncio: qasync raises then.
     app.setQuitOnLastWindowClosed(False)
     # Not `qasync.run`: it installs a policy that gives every thread a Qt loop, which breaks `asyncio.run` there.
-    with asyncio.Runner(loop_factory=lambda: new_loop(app)) as runner, collecting_here():
+    with asyncio.Runner(loop_factory=lambda: new_loop(app)) as runner, gc_in_this_thread():
         return runner.run(_run(main, app, exit_signals))
 
 
@@ -160,21 +160,21 @@ class _Loop(qasync.QEventLoop):  # type: ignore[misc]  # qasync has no types
 
     def __init__(self, app: _Application) -> None:
         self._ready: deque[asyncio.Handle] = deque()
-        self._turn = QTimer(singleShot=True)
-        self._turn.timeout.connect(self._run_ready)
+        self._ready_timer = QTimer(singleShot=True)
+        self._ready_timer.timeout.connect(self._run_ready)
         super().__init__(app)
 
     def close(self) -> None:
         """Run no more callbacks."""
-        self._turn.stop()
+        self._ready_timer.stop()
         super().close()
 
     def call_soon(self, callback: Callable[..., object], *args: Any, context: Context | None = None) -> asyncio.Handle:
         """Run the callback in the next turn."""
         handle = asyncio.Handle(callback, args, self, context)
         self._ready.append(handle)
-        if not self._turn.isActive():
-            self._turn.start(0)
+        if not self._ready_timer.isActive():
+            self._ready_timer.start(0)
         return handle
 
     def _run_ready(self) -> None:
@@ -221,7 +221,7 @@ async def _run(
         is_stopped_by_qt = task.cancel()
 
     app.aboutToQuit.connect(end_without_display)
-    with _errors_of_slots(loop), contextlib.ExitStack() as stack:
+    with _report_slot_errors(loop), contextlib.ExitStack() as stack:
         stack.callback(app.aboutToQuit.disconnect, end_without_display)
         for number in exit_signals:
             # Windows has none on its loops; there Ctrl-C arrives through `asyncio.Runner`.
@@ -239,7 +239,7 @@ async def _run(
 
 
 @contextlib.contextmanager
-def _errors_of_slots(loop: asyncio.AbstractEventLoop) -> Any:
+def _report_slot_errors(loop: asyncio.AbstractEventLoop) -> Any:
     """Send what a Qt slot raises to the loop's handler too, so that there is one place for errors."""
     before = sys.excepthook
 

@@ -15,7 +15,7 @@ from helios_desktop.core.model.observation import Kind, Observation
 
 FRAME_MS: Final = 33
 QUIET_MS: Final = 200
-GATHER_MS: Final = 80
+COALESCE_MS: Final = 80
 """After this time without messages, wait a moment for others, and draw them together."""
 AGE_MS: Final = 1040
 """Ages are repainted although no message arrives: a silent cluster must show it.
@@ -24,7 +24,7 @@ Slightly more than the second between the messages of a quiet cluster, which wou
 """
 CALM_MS: Final = 2_500
 """While the cluster is calm, the messages that always come are drawn together."""
-FEW: Final = 40
+MAX_DEFERRED: Final = 40
 """More messages than that do not always come."""
 STALL_MS: Final = 300
 """A refresh that is later than this is logged: the window did not respond meanwhile."""
@@ -46,8 +46,8 @@ class Pacer(QObject):
         self._can_wait = can_wait
         self._is_calm = True
         self._panels: list[tuple[QWidget, Callable[[], None]]] = []
-        self._is_new = False
-        self._waiting = 0
+        self._is_requested = False
+        self._deferred = 0
         self._since = QElapsedTimer()
         self._since.start()
         self._due_ms = inf  # by `_since`
@@ -61,36 +61,36 @@ class Pacer(QObject):
         """Pace a panel."""
         self._panels.append((panel, refresh))
 
-    def see(self, observation: Observation, events: tuple[Event, ...]) -> None:
+    def on_observation(self, observation: Observation, events: tuple[Event, ...]) -> None:
         """Take an observation with its events; give this to `listen` of a cluster."""
-        if self._is_new or (observation.kind is Kind.TICK and not events):
+        if self._is_requested or (observation.kind is Kind.TICK and not events):
             return  # after a tick, only the ages are new
-        if self._is_calm and self._waiting < FEW and all(event.type in PERIODIC_TYPES for event in events):
-            self._waiting += 1
+        if self._is_calm and self._deferred < MAX_DEFERRED and all(event.type in PERIODIC_TYPES for event in events):
+            self._deferred += 1
         else:
-            self.note()
+            self.request_refresh()
 
-    def note(self) -> None:
+    def request_refresh(self) -> None:
         """Something is new: refresh when the next frame is due."""
-        if self._is_new:
+        if self._is_requested:
             return
-        self._is_new = True
-        if self._is_seen():
+        self._is_requested = True
+        if self._is_visible():
             passed_ms = self._since.elapsed()
-            wait_ms = GATHER_MS if passed_ms > QUIET_MS else max(0, FRAME_MS - passed_ms)
+            wait_ms = COALESCE_MS if passed_ms > QUIET_MS else max(0, FRAME_MS - passed_ms)
             self._frame.start(wait_ms)
             self._due_ms = min(self._due_ms, passed_ms + wait_ms)
 
     def refresh(self) -> None:
         """Refresh now: for what the user just did."""
         self._frame.stop()
-        self._is_new = False
+        self._is_requested = False
         late_ms = self._since.restart() - self._due_ms
         if late_ms > STALL_MS:
             _log.warning("slow frame: the window did not respond for %d ms", late_ms)
         self._due_ms = inf
-        self._waiting = 0
-        if not self._is_seen():
+        self._deferred = 0
+        if not self._is_visible():
             return
         self._is_calm = self._can_wait()
         self._due_ms = CALM_MS if self._is_calm else AGE_MS
@@ -114,18 +114,18 @@ class Pacer(QObject):
     def eventFilter(self, watched: QObject, event: QEvent) -> bool:
         """Update the panels when the window becomes visible, and stop while it is hidden."""
         if event.type() in {QEvent.Type.Show, QEvent.Type.Hide, QEvent.Type.WindowStateChange}:
-            if self._is_seen():
+            if self._is_visible():
                 self._age.start(AGE_MS)
                 self._is_calm = False
-                self._is_new = True
+                self._is_requested = True
                 self._frame.start(0)
             else:
                 self._age.stop()
                 self._frame.stop()
                 self._is_calm = True
-                self._is_new = False
+                self._is_requested = False
                 self._due_ms = inf
         return False
 
-    def _is_seen(self) -> bool:
+    def _is_visible(self) -> bool:
         return self._window.isVisible() and not self._window.isMinimized()

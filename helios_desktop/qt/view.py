@@ -13,7 +13,7 @@ from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.wording.connection_text import connection_summary
 
-NOTHING = ClusterState()
+_EMPTY_STATE = ClusterState()
 _CALM_AFTER_NS: Final = 60 * NS
 
 
@@ -27,7 +27,7 @@ class ViewContext(QObject):
 
     source_changed = Signal()
     """The window shows another cluster, or another time of a replay after a jump."""
-    look_changed = Signal()
+    appearance_changed = Signal()
     """The theme or the time format is another."""
     paused = Signal(bool)
     """The view was frozen, or follows the present again."""
@@ -56,11 +56,11 @@ class ViewContext(QObject):
             self._node = None
         self.source_changed.emit()
 
-    def set_look(self, theme: Theme, times: TimeStyle) -> None:
+    def set_appearance(self, theme: Theme, times: TimeStyle) -> None:
         """Draw everything in this theme, and write times in this format."""
         if (theme, times) != (self.theme, self.times):
             self.theme, self.times = theme, times
-            self.look_changed.emit()
+            self.appearance_changed.emit()
 
     def pause(self, is_paused: bool) -> None:
         """Pause or resume the view. Recording continues."""
@@ -94,7 +94,7 @@ class ViewContext(QObject):
         """The state to draw."""
         if self._frozen is not None:
             return self._frozen[0]
-        return NOTHING if self._source is None else self._source.state
+        return _EMPTY_STATE if self._source is None else self._source.state
 
     @property
     def now_ns(self) -> int:
@@ -117,9 +117,9 @@ class ViewContext(QObject):
     def is_calm(self) -> bool:
         """Whether only the usual values of the live cluster change, and no duration counts seconds."""
         health, now_ns = self.health, self.now_ns
-        is_well = health.level is Health.HEALTHY or (health.level is Health.UNKNOWN and health.has_leader is True)
+        is_healthy = health.level is Health.HEALTHY or (health.level is Health.UNKNOWN and health.has_leader is True)
         if (
-            not is_well
+            not is_healthy
             or self.is_paused
             or self.is_replay
             or connection_summary(self.state, now_ns).level is not Health.HEALTHY

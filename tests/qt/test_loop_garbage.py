@@ -7,7 +7,7 @@ import weakref
 from PySide6.QtCore import QObject
 from PySide6.QtWidgets import QApplication
 
-from helios_desktop.qt.loop import collecting_here
+from helios_desktop.qt.loop import gc_in_this_thread
 from tests.qt.recordings import Until
 
 
@@ -26,7 +26,7 @@ def allocate(kept: list[list[int]], count: int) -> None:
 
 async def test_a_busy_thread_frees_nothing_and_the_window_does(qapp: QApplication, until: Until) -> None:
     freed_in: list[int] = []
-    with collecting_here():
+    with gc_in_this_thread():
         ring = ReferenceCycle()
         weakref.finalize(ring, lambda: freed_in.append(threading.get_ident()))
         del ring
@@ -46,10 +46,10 @@ async def test_a_busy_thread_frees_nothing_and_the_window_does(qapp: QApplicatio
 
 async def test_at_the_end_it_is_as_before(qapp: QApplication) -> None:
     gc.enable()
-    with collecting_here():
+    with gc_in_this_thread():
         assert not gc.isenabled()
     assert gc.isenabled()
     gc.disable()
-    with collecting_here():
+    with gc_in_this_thread():
         assert not gc.isenabled()
     assert not gc.isenabled()

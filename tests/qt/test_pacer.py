@@ -12,7 +12,7 @@ from helios_desktop.core.cluster.inferred_events import inferred
 from helios_desktop.core.model.event import MonitorSuspended
 from helios_desktop.core.model.observation import Kind, Observation, tick
 from helios_desktop.qt import pacer as pacer_module
-from helios_desktop.qt.pacer import FEW, FRAME_MS, Pacer
+from helios_desktop.qt.pacer import FRAME_MS, MAX_DEFERRED, Pacer
 
 FRAME = Observation("node1", 1, 1, Kind.FRAME, "{}")
 SLEPT = (inferred("monitor_suspended", "", MonitorSuspended(1, 2), tick(2), tick(1)),)
@@ -51,7 +51,7 @@ def test_slow_frame_is_logged(
     stage.pacer.refresh()
     assert caplog.messages == [], "no frame was due"
     stage.show(qtbot)
-    stage.pacer.note()
+    stage.pacer.request_refresh()
     qtbot.waitUntil(lambda: any(message.startswith("slow frame") for message in caplog.messages))
 
 
@@ -64,7 +64,7 @@ def test_a_flood_is_refreshed_at_the_pace_and_its_end_is_seen(qtbot: QtBot, stag
     def flood() -> bool:
         nonlocal seen
         for _number in range(1000):
-            stage.pacer.note()
+            stage.pacer.request_refresh()
         seen += 1
         return stage.count >= 6
 
@@ -72,7 +72,7 @@ def test_a_flood_is_refreshed_at_the_pace_and_its_end_is_seen(qtbot: QtBot, stag
     # Five frames after the first take four gaps at least; a busy machine only makes it slower.
     assert clock.elapsed() >= 4 * (FRAME_MS - 2)
     before = stage.count
-    stage.pacer.note()
+    stage.pacer.request_refresh()
     qtbot.waitUntil(lambda: stage.count > before)
 
 
@@ -99,7 +99,7 @@ def test_what_is_hidden_is_not_refreshed(qtbot: QtBot, stage: PacerStage, vanish
     stage.show(qtbot)
     vanish(stage)
     before = stage.count
-    stage.pacer.note()
+    stage.pacer.request_refresh()
     stage.pacer.refresh()
     assert stage.count == before
 
@@ -107,7 +107,7 @@ def test_what_is_hidden_is_not_refreshed(qtbot: QtBot, stage: PacerStage, vanish
 def test_a_window_that_comes_back_shows_the_present(qtbot: QtBot, stage: PacerStage) -> None:
     stage.show(qtbot)
     stage.window.hide()
-    stage.pacer.note()
+    stage.pacer.request_refresh()
     stage.window.show()
     qtbot.waitUntil(lambda: stage.count == 2)
 
@@ -135,14 +135,14 @@ def test_usual_messages_of_a_calm_cluster_are_drawn_together(qtbot: QtBot) -> No
     stage = PacerStage(qtbot, lambda: True)
     noted: list[bool] = []
     stage.show(qtbot)
-    stage.pacer.note = lambda: noted.append(True)  # type: ignore[method-assign]
-    for _number in range(FEW):
-        stage.pacer.see(FRAME, ())
+    stage.pacer.request_refresh = lambda: noted.append(True)  # type: ignore[method-assign]
+    for _number in range(MAX_DEFERRED):
+        stage.pacer.on_observation(FRAME, ())
     assert not noted
-    stage.pacer.see(FRAME, ())
+    stage.pacer.on_observation(FRAME, ())
     assert noted == [True], "so many are not usual"
     stage.pacer.refresh()
-    stage.pacer.see(FRAME, SLEPT)
+    stage.pacer.on_observation(FRAME, SLEPT)
     assert noted == [True, True], "nor is such an event"
 
 
@@ -151,7 +151,7 @@ def test_a_tick_is_news_only_where_it_changed_something(
 ) -> None:
     noted: list[bool] = []
     monkeypatch.setattr(stage.pacer, "note", lambda: noted.append(True))
-    stage.pacer.see(tick(1), ())
+    stage.pacer.on_observation(tick(1), ())
     assert not noted
-    stage.pacer.see(tick(1), SLEPT)
+    stage.pacer.on_observation(tick(1), SLEPT)
     assert noted == [True]

@@ -11,9 +11,9 @@ from PySide6.QtWidgets import QApplication
 
 from helios_desktop.qt.style.theme import LIGHT
 from helios_gateway.simulation.engine.faults import Stop
-from tests.qt import pictures
 from tests.qt.simulated import SimulatedStory
-from tests.qt.small_png import save_small
+from tests.tools import pictures
+from tests.tools.small_png import save_small
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 

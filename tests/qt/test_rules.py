@@ -70,7 +70,7 @@ async def test_graphs_and_history_can_be_read_as_tables(
     window.resize(1280, 1000)
     window.show()
     window.show_monitor(recorded.monitor)
-    await until(lambda: bool(window.recorded.history.accessibleDescription()))
+    await until(lambda: bool(window.history_controller.history.accessibleDescription()))
     for action in ("graphs.table", "history.table"):
         before = {table for table in window.findChildren(QTableView) if table.isVisible()}
         window.commands[action].trigger()

@@ -87,7 +87,7 @@ class Alerting(QObject):
 
     def _new_alerting(self, opened: OpenCluster) -> ClusterAlerting:
         return ClusterAlerting(
-            lambda: self._settings.now.alerts,
+            lambda: self._settings.current.alerts,
             lambda alert: self.notified.emit(self._clusters[opened].entry(alert)),
             on_change=lambda: self._update(self._clusters[opened]),
             now=self._now,

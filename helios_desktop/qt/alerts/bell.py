@@ -29,7 +29,13 @@ from PySide6.QtWidgets import (
 from helios_desktop.core.model.formatting import row_time_text
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.qt.alerts.alerting import ClusterAlert
-from helios_desktop.qt.alerts.notifications import account, lasted_text, level_of, times_text, title_of
+from helios_desktop.qt.alerts.notifications import (
+    alert_duration_text,
+    level_of,
+    notification_body,
+    times_text,
+    title_of,
+)
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data
 from helios_desktop.qt.style.icons import ICON_PX, LEVEL_SYMBOLS, draw_symbol
 from helios_desktop.qt.style.theme import ui_font
@@ -90,7 +96,7 @@ class AlertsModel(QAbstractListModel):
                 title, where, duration = self.parts(one)
                 return f"{title}, {state}. {one.alert.text} {where}, {duration}"
             case Qt.ItemDataRole.ToolTipRole:
-                return plain_tip(account(one.alert, self._view.times))
+                return plain_tip(notification_body(one.alert, self._view.times))
             case _:
                 return None
 
@@ -98,7 +104,7 @@ class AlertsModel(QAbstractListModel):
         """Return the title, the cluster with the time, and the duration."""
         title = "  ".join(filter(None, (title_of(one.alert), times_text(one.alert))))
         since = row_time_text(one.alert.since_ns, self.now_ns, self._view.times)
-        return title, f"{one.opened.target.name}  ·  {since}", lasted_text(one.alert, self.now_ns)
+        return title, f"{one.opened.target.name}  ·  {since}", alert_duration_text(one.alert, self.now_ns)
 
 
 class _AlertDelegate(QStyledItemDelegate):

@@ -22,8 +22,8 @@ NAME: Final = "org.freedesktop.Notifications"
 LAUNCHER: Final = "com.canonical.Unity.LauncherEntry"
 PATH: Final = "/org/freedesktop/Notifications"
 _ADDRESS: Final = DBusAddress(PATH, NAME, NAME)
-_ANSWER_S: Final = 5.0
-_MOST_SIGNALS: Final = 100
+_TIMEOUT_S: Final = 5.0
+_MAX_SIGNALS: Final = 100
 _URGENCIES: Final = {"low": 0, "normal": 1, "critical": 2}
 _CLICKED: Final = "default"
 _FAILURES: Final = (
@@ -40,16 +40,16 @@ _FAILURES: Final = (
 class NotificationService:
     """Shows one notification per key: a new one replaces the previous one.
 
-    `opened` is called with the key of a notification that was clicked. Use it on one loop, and `close` it there. Each
+    `clicked` is called with the key of a notification that was clicked. Use it on one loop, and `close` it there. Each
     call raises `NoServiceError` if no notification service responds; the next call tries again.
     """
 
-    def __init__(self, program: str, icon: Path, opened: Callable[[Any], None]) -> None:
+    def __init__(self, program: str, icon: Path, clicked: Callable[[Any], None]) -> None:
         self._program = program
         self._icon = icon
-        self._opened = opened
+        self._clicked = clicked
         self._ids: dict[Hashable, int] = {}
-        self._turn = asyncio.Lock()
+        self._lock = asyncio.Lock()
         self._stack = AsyncExitStack()
         self._router: DBusRouter | None = None
         self._has_markup = False
@@ -57,23 +57,23 @@ class NotificationService:
 
     async def connect(self) -> None:
         """Find out whether there is a service."""
-        async with self._turn:
-            await self._reach()
+        async with self._lock:
+            await self._ensure_connected()
 
     async def show(self, key: Hashable, notice: Notice) -> None:
         """Show it, in place of what was shown by that key."""
-        async with self._turn:
-            await self._reach()
+        async with self._lock:
+            await self._ensure_connected()
             replaces = self._ids.get(key, 0)
             message = notify_message(self._program, self._icon, notice, replaces, has_markup=self._has_markup)
-            (self._ids[key],) = await self._ask(message)
+            (self._ids[key],) = await self._call(message)
 
     async def withdraw(self, key: Hashable) -> None:
         """Close the notification with this key, if there is one."""
-        async with self._turn:
+        async with self._lock:
             number = self._ids.pop(key, None)
             if number is not None:
-                await self._ask(new_method_call(_ADDRESS, "CloseNotification", "u", (number,)))
+                await self._call(new_method_call(_ADDRESS, "CloseNotification", "u", (number,)))
 
     async def show_count(self, count: int) -> None:
         """Put a number onto the program's icon, in docks that can: those of Ubuntu and KDE, by Unity's interface."""
@@ -81,7 +81,7 @@ class NotificationService:
         emitter = DBusAddress("/com/canonical/unity/launcherentry/1", interface=LAUNCHER)
         update = {"count": ("x", count), "count-visible": ("b", count > 0)}
         message = new_signal(emitter, "Update", "sa{sv}", (f"application://{self._program}.desktop", update))
-        async with self._turn:
+        async with self._lock:
             if self._router is not None:
                 with suppress(*_FAILURES):
                     await self._router.send(message)
@@ -94,36 +94,36 @@ class NotificationService:
         with suppress(OSError, EOFError):
             await stack.aclose()
 
-    async def _reach(self) -> None:
+    async def _ensure_connected(self) -> None:
         """Connect, unless connected."""
         if self._router is not None:
             return
         try:
-            async with asyncio.timeout(_ANSWER_S):
+            async with asyncio.timeout(_TIMEOUT_S):
                 connection = await self._stack.enter_async_context(await open_dbus_connection(_bus_address()))
                 self._router = router = await self._stack.enter_async_context(DBusRouter(connection))
         except _FAILURES as error:
-            raise await self._leave(error) from None
+            raise await self._disconnect(error) from None
         signals = MatchRule(type="signal", interface=NAME, path=PATH)
-        signals_queue: asyncio.Queue[Message] = asyncio.Queue(_MOST_SIGNALS)
+        signals_queue: asyncio.Queue[Message] = asyncio.Queue(_MAX_SIGNALS)
         self._stack.enter_context(router.filter(signals, queue=signals_queue))
-        await self._ask(message_bus.AddMatch(signals))
-        (capabilities,) = await self._ask(new_method_call(_ADDRESS, "GetCapabilities"))
+        await self._call(message_bus.AddMatch(signals))
+        (capabilities,) = await self._call(new_method_call(_ADDRESS, "GetCapabilities"))
         self._has_markup = "body-markup" in capabilities
         self._tasks.start(keep_running(lambda: self._handle_signals(signals_queue), "the notification service"))
 
-    async def _ask(self, message: Message) -> tuple[Any, ...]:
+    async def _call(self, message: Message) -> tuple[Any, ...]:
         """Call a method, and return its response."""
         try:
             if self._router is None:
                 raise RouterClosed
-            async with asyncio.timeout(_ANSWER_S):
+            async with asyncio.timeout(_TIMEOUT_S):
                 answer: tuple[Any, ...] = unwrap_msg(await self._router.send_and_get_reply(message))
         except _FAILURES as error:
-            raise await self._leave(error) from None
+            raise await self._disconnect(error) from None
         return answer
 
-    async def _leave(self, error: Exception) -> NoServiceError:
+    async def _disconnect(self, error: Exception) -> NoServiceError:
         """Close the failed connection, and return an error with its reason."""
         await self.close()
         self._ids.clear()
@@ -146,7 +146,7 @@ class NotificationService:
                     # It comes right before the action, and Qt takes it from here when it activates a window.
                     os.environ["XDG_ACTIVATION_TOKEN"] = token
                 case "ActionInvoked", _:
-                    self._opened(key)
+                    self._clicked(key)
                 case "NotificationClosed", _:
                     del self._ids[key]
 

@@ -18,7 +18,7 @@ from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.alerts.alerting import Alerting, ClusterAlert
 from helios_desktop.qt.live_settings import LiveSettings
 
-LONGEST: Final = 400
+_MAX_TEXT_LENGTH: Final = 400
 """Signs of a text that a server may have a part in."""
 _SOUNDS: Final = {Health.CRITICAL: "dialog-error", Health.DEGRADED: "dialog-warning"}
 """Names from the freedesktop sound naming specification."""
@@ -56,7 +56,7 @@ def level_of(alert: Alert) -> Health:
     return Health.CRITICAL if alert.severity is Severity.CRITICAL else Health.DEGRADED
 
 
-def lasted_text(alert: Alert, now_ns: int) -> str:
+def alert_duration_text(alert: Alert, now_ns: int) -> str:
     """Return the duration: `2 m 10 s`, or `up to 2 m 10 s` if the exact end is unknown."""
     until_ns = now_ns if alert.until_ns is None else alert.until_ns
     span = age_text(until_ns - alert.since_ns)
@@ -74,13 +74,13 @@ def headline(alert: Alert, cluster: str) -> str:
     title = title_of(alert)
     if alert.until_ns is None:
         return f"{cluster}: {title}"
-    span = lasted_text(alert, alert.until_ns)
+    span = alert_duration_text(alert, alert.until_ns)
     return f"Resolved: {cluster}: {title} ({span})"
 
 
-def account(alert: Alert, style: TimeStyle) -> str:
+def notification_body(alert: Alert, style: TimeStyle) -> str:
     """Return the text of the notification: the reason, the times, and how often it happened."""
-    text = alert.text if len(alert.text) <= LONGEST else f"{alert.text[:LONGEST]}…"
+    text = alert.text if len(alert.text) <= _MAX_TEXT_LENGTH else f"{alert.text[:_MAX_TEXT_LENGTH]}…"
     since, times = time_text(alert.since_ns, style, digits=3, with_zone=True), times_text(alert)
     if alert.until_ns is None:
         sentences = [text, f"Since {since}."]
@@ -98,7 +98,10 @@ def notice_of(alert: Alert, cluster: str, style: TimeStyle, *, has_sound: bool) 
     level = level_of(alert)
     sound = _SOUNDS.get(level, "") if has_sound else ""
     return Notice(
-        headline(alert, cluster), account(alert, style), "critical" if level is Health.CRITICAL else "normal", sound
+        headline(alert, cluster),
+        notification_body(alert, style),
+        "critical" if level is Health.CRITICAL else "normal",
+        sound,
     )
 
 
@@ -160,19 +163,19 @@ class DesktopNotifications(QObject):
         if self._service is not None:
             for key, shown in self._shown.items():
                 if shown.alert.until_ns is None:
-                    await self._take_back(self._service, key)
+                    await self._close_notification(self._service, key)
             await self._service.close()
 
     def _notify(self, shown: ClusterAlert) -> None:
         key = (shown.opened, *shown.alert.key)
         self._shown[key] = shown
-        now = self._settings.now
+        now = self._settings.current
         style, cluster = TimeStyle(now.window.times), shown.opened.target.name
         self._tasks.start(self._show(key, notice_of(shown.alert, cluster, style, has_sound=now.alerts.sound)))
 
     def _withdraw(self, key: _Key) -> None:
         if self._shown.pop(key, None) is not None and self._service is not None:
-            self._tasks.start(self._take_back(self._service, key))
+            self._tasks.start(self._close_notification(self._service, key))
 
     def _withdraw_all(self, opened: OpenCluster) -> None:
         """Close the notifications of a cluster that was closed."""
@@ -197,7 +200,7 @@ class DesktopNotifications(QObject):
             problem = str(error)
         self._set_problem("" if self._fallback(key, notice) else problem)
 
-    async def _take_back(self, service: NotificationBackend, key: _Key) -> None:
+    async def _close_notification(self, service: NotificationBackend, key: _Key) -> None:
         with suppress(NoServiceError):
             await service.withdraw(key)
 

@@ -16,13 +16,13 @@ from helios_desktop.qt.clusters.open_clusters import state_of
 from helios_desktop.qt.style.theme import DARK, LEVEL_GLYPHS, TILE
 
 SIZES_PX: Final = (16, 22, 32, 48, 64)
-LOOK_MS: Final = 1_000
+_REFRESH_MS: Final = 1_000
 _MESSAGE_MS: Final = 10_000
 _WORST_FIRST: Final = (Health.CRITICAL, Health.DEGRADED, Health.UNKNOWN, Health.HEALTHY)
 
 
 class Tray(QObject):
-    """Visible after `set_wanted(True)` if the system has a tray. It is updated once per second."""
+    """Visible after `set_enabled(True)` if the system has a tray. It is updated once per second."""
 
     window_requested = Signal()
     """Bring a window up, whatever it shows."""
@@ -45,10 +45,10 @@ class Tray(QObject):
         self.icon.setContextMenu(self.menu)
         self.icon.activated.connect(self._clicked)
         self.icon.messageClicked.connect(lambda: self.message_clicked.emit(self._key))
-        self._timer = QTimer(self, interval=LOOK_MS)
+        self._timer = QTimer(self, interval=_REFRESH_MS)
         self._timer.timeout.connect(self.refresh)
 
-    def set_wanted(self, is_wanted: bool) -> None:
+    def set_enabled(self, is_wanted: bool) -> None:
         """Show or hide the icon."""
         is_shown = is_wanted and QSystemTrayIcon.isSystemTrayAvailable()
         if is_shown:
@@ -77,8 +77,8 @@ class Tray(QObject):
         if not (self.icon.isVisible() and QSystemTrayIcon.supportsMessages()):
             return False
         self._key = key
-        is_grave = notice.urgency == "critical"
-        kind = QSystemTrayIcon.MessageIcon.Critical if is_grave else QSystemTrayIcon.MessageIcon.Information
+        is_critical = notice.urgency == "critical"
+        kind = QSystemTrayIcon.MessageIcon.Critical if is_critical else QSystemTrayIcon.MessageIcon.Information
         self.icon.showMessage(notice.title, notice.body, kind, _MESSAGE_MS)
         return True
 

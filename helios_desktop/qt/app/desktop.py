@@ -35,9 +35,9 @@ from helios_desktop.core.system.tasks import Tasks, in_background
 from helios_desktop.core.system.unexpected_errors import ErrorReporter
 from helios_desktop.core.system.version import PROGRAM
 from helios_desktop.qt import loop
-from helios_desktop.qt.app.notifications import Notifications
+from helios_desktop.qt.app.alert_controller import AlertController
 from helios_desktop.qt.app.program import Program
-from helios_desktop.qt.app.session_restore import LastOpenFile, Reopening
+from helios_desktop.qt.app.session_restore import SessionFile, SessionRestore
 from helios_desktop.qt.app.single_instance import OpenRequest, SingleInstance
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.live_settings import LiveSettings
@@ -46,7 +46,7 @@ from helios_desktop.qt.style.theme import DARK, LIGHT, load_fonts
 from helios_desktop.qt.window.main_window import MainWindow, window_settings
 from helios_gateway.demo.demo_cluster import demo_cluster, why_no_demo
 
-LAST_OPEN: Final = "last_open.json"
+SESSION_FILE: Final = "last_open.json"
 """The session file, next to the folder of the journals."""
 DEMO_PICTURE: Final = Path("build/demo.png")
 PICTURE_INTERVAL_S: Final = 10.0
@@ -95,7 +95,7 @@ def run(start: StartOptions, opened: Callable[[MainWindow], None] = lambda windo
     app.setApplicationName(PROGRAM)
     app.setDesktopFileName(PROGRAM)
     instance = None if start.screenshot else SingleInstance(journal_folder().parent)
-    if instance is not None and instance.pass_on(start.request):
+    if instance is not None and instance.forward(start.request):
         print("Helios Desktop is already running, and opens this in its window.", file=sys.stderr)
         return 0
     load_fonts()
@@ -125,10 +125,10 @@ async def _main(
             scratch=Path(folder),
             limits=lambda: _limits(settings),
         )
-        reopening = Reopening(program, LastOpenFile(journals.parent / LAST_OPEN))
-        host = WindowHost(app, program, reopening, layout, settings, theme)
+        session = SessionRestore(program, SessionFile(journals.parent / SESSION_FILE))
+        host = WindowHost(app, program, session, layout, settings, theme)
         window = host.window
-        notifications = Notifications(app, program, window, settings)
+        notifications = AlertController(app, program, window, settings)
         asyncio.get_running_loop().set_exception_handler(ErrorReporter(window.say).handle_loop_error)
         requests = Tasks(_report)
         if start.screenshot is not None:
@@ -143,7 +143,7 @@ async def _main(
         try:
             if start.screenshot is not None and start.screenshot.path is None:
                 return await _in_terminal(start, program, window)
-            restore = partial(reopening.run, window.say, reopens=settings.now.window.reopen)
+            restore = partial(session.run, window.say, restores=settings.current.window.reopen)
             await _show(start, host, restore)
         finally:
             if instance is not None:
@@ -220,7 +220,7 @@ async def _open_request(request: OpenRequest, program: Program, host: WindowHost
         window.say(why_no_demo(error))
     except (ResolveError, RecordingError) as error:
         window.say(str(error))
-    window.bring_up()
+    window.bring_to_front()
 
 
 async def _replay(path: Path, host: WindowHost) -> None:

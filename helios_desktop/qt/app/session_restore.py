@@ -22,7 +22,7 @@ from helios_gateway.demo.demo_cluster import why_no_demo
 
 SUCCESS_AFTER_S: Final = 10.0
 """A start that runs for this long was successful."""
-MOST_ATTEMPTS: Final = 2
+MAX_ATTEMPTS: Final = 2
 FIRST_CLUSTER_S: Final = 1.0
 """The cluster that was shown last gets this head start before the others are opened."""
 
@@ -38,7 +38,7 @@ class LastCluster(Struct, frozen=True, omit_defaults=True):
     is_shown: bool = False
 
 
-class LastOpen(Struct, frozen=True, omit_defaults=True):
+class LastSession(Struct, frozen=True, omit_defaults=True):
     """The clusters of the last session, in their order. It has no secrets.
 
     attempts: the number of starts since then that opened them and may have crashed
@@ -48,33 +48,33 @@ class LastOpen(Struct, frozen=True, omit_defaults=True):
     attempts: int = 0
 
 
-class LastOpenFile:
+class SessionFile:
     """The file of the last session. If several processes run at the same time, the last one to write wins."""
 
     def __init__(self, path: Path) -> None:
         self.path = path
 
-    def read(self) -> LastOpen:
+    def read(self) -> LastSession:
         """Return the last session. It is empty if there is no file, or if it cannot be read."""
         try:
-            return msgspec.json.decode(self.path.read_bytes(), type=LastOpen)
+            return msgspec.json.decode(self.path.read_bytes(), type=LastSession)
         except (OSError, msgspec.DecodeError, UnicodeDecodeError):
-            return LastOpen()
+            return LastSession()
 
-    def write(self, last: LastOpen) -> None:
+    def write(self, last: LastSession) -> None:
         """Save the session. If the disk is full, the next start only has less to open."""
         with contextlib.suppress(OSError):
             write_whole(self.path, msgspec.json.encode(last).decode())
 
 
-class Reopening:
+class SessionRestore:
     """Restores and saves the session while `run` runs.
 
     waiting: clusters that need the user to sign in, because their secret is not saved or their profile has a mistake
     shown:   the cluster that the window showed last; set by `WindowHost`
     """
 
-    def __init__(self, program: Program, file: LastOpenFile) -> None:
+    def __init__(self, program: Program, file: SessionFile) -> None:
         self.waiting: tuple[Profile, ...] = ()
         self.shown: OpenCluster | None = None
         self._program = program
@@ -83,12 +83,12 @@ class Reopening:
         self._attempts = 0
         self._changed = asyncio.Event()
 
-    async def run(self, show_error: Callable[[str], None], *, reopens: bool) -> None:
-        """Restore the last session if `reopens`, and save this one until cancelled."""
+    async def run(self, show_error: Callable[[str], None], *, restores: bool) -> None:
+        """Restore the last session if `restores`, and save this one until cancelled."""
         stop = self._program.fleet.listen(self._on_fleet_changed)
         try:
             async with asyncio.TaskGroup() as group:
-                if reopens:
+                if restores:
                     group.create_task(self._restore(show_error), name="session restore")
                 await self._save_changes()
         finally:
@@ -105,7 +105,7 @@ class Reopening:
         last = self._file.read()
         if not last.clusters:
             return
-        if last.attempts >= MOST_ATTEMPTS:
+        if last.attempts >= MAX_ATTEMPTS:
             # One of these clusters may have caused the crashes.
             show_error("Session not restored: the last two starts failed. Choose what to open.")
             return
@@ -160,7 +160,7 @@ class Reopening:
         self._changed.set()
 
     async def _save_changes(self) -> NoReturn:
-        saved = LastOpen()
+        saved = LastSession()
         while True:
             await self._changed.wait()
             self._changed.clear()
@@ -169,10 +169,10 @@ class Reopening:
                 await in_thread(partial(self._file.write, session))
                 saved = session
 
-    def _session(self) -> LastOpen:
+    def _session(self) -> LastSession:
         opened = [LastCluster(_profile_of(cluster), cluster is self.shown) for cluster in self._program.fleet.opened]
         waiting = (LastCluster(profile) for profile in self.waiting)
-        return LastOpen((*opened, *self._remaining, *waiting), self._attempts)
+        return LastSession((*opened, *self._remaining, *waiting), self._attempts)
 
 
 def _profile_of(opened: OpenCluster) -> Profile | None:

@@ -55,7 +55,7 @@ class SingleInstance:
         self._server = QLocalServer()
         self._server.setSocketOptions(QLocalServer.SocketOption.UserAccessOption)
 
-    def pass_on(self, request: OpenRequest) -> bool:
+    def forward(self, request: OpenRequest) -> bool:
         """Return whether another instance accepted the request.
 
         If there is no other instance, this one accepts requests from now on.
@@ -76,14 +76,14 @@ class SingleInstance:
 
     def serve(self, accept: Callable[[OpenRequest], object]) -> None:
         """Call `accept` with the requests of further starts, also of those that already wait."""
-        self._server.newConnection.connect(partial(self._greet, accept))
-        self._greet(accept)
+        self._server.newConnection.connect(partial(self._accept_connections, accept))
+        self._accept_connections(accept)
 
     def close(self) -> None:
         """Accept no more requests, so that the next start is a normal one."""
         self._server.close()
 
-    def _greet(self, accept: Callable[[OpenRequest], object]) -> None:
+    def _accept_connections(self, accept: Callable[[OpenRequest], object]) -> None:
         while self._server.hasPendingConnections():
             socket = self._server.nextPendingConnection()
             socket.disconnected.connect(partial(_receive, socket, accept))

@@ -12,7 +12,7 @@ from helios_desktop.core.journal.recording import RecordingError
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.monitor.recorded import saved_journal
 from helios_desktop.qt.app.program import Program
-from helios_desktop.qt.app.session_restore import Reopening
+from helios_desktop.qt.app.session_restore import SessionRestore
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.window.main_window import MainWindow
@@ -30,13 +30,13 @@ class WindowHost:
         self,
         app: QApplication,
         program: Program,
-        reopening: Reopening,
+        session: SessionRestore,
         layout: QSettings,
         settings: LiveSettings,
         theme: Theme | None,
     ) -> None:
         self._program = program
-        self._reopening = reopening
+        self._session = session
         self.settings = settings
         self._shown: OpenCluster | None = None
         self._last_sentence = ""
@@ -78,7 +78,7 @@ class WindowHost:
     @property
     def waiting(self) -> tuple[Profile, ...]:
         """The clusters of the last session that need the user to sign in."""
-        return self._reopening.waiting
+        return self._session.waiting
 
     @property
     def demo(self) -> DemoAccess | None:
@@ -136,10 +136,10 @@ class WindowHost:
 
     def discard(self, profile: Profile) -> None:
         """Remove a cluster from `waiting`."""
-        self._reopening.discard(profile)
+        self._session.discard(profile)
 
     def _select(self, opened: OpenCluster | None) -> None:
-        self._shown = self._reopening.shown = opened
+        self._shown = self._session.shown = opened
         self._last_sentence = ""
         self.window.show_monitor(None if opened is None else opened.monitor)
         self._show_message()
@@ -165,4 +165,4 @@ class WindowHost:
         elif shown.monitor is not window.live:
             self._select(shown)
         self._show_message()
-        window.pacer.note()
+        window.pacer.request_refresh()

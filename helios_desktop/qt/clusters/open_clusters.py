@@ -24,15 +24,15 @@ from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.painting import draw_background, draw_focus, draw_text
 from helios_desktop.qt.wording.connection_text import gateways_text
 
-LEAST_WINDOW_PX: Final = 1_440
+MIN_WINDOW_PX: Final = 1_440
 _BUTTON_PX: Final = 48
 _INSET: Final = 4
-_MOST_SAVED: Final = 12
+_MAX_SAVED: Final = 12
 """More are in the dialog of the saved clusters."""
 
 
 class Rail(QWidget):
-    """Shown from `LEAST_WINDOW_PX` on, if more than one cluster is open."""
+    """Shown from `MIN_WINDOW_PX` on, if more than one cluster is open."""
 
     chosen = Signal(object)
     """The user wants to see this `OpenCluster`."""
@@ -58,7 +58,7 @@ class Rail(QWidget):
         """Draw what changed."""
         opened, width = self._host.opened, self.window().width()
         self.setFixedWidth(measures_for(width).rail)
-        is_shown = width >= LEAST_WINDOW_PX and len(opened) > 1
+        is_shown = width >= MIN_WINDOW_PX and len(opened) > 1
         self.setVisible(is_shown)
         if not is_shown:
             return
@@ -141,7 +141,7 @@ def short_names(names: list[str]) -> list[str]:
     return tails if is_enough else names
 
 
-class Clusters:
+class ClusterMenu:
     """`show_all` shows the page with all clusters, and `show` one of them."""
 
     def __init__(
@@ -195,7 +195,7 @@ class Clusters:
         menu.addAction(commands["clusters.all"])
         menu.addSeparator()
         known = {opened.target.profile_id for opened in self._host.opened}
-        for profile in [profile for profile in self.saved if profile.id not in known][:_MOST_SAVED]:
+        for profile in [profile for profile in self.saved if profile.id not in known][:_MAX_SAVED]:
             text = f"{profile.name}\t{gateways_text(profile)}".replace("&", "&&")
             menu.addAction(text, partial(self._connect_controller.open_profile, profile))
         menu.addSeparator()

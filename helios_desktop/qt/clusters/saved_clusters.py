@@ -40,7 +40,7 @@ _STATE_AT: Final = 0.354
 _OPENED_AT: Final = 0.575
 _BUTTON_PX: Final = 30
 _RECENT: Final = "recordings/recent"
-_MOST_RECENT: Final = 8
+_MAX_RECENT: Final = 8
 _SYMBOLS: Final = {Health.HEALTHY: "dot_outline", Health.UNKNOWN: "question"}
 
 
@@ -103,7 +103,7 @@ def recent_recordings(settings: QSettings) -> tuple[RecentRecording, ...]:
 def add_recording(settings: QSettings, path: Path, used_ns: int) -> None:
     """Remember that a recording was opened or saved."""
     others = [one for one in recent_recordings(settings) if one.path != path]
-    kept = [(str(path), used_ns), *((str(one.path), one.used_ns) for one in others)][:_MOST_RECENT]
+    kept = [(str(path), used_ns), *((str(one.path), one.used_ns) for one in others)][:_MAX_RECENT]
     settings.setValue(_RECENT, msgspec.json.encode(kept).decode())
 
 

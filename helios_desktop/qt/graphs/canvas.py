@@ -159,7 +159,7 @@ class GraphCanvas(QWidget):
         self._has_pyqtgraph = False
         self.setAccessibleName("Graphs")
         view.source_changed.connect(self._show_source)
-        view.look_changed.connect(self.redraw)
+        view.appearance_changed.connect(self.redraw)
         view.node_changed.connect(self._show_node)
 
     # Layout

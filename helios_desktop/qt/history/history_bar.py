@@ -373,6 +373,6 @@ class HistoryBar(QWidget):
         self.controls.setParent(self)
         self._overview.loaded.connect(self._take)
         self.table.sought.connect(self.sought)
-        self._view.look_changed.connect(self.update)
-        self._view.look_changed.connect(lambda: self.table.set_time_style(self._view.times))
+        self._view.appearance_changed.connect(self.update)
+        self._view.appearance_changed.connect(lambda: self.table.set_time_style(self._view.times))
         self.hide()

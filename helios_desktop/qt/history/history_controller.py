@@ -55,7 +55,7 @@ class HistoryController:
         controls.speed_chosen.connect(self.replay_controller.set_speed)
         controls.stepped.connect(self.replay_controller.step)
         self.history.sought.connect(self.replay_controller.seek)
-        view.look_changed.connect(self._look)
+        view.appearance_changed.connect(self._look)
         self._look()
         self.comparison_controller.instant_activated.connect(self.replay_controller.seek)
 

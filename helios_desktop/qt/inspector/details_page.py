@@ -90,7 +90,7 @@ class DetailsPage(QWidget):
         column.addLayout(self._buttons)
         self.setFocusProxy(self.text)
         self.text.anchorClicked.connect(self._follow)
-        view.look_changed.connect(self._colour_buttons)
+        view.appearance_changed.connect(self._colour_buttons)
 
     def make_body(self) -> str:
         """Return the HTML of the page."""

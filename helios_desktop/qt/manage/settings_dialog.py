@@ -165,7 +165,7 @@ class SettingsDialog(ModalDialog):
 
     def _show(self) -> None:
         for row in self.rows.values():
-            row.show_value(row.setting.of(self._settings.now))
+            row.show_value(row.setting.of(self._settings.current))
         path = self._settings.file.path
         lines = [f"Line {one.line}: {one.reason}" for one in self._settings.mistakes]
         show_text(self.mistakes, "\n".join((f"{path} contains errors:", *lines)) if lines else "")
@@ -304,7 +304,7 @@ class AlertTest(QWidget):
 
     def __init__(self, settings: LiveSettings, tasks: Tasks) -> None:
         super().__init__()
-        self._notifier = Notifier(lambda: settings.now.alerts)
+        self._notifier = Notifier(lambda: settings.current.alerts)
         self._tasks = tasks
         self.button = QPushButton("Send a test")
         self.button.setAutoDefault(False)

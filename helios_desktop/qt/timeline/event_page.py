@@ -460,7 +460,7 @@ class EventPage(QWidget):
         table = self.table
         self._batch.timeout.connect(self._batch_over)
         self.feed.changed.connect(self._describe)
-        self._view.look_changed.connect(self.model.show_look)
+        self._view.appearance_changed.connect(self.model.show_look)
         table.verticalScrollBar().valueChanged.connect(self._scrolled)
         table.resized.connect(self._resized)
         table.row_chosen.connect(self._take_row)

@@ -236,7 +236,7 @@ class TopicSwitches(QWidget):
             row.addWidget(switch)
         self._redraw()
         view.source_changed.connect(self.refresh)
-        view.look_changed.connect(self._redraw)
+        view.appearance_changed.connect(self._redraw)
 
     def refresh(self) -> None:
         """Draw what changed."""

@@ -274,7 +274,7 @@ class TimelineHeader(QWidget):
         self.topics_button.clicked.connect(lambda: _open_below(self.topics_button, self.topics.menu))
         self.export.clicked.connect(self.export_requested)
         self.stop.clicked.connect(self.stop_requested)
-        self._view.look_changed.connect(self._dress)
+        self._view.appearance_changed.connect(self._dress)
         self._view.source_changed.connect(self._show_topics)
         self._view.node_changed.connect(lambda: self.choose_node(self._view.node))
 

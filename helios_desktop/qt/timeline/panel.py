@@ -278,7 +278,7 @@ class TimelinePanel(QWidget):
             part.inspect_requested.connect(self.inspect_requested)
             part.moved.connect(self._moved)
         self._view.paused.connect(self._pause)
-        self._view.look_changed.connect(incidents.viewport().update)
+        self._view.appearance_changed.connect(incidents.viewport().update)
 
     def _moved(self) -> None:
         if not self._view.is_paused:

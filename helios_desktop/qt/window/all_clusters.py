@@ -49,13 +49,13 @@ VALID_S: Final = 15.0
 """A rate is no longer current after three status messages are missing."""
 _WORST_FIRST: Final = (Health.CRITICAL, Health.DEGRADED, Health.UNKNOWN, Health.HEALTHY)
 _INCIDENTS: Final = EventFilter(types=frozenset({"incident", "outage", "incident_resolved"}))
-_MOST_INCIDENTS: Final = 30
+_MAX_INCIDENTS: Final = 30
 _INCIDENT_PX: Final = 26
 SPAN_S: Final = 900.0
-_LEAST_SPAN_S: Final = 120.0
+_MIN_SPAN_S: Final = 120.0
 """A graph shows the last `SPAN_S`, or less if there is less."""
-_MOST_NODES: Final = 5
-_LEAST_PX: Final = 360
+_MAX_NODES: Final = 5
+_MIN_WIDTH_PX: Final = 360
 _GAP: Final = 8
 _NODE_PX: Final = 26
 _NODES_AT: Final = 160
@@ -101,10 +101,10 @@ class AllClusters(QWidget):
         self.incidents: list[IncidentButton] = []
         self._listed: list[ClusterIncident] = []
         self._heading = make_label("Incidents", kind="heading")
-        self._ground = QWidget()
+        self._content = QWidget()
         self._scroll = QScrollArea()
         self._build()
-        view.look_changed.connect(self.refresh)
+        view.appearance_changed.connect(self.refresh)
 
     def refresh(self) -> None:
         """Draw what changed, the worst cluster first."""
@@ -116,7 +116,7 @@ class AllClusters(QWidget):
             self.cards.pop(gone).deleteLater()
         for one in opened:
             if one not in self.cards:
-                card = self.cards[one] = ClusterCard(self._ground, self._view, one)
+                card = self.cards[one] = ClusterCard(self._content, self._view, one)
                 card.clicked.connect(lambda _is_checked, chosen=one: self.chosen.emit(chosen))
                 card.show()
             self.cards[one].refresh()
@@ -137,12 +137,12 @@ class AllClusters(QWidget):
 
     def _list_incidents(self, opened: Sequence[OpenCluster]) -> None:
         listed = sorted((one for cluster in opened for one in incidents_of(cluster)), key=_begin, reverse=True)
-        listed = listed[:_MOST_INCIDENTS]
+        listed = listed[:_MAX_INCIDENTS]
         if listed != self._listed:
             self._listed = listed
             for row in self.incidents:
                 row.deleteLater()
-            self.incidents = [IncidentButton(self._ground, self._view, one) for one in listed]
+            self.incidents = [IncidentButton(self._content, self._view, one) for one in listed]
             for row, one in zip(self.incidents, listed, strict=True):
                 row.clicked.connect(lambda _is_checked, chosen=one: self.event_chosen.emit(*chosen[:2]))
                 row.show()
@@ -163,7 +163,7 @@ class AllClusters(QWidget):
         if not cards:
             return
         room = self.width() - 2 * (MARGIN - OUTDENT) + _GAP
-        columns = max(1, min(max(len(cards), 2), room // _LEAST_PX))
+        columns = max(1, min(max(len(cards), 2), room // _MIN_WIDTH_PX))
         height = max(card.wanted_height for card in cards)
         for number, card in enumerate(cards):
             row, column = divmod(number, columns)
@@ -176,19 +176,19 @@ class AllClusters(QWidget):
         for incident in self.incidents:
             top += row_px
             incident.setGeometry(0, top, self.width(), row_px)
-        self._ground.setMinimumHeight(top + row_px)
+        self._content.setMinimumHeight(top + row_px)
 
     def _build(self) -> None:
         for part in (self._scroll, self.cluster, self.search):
             part.setParent(self)
         self.cluster.set_font_size(13, SEMIBOLD)
-        self._heading.setParent(self._ground)
+        self._heading.setParent(self._content)
         self._heading.hide()
-        self._ground.setProperty("kind", "ground")
+        self._content.setProperty("kind", "ground")
         self._scroll.setWidgetResizable(True)
         self._scroll.setFocusPolicy(Qt.FocusPolicy.NoFocus)
         self._scroll.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
-        self._scroll.setWidget(self._ground)
+        self._scroll.setWidget(self._content)
         self.setAccessibleName("All clusters")
 
 
@@ -243,19 +243,19 @@ class ClusterCard(QAbstractButton):
         super().__init__(parent)
         self._view = view
         self._opened = opened
-        self._troubles = ProblemTracker()
+        self._problems = ProblemTracker()
         self.summary = ClusterSummary("", "", Health.UNKNOWN, Headline("", "", ""))
         self.setCursor(Qt.CursorShape.PointingHandCursor)
 
     @property
     def wanted_height(self) -> int:
         """Enough for its nodes."""
-        height = _NODES_AT + min(len(self.summary.nodes), _MOST_NODES) * _NODE_PX + 132
+        height = _NODES_AT + min(len(self.summary.nodes), _MAX_NODES) * _NODE_PX + 132
         return round(height * scale_of(self))
 
     def refresh(self) -> None:
         """Draw what changed."""
-        summary = summary_of(self._opened, self._troubles, self._view)
+        summary = summary_of(self._opened, self._problems, self._view)
         if summary != self.summary:
             self.summary = summary
             self.setText(summary.name)
@@ -292,7 +292,7 @@ class ClusterCard(QAbstractButton):
         band, y = theme.band(summary.level), float(_NODES_AT)
         ink = theme.text if summary.level is Health.HEALTHY else band.text
         is_critical = summary.level is Health.CRITICAL
-        for tile in summary.nodes[:_MOST_NODES]:
+        for tile in summary.nodes[:_MAX_NODES]:
             colour = band.strong if is_critical else theme.role_colour(tile.role)
             draw_symbol(painter, tile.symbol, QPointF(left + 8, y), colour)
             end = draw_text(painter, QPointF(left + 24, y), tile.node, ink, weight=SEMIBOLD, width=110)
@@ -301,7 +301,7 @@ class ClusterCard(QAbstractButton):
             end = max(end + 12, left + 96)
             draw_text(painter, QPointF(end, y), tile.state, band.quiet, width=before - end - 8)
             y += _NODE_PX
-        hidden = len(summary.nodes) - _MOST_NODES
+        hidden = len(summary.nodes) - _MAX_NODES
         if hidden > 0:
             text = f"and {hidden} more"
             draw_text(painter, QPointF(left + 24, y), text, band.quiet)
@@ -325,7 +325,7 @@ class ClusterCard(QAbstractButton):
             return
         until = source.now_ns() / 1e9
         times, values = series.times_s, series.values
-        since = graph_begin(times, until)
+        since = graph_start(times, until)
         first = int(times.searchsorted(since))
         top = round_axis_top(float(values[first:].max(initial=1.0)))
         samples = zip(times[first:].tolist(), values[first:].tolist(), strict=True)
@@ -362,7 +362,7 @@ def _begin(listed: ClusterIncident) -> int:
     return listed.incident.since_ns
 
 
-def summary_of(opened: OpenCluster, troubles: ProblemTracker, view: ViewContext) -> ClusterSummary:
+def summary_of(opened: OpenCluster, problems: ProblemTracker, view: ViewContext) -> ClusterSummary:
     """Return what to say of a cluster now."""
     source = opened.monitor
     if source is None:
@@ -370,21 +370,21 @@ def summary_of(opened: OpenCluster, troubles: ProblemTracker, view: ViewContext)
         return ClusterSummary(opened.target.name, opened.target.environment, Health.UNKNOWN, headline)
     state, now_ns = source.state, source.now_ns()
     health = assess(state, now_ns)
-    trouble = troubles.update(active_observers(state), now_ns)
+    problem = problems.update(active_observers(state), now_ns)
     return ClusterSummary(
         opened.target.name,
         environment_of(source),
         health.level,
-        headline_of(health, state, trouble, now_ns),
+        headline_of(health, state, problem, now_ns),
         tuple(tiles_of(state, health, now_ns, view.times)),
         current_commits(source, is_stopped=health.has_leader is False),
     )
 
 
-def graph_begin(times_s: "npt.NDArray[np.float64]", until_s: float) -> float:
+def graph_start(times_s: "npt.NDArray[np.float64]", until_s: float) -> float:
     """Return where a graph begins that ends at `until_s`."""
     first = float(times_s[0]) if len(times_s) else until_s
-    return min(max(first, until_s - SPAN_S), until_s - _LEAST_SPAN_S)
+    return min(max(first, until_s - SPAN_S), until_s - _MIN_SPAN_S)
 
 
 def current_commits(source: ClusterSource, *, is_stopped: bool) -> float | None:

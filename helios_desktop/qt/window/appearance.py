@@ -30,9 +30,9 @@ class Appearance(QObject):
         self._app = app
         self._settings = settings
         self._fixed = fixed
-        self.choice: ThemeChoice = settings.now.window.theme
+        self.choice: ThemeChoice = settings.current.window.theme
         self.theme = fixed or self._chosen()
-        self.times = TimeStyle(settings.now.window.times)
+        self.times = TimeStyle(settings.current.window.times)
         apply_colours(app, self.theme)
         app.styleHints().colorSchemeChanged.connect(self._scheme_changed)
         settings.changed.connect(self._follow)
@@ -85,7 +85,7 @@ class Appearance(QObject):
             self.failed.emit(str(error))
 
     def _follow(self) -> None:
-        now = self._settings.now.window
+        now = self._settings.current.window
         if now.theme != self.choice:
             self.choice = now.theme
             self._fixed = None

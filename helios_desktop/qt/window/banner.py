@@ -45,7 +45,7 @@ class Banner(QWidget):
     def __init__(self, view: ViewContext) -> None:
         super().__init__()
         self._view = view
-        self._troubles = ProblemTracker()
+        self._problems = ProblemTracker()
         self._notice = ""
         self._level = Health.DEGRADED
         self._shown = ("", "")
@@ -63,7 +63,7 @@ class Banner(QWidget):
         self._buttons = (self.reconnect, self.sign_in, self.add, self.copy, self.dismiss)
         self._build()
         view.source_changed.connect(self._forget)
-        view.look_changed.connect(self.refresh)
+        view.appearance_changed.connect(self.refresh)
 
     @property
     def text(self) -> str:
@@ -75,12 +75,12 @@ class Banner(QWidget):
         self._notice = sentence
         self.refresh()
 
-    def forget_troubles(self) -> None:
+    def reset_problems(self) -> None:
         """After a jump in a replay, earlier causes do not matter."""
-        self._troubles = ProblemTracker()
+        self._problems = ProblemTracker()
 
     def _forget(self) -> None:
-        self.forget_troubles()
+        self.reset_problems()
         self._notice = ""
         self.refresh()
 
@@ -91,35 +91,35 @@ class Banner(QWidget):
         if recording is not None and recording.set_aside not in (None, self._set_aside):
             self._set_aside = recording.set_aside
             self._notice = set_aside_text(recording.set_aside, had_earlier_format=recording.had_earlier_format)
-        trouble = self._find_trouble()
+        problem = self._find_problem()
         if self._notice:
             self._show(Health.CRITICAL, self._notice, "", self.dismiss)
-        elif trouble is not None and needs_sign_in(trouble.observer):
-            self._show_trouble(trouble)
+        elif problem is not None and needs_sign_in(problem.observer):
+            self._show_problem(problem)
         elif source is not None and recording is not None and recording.problem:
             folder = "" if source.history is None else source.history.parent
             what = f"Nothing is being recorded: {recording.problem.rstrip('.')}."
             step = f"Monitoring continues. Make sure that {folder} is writable and has free space."
             self._show(Health.CRITICAL, what, step)
-        elif trouble is not None:
-            self._show_trouble(trouble)
+        elif problem is not None:
+            self._show_problem(problem)
         elif not self._ask_for_gateways():
             self.hide()
 
-    def _find_trouble(self) -> ConnectionProblem | None:
+    def _find_problem(self) -> ConnectionProblem | None:
         """Return the most severe problem of a connection, unless the header shows it."""
         view = self._view
         if view.source is None:
             return None
-        trouble = self._troubles.update(active_observers(view.source.state), view.source.now_ns())
-        if trouble is None or (view.health.level is Health.UNKNOWN and not view.is_replay):
+        problem = self._problems.update(active_observers(view.source.state), view.source.now_ns())
+        if problem is None or (view.health.level is Health.UNKNOWN and not view.is_replay):
             return None
-        member = view.health.members.get(trouble.observer.node or "")
-        is_known = member is not None and member.reachability in LOST and not needs_sign_in(trouble.observer)
-        return None if is_known else trouble
+        member = view.health.members.get(problem.observer.node or "")
+        is_known = member is not None and member.reachability in LOST and not needs_sign_in(problem.observer)
+        return None if is_known else problem
 
-    def _show_trouble(self, trouble: ConnectionProblem) -> None:
-        observer = trouble.observer
+    def _show_problem(self, problem: ConnectionProblem) -> None:
+        observer = problem.observer
         asks, can_act = needs_sign_in(observer), isinstance(self._view.source, Monitor)
         offered = []
         # An open connection cannot be opened again, and after too many logins only waiting helps.
@@ -127,8 +127,8 @@ class Banner(QWidget):
             offered.append(self.reconnect)
         if can_act and (asks or observer.phase is Phase.REJECTED):
             offered.append(self.sign_in)
-        self._show(trouble.level, trouble.sentence, trouble.next_step, *offered)
-        self._details = _details(trouble, self._view.now_ns)
+        self._show(problem.level, problem.sentence, problem.next_step, *offered)
+        self._details = _details(problem, self._view.now_ns)
 
     def _ask_for_gateways(self) -> bool:
         """Ask for the other gateways if a single one reports, and only about its own node."""
@@ -203,14 +203,14 @@ class Banner(QWidget):
         self.hide()
 
 
-def _details(trouble: ConnectionProblem, now_ns: int) -> str:
+def _details(problem: ConnectionProblem, now_ns: int) -> str:
     """Return what to paste into a message to somebody who can help."""
-    observer = trouble.observer
+    observer = problem.observer
     since = (
         "" if observer.since_ns is None else date_time_text(observer.since_ns, TimeStyle.UTC, digits=9, with_zone=True)
     )
     response = observer.raft_disabled.value.strip() if observer.raft_disabled is not None else ""
     detail = response or (observer.detail if observer.phase is Phase.POLLING else "")
     state = phase_text(observer, now_ns)[1]
-    lines = (since, observer_title(observer), state, trouble.sentence, trouble.next_step, detail)
+    lines = (since, observer_title(observer), state, problem.sentence, problem.next_step, detail)
     return "\n".join(line for line in lines if line)

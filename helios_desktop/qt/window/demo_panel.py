@@ -90,9 +90,11 @@ class DemoPanel(QWidget):
             button.show_state(node, is_on=node == self._node)
         for fault in FAULTS:
             since_ns = self._since_ns.get((fault.id, self._node))
-            self.buttons[fault.id].show_state(fault.name, _lasting(since_ns, now_ns), is_on=since_ns is not None)
+            self.buttons[fault.id].show_state(fault.name, _on_for_text(since_ns, now_ns), is_on=since_ns is not None)
         paused_ns = self._since_ns.get((_PAUSE, ""))
-        self.buttons[_PAUSE].show_state("Pause simulation", _lasting(paused_ns, now_ns), is_on=paused_ns is not None)
+        self.buttons[_PAUSE].show_state(
+            "Pause simulation", _on_for_text(paused_ns, now_ns), is_on=paused_ns is not None
+        )
         self.buttons["speed"].show_state(f"Speed: {self._speed}×")
         show_text(self._headings[0], f"Commands to {self._node}")
         for heading in self._headings:
@@ -324,7 +326,7 @@ class FaultButton(QAbstractButton):
             painter.drawRoundedRect(QRectF(self.rect()).adjusted(1, 1, -1, -1), 6, 6)
 
 
-def _lasting(since_ns: int | None, now_ns: int) -> str:
+def _on_for_text(since_ns: int | None, now_ns: int) -> str:
     return "" if since_ns is None else f"on, {age_text(now_ns - since_ns)}"
 
 

@@ -37,7 +37,7 @@ LATENCY: Final = (
 _HEADER: Final = 39
 _GAP: Final = 12
 _AXIS: Final = 20
-LEAST_HEIGHT: Final = 250
+MIN_HEIGHT: Final = 250
 
 
 def unpack_example(folder: Path) -> Path:

@@ -59,7 +59,7 @@ class Header(QWidget):
     def __init__(self, view: ViewContext) -> None:
         super().__init__()
         self._view = view
-        self._troubles = ProblemTracker()
+        self._problems = ProblemTracker()
         self._headline = Headline("", "", "")
         self._level = Health.UNKNOWN
         self._has_replay_bar = False
@@ -84,7 +84,7 @@ class Header(QWidget):
         self._actions = (self.wait, self.why, self.show_, self.reconnect, self.sign_in)
         self._build()
         view.source_changed.connect(self._forget)
-        view.look_changed.connect(self.refresh)
+        view.appearance_changed.connect(self.refresh)
         view.paused.connect(self.refresh)
 
     @property
@@ -93,7 +93,7 @@ class Header(QWidget):
         return self._headline
 
     def _forget(self) -> None:
-        self._troubles = ProblemTracker()
+        self._problems = ProblemTracker()
         self.refresh()
 
     def refresh(self) -> None:
@@ -102,8 +102,8 @@ class Header(QWidget):
         if source is None:
             return
         health, now_ns = view.health, view.now_ns
-        trouble = self._troubles.update(active_observers(view.state), now_ns)
-        headline = headline_of(health, view.state, trouble, now_ns)
+        problem = self._problems.update(active_observers(view.state), now_ns)
+        headline = headline_of(health, view.state, problem, now_ns)
         if (health.level, view.is_replay) != (self._level, self._has_replay_bar):
             self._level, self._has_replay_bar = health.level, view.is_replay
             self.update()
@@ -113,8 +113,8 @@ class Header(QWidget):
             self.setAccessibleDescription(headline.sentence)
             self.update(0, self._bar.height(), self.width(), self.height() - self._bar.height())
         self._show_bar()
-        self._show_actions(health, trouble)
-        self._dress()
+        self._show_actions(health, problem)
+        self._apply_colours()
 
     def _show_bar(self) -> None:
         view, source = self._view, self._view.source
@@ -140,9 +140,9 @@ class Header(QWidget):
             self.live.show_parts(f"Paused at {at}" if is_wide else at, "pause")
             self.pause.show_parts("Go live", "play")
         else:
-            stands = connection_summary(source.state, source.now_ns())
-            is_live = stands.level is Health.HEALTHY
-            text = stands.live_text or stands.text
+            connections = connection_summary(source.state, source.now_ns())
+            is_live = connections.level is Health.HEALTHY
+            text = connections.live_text or connections.text
             self.live.show_parts(text, "dot" if is_live else "dot_outline")
             self.pause.show_parts("Pause", "pause")
         show_tip(self.live, "" if view.is_replay else recording_text(source))
@@ -159,12 +159,12 @@ class Header(QWidget):
                 self.badge.show_text(environment, None, band.quiet)
         self.search.show_parts("Search" if is_wide else "", "search", "Ctrl K" if is_wide else "")
 
-    def _show_actions(self, health: ClusterHealth, trouble: ConnectionProblem | None) -> None:
+    def _show_actions(self, health: ClusterHealth, problem: ConnectionProblem | None) -> None:
         is_live = not self._view.is_replay
-        is_lost = trouble is not None and health.level is Health.UNKNOWN and is_live
-        asks = is_lost and trouble is not None and needs_sign_in(trouble.observer)
+        is_lost = problem is not None and health.level is Health.UNKNOWN and is_live
+        asks = is_lost and problem is not None and needs_sign_in(problem.observer)
         is_wrong = health.level in (Health.DEGRADED, Health.CRITICAL)
-        wait = "" if trouble is None or not is_lost else _wait_text(trouble, self._view.now_ns)
+        wait = "" if problem is None or not is_lost else _wait_text(problem, self._view.now_ns)
         self.wait.show_parts(wait, "")
         for button, is_offered in (
             (self.wait, bool(wait)),
@@ -177,7 +177,7 @@ class Header(QWidget):
                 button.setVisible(is_offered)
                 self._place()
 
-    def _dress(self) -> None:
+    def _apply_colours(self) -> None:
         theme, band = self._view.theme, self._band
         is_wide = band.fill == theme.background
         ink = theme.text_secondary if is_wide else band.quiet
@@ -329,28 +329,28 @@ class _Badge(QWidget):
         painter.drawText(self.rect(), Qt.AlignmentFlag.AlignCenter, self._text)
 
 
-def headline_of(health: ClusterHealth, state: ClusterState, trouble: ConnectionProblem | None, now_ns: int) -> Headline:
+def headline_of(health: ClusterHealth, state: ClusterState, problem: ConnectionProblem | None, now_ns: int) -> Headline:
     """Return what the header says. A cause of the connection explains why the health is unknown."""
     since_ns = health_since_ns(health, state)
     lasted_ns = 0 if since_ns is None else now_ns - since_ns
     if health.level is Health.HEALTHY and lasted_ns >= _MINUTE_NS:
         lasted_ns -= lasted_ns % _MINUTE_NS  # seconds would be movement without information
     lasted = "" if lasted_ns < NS else age_text(lasted_ns)
-    duration = f"for {lasted}" if lasted and health.level in _FOR else lasted
+    duration = f"for {lasted}" if lasted and health.level in _LEVELS_WITH_FOR else lasted
     sentence = health.detail
-    if trouble is not None and health.level is Health.UNKNOWN:
-        sentence = f"{trouble.sentence} {'Writes may still work.'}"
+    if problem is not None and health.level is Health.UNKNOWN:
+        sentence = f"{problem.sentence} {'Writes may still work.'}"
     elif health.has_leader and (latency_ms := commit_latency_ms(state) or 0) >= SLOW_MS:
         slow = f"Each write takes about {latency_text(latency_ms)}."
         sentence = f"{slow} {sentence}"
     return Headline(health.headline, duration, sentence)
 
 
-_FOR: Final = (Health.HEALTHY, Health.UNKNOWN)
+_LEVELS_WITH_FOR: Final = (Health.HEALTHY, Health.UNKNOWN)
 
 
-def _wait_text(trouble: ConnectionProblem, now_ns: int) -> str:
-    observer = trouble.observer
+def _wait_text(problem: ConnectionProblem, now_ns: int) -> str:
+    observer = problem.observer
     if observer.phase is not Phase.BACKOFF or observer.retry_at_ns is None:
         return ""
     wait_s = max(0, -(-(observer.retry_at_ns - now_ns) // NS))

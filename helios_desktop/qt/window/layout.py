@@ -13,9 +13,9 @@ from helios_desktop.qt.widgets.dialogs import resize_to_screen
 
 SIZE: Final = (1280, 800)
 MINIMUM: Final = (640, 480)
-LEAST_GRAPH: Final = 90
-MOST_GRAPH: Final = 150
-LEAST_ROWS: Final = 3
+MIN_GRAPH: Final = 90
+MAX_GRAPH: Final = 150
+MIN_ROWS: Final = 3
 WANTED_ROWS: Final = 8
 AXIS: Final = 20
 _GAP: Final = 12
@@ -24,15 +24,15 @@ _LINE_PX: Final = 10
 """Widgets whose tops differ by less are in one line."""
 
 
-def window_title(watched: ClusterSource | None, alerts: int = 0) -> str:
+def window_title(source: ClusterSource | None, alerts: int = 0) -> str:
     """Return the title: number of active alerts, cluster, environment, and whether it is a replay."""
     if alerts:
-        return f"({alerts}) {window_title(watched)}"
-    if watched is None:
+        return f"({alerts}) {window_title(source)}"
+    if source is None:
         return "Helios"
-    environment = environment_of(watched)
-    name = watched.target.name + (f" [{environment}]" if environment else "")
-    if isinstance(watched, Replay):
+    environment = environment_of(source)
+    name = source.target.name + (f" [{environment}]" if environment else "")
+    if isinstance(source, Replay):
         return f"REPLAY · {name} · Helios"
     return f"{name} · Helios"
 
@@ -55,19 +55,19 @@ def share_height(room: int, graphs: int, measures: Measures, *, is_beside: bool 
     is_beside: the timeline is beside the graphs, and needs none of the height
     """
     if is_beside:
-        most = (room - AXIS - HISTORY) // (LEAST_GRAPH + _GAP)
+        most = (room - AXIS - HISTORY) // (MIN_GRAPH + _GAP)
         graphs = max(0, min(graphs, most))
-        graph = min((room - AXIS - HISTORY) // graphs - _GAP, 2 * MOST_GRAPH) if graphs else 0
+        graph = min((room - AXIS - HISTORY) // graphs - _GAP, 2 * MAX_GRAPH) if graphs else 0
         return Heights(graphs, graph, room, HISTORY)
     header = measures.row + 6
-    history = HISTORY if room >= AXIS + header + LEAST_ROWS * measures.row + HISTORY + LEAST_GRAPH else 0
+    history = HISTORY if room >= AXIS + header + MIN_ROWS * measures.row + HISTORY + MIN_GRAPH else 0
     free = room - AXIS - header - history
-    while graphs and free - graphs * (LEAST_GRAPH + _GAP) < LEAST_ROWS * measures.row:
+    while graphs and free - graphs * (MIN_GRAPH + _GAP) < MIN_ROWS * measures.row:
         graphs -= 1
     if not graphs:
         return Heights(0, 0, max(0, room - history), history)
     graph = (free - WANTED_ROWS * measures.row) // graphs - _GAP
-    graph = min(max(graph, LEAST_GRAPH), MOST_GRAPH)
+    graph = min(max(graph, MIN_GRAPH), MAX_GRAPH)
     return Heights(graphs, graph, room - history - AXIS - graphs * (graph + _GAP), history)
 
 

@@ -30,7 +30,7 @@ from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.core.sources.address_parser import LinkError, address_in
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.alerts.alerting import ClusterAlert
-from helios_desktop.qt.clusters.open_clusters import Clusters, Rail
+from helios_desktop.qt.clusters.open_clusters import ClusterMenu, Rail
 from helios_desktop.qt.commands.actions import (
     Action,
     ActionContext,
@@ -56,7 +56,7 @@ from helios_desktop.qt.window.all_clusters import AllClusters
 from helios_desktop.qt.window.appearance import Appearance
 from helios_desktop.qt.window.layout import MINIMUM, restore_geometry, save_geometry, tab_stops, window_title
 from helios_desktop.qt.window.panels import Panels
-from helios_desktop.qt.window.start_page import StartPage
+from helios_desktop.qt.window.start_controller import StartController
 from helios_desktop.qt.window.wall import WallDisplay
 
 ORGANISATION: Final = "helios-desktop"
@@ -86,7 +86,7 @@ class MainWindow(QMainWindow):
         self._settings = settings
         self._live: Monitor | None = None
         self._shown: ClusterSource | None = None
-        self._listening = ExitStack()
+        self._subscriptions = ExitStack()
         self._open_alerts = 0
         self._closed = asyncio.Event()
         self._tasks = Tasks(self._report)
@@ -95,10 +95,10 @@ class MainWindow(QMainWindow):
         theme = self.appearance.theme
         self.view = ViewContext(theme, self.appearance.times)
         self.view.setParent(self)  # so that its connections to functions end with the window
-        self._start_page = StartPage(
+        self._start_controller = StartController(
             host, self.view, settings, self._tasks, say=self.say, list_profiles=self._list_profiles
         )
-        self.welcome = self._start_page.page
+        self.start_page = self._start_controller.page
         self.all_clusters = AllClusters(self.view, host)
         self.rail = Rail(self.view, host)
         self.wall = WallDisplay(self, self.view)
@@ -106,16 +106,16 @@ class MainWindow(QMainWindow):
         self.pages = QStackedWidget()
         self._central = QWidget()
         self._connect_controller = ConnectController(
-            host, self, self._tasks, say=self.say, show_busy=self.welcome.set_busy, list_profiles=self._list_profiles
+            host, self, self._tasks, say=self.say, show_busy=self.start_page.set_busy, list_profiles=self._list_profiles
         )
-        self.clusters = Clusters(
+        self.clusters = ClusterMenu(
             host, self._connect_controller, self._tasks, show=self.show_cluster, show_all=self.show_all_clusters
         )
         self.settings_controller = SettingsController(
             host, self, self._tasks, theme, self._connect_controller, self._list_profiles, self.say
         )
         self._connection_actions = ConnectionActions(self._connect_controller, self.pacer.refresh)
-        self.recorded = HistoryController(
+        self.history_controller = HistoryController(
             host,
             self,
             self._tasks,
@@ -126,7 +126,7 @@ class MainWindow(QMainWindow):
             selected=lambda: self.panels.selected,
             inspected=lambda: self.panels.inspector.shown,
             say=self.say,
-            saved=self._start_page.add_recording,
+            saved=self._start_controller.add_recording,
         )
         self.command_controller = CommandController(
             self,
@@ -163,8 +163,8 @@ class MainWindow(QMainWindow):
         that recorded the cluster was closed.
         """
         before, self._live = self._live, monitor
-        if self.recorded.replay is not None and _is_successor(monitor, before):
-            self.recorded.set_source(self._shown, monitor)
+        if self.history_controller.replay is not None and _is_successor(monitor, before):
+            self.history_controller.set_source(self._shown, monitor)
         else:
             self._show(monitor)
 
@@ -174,12 +174,12 @@ class MainWindow(QMainWindow):
         path: the recording that the user opened
         """
         if path is not None:
-            self._start_page.add_recording(path)
+            self._start_controller.add_recording(path)
         replay.jumped = self._jumped
         replay.moved = self._moved
         self._show(replay)
-        if self._start_page.is_example(path):
-            self.recorded.replay_controller.toggle_play()
+        if self._start_controller.is_example(path):
+            self.history_controller.replay_controller.toggle_play()
 
     def say(self, sentence: str) -> None:
         """Show an error in the banner."""
@@ -207,7 +207,7 @@ class MainWindow(QMainWindow):
         self.show_cluster(opened)
         if self._live is opened.monitor:
             self.go_live()
-            self.hold()
+            self.pause()
             self.panels.seek(number)
 
     def show_all_clusters(self) -> None:
@@ -222,7 +222,7 @@ class MainWindow(QMainWindow):
 
     def show_page(self) -> None:
         """Show the page of the cluster, or the start page."""
-        self.pages.setCurrentWidget(self.welcome if self._shown is None else self.panels)
+        self.pages.setCurrentWidget(self.start_page if self._shown is None else self.panels)
         self.panels.header.setVisible(self._shown is not None)
         self.rail.has_page = True
         self.rail.refresh()
@@ -249,39 +249,39 @@ class MainWindow(QMainWindow):
 
     async def shut_down(self) -> None:
         """Stop all tasks and close all files. The window must not be used afterwards."""
-        self._listening.close()
+        self._subscriptions.close()
         self.pacer.stop()
         await self._tasks.close()
         self.panels.close_files()
-        await self.recorded.close()
-        self._start_page.close()
+        await self.history_controller.close()
+        self._start_controller.close()
 
-    def _show(self, watched: ClusterSource | None) -> None:
-        replay = watched if isinstance(watched, Replay) else None
+    def _show(self, source: ClusterSource | None) -> None:
+        replay = source if isinstance(source, Replay) else None
         # Numbers are those of the file, so that the same event is chosen on both ways.
         before = None if self._shown is None else self._shown.history
-        is_same_file = watched is not None and before is not None and watched.history == before
+        is_same_file = source is not None and before is not None and source.history == before
         selected = self.panels.selected if is_same_file else None
-        controls = watched if isinstance(watched, Monitor) else None
-        self._listening.close()
-        if watched is not None:
-            self._listening.callback(watched.listen(self.pacer.see))
-        if isinstance(watched, Monitor):
-            self._listening.callback(watched.listen_to_jumps(self._history_changed))
-        self._shown, self.view.live = watched, self._live
-        self.view.show(watched)
+        controls = source if isinstance(source, Monitor) else None
+        self._subscriptions.close()
+        if source is not None:
+            self._subscriptions.callback(source.listen(self.pacer.on_observation))
+        if isinstance(source, Monitor):
+            self._subscriptions.callback(source.listen_to_jumps(self._history_changed))
+        self._shown, self.view.live = source, self._live
+        self.view.show(source)
         self._connection_actions.set_monitor(controls)
-        self.recorded.set_source(watched, self._live)
+        self.history_controller.set_source(source, self._live)
         demo = self._host.demo if controls is not None else None
-        if demo is not None and watched is not None and watched.history is not None:
+        if demo is not None and source is not None and source.history is not None:
             # The next start of the demo is another cluster, so the start page lists what was recorded of this one.
-            self._start_page.add_recording(watched.history)
+            self._start_controller.add_recording(source.history)
         self.panels.show_monitor(demo, selected)
         self.commands.set_context(
             ActionContext(
-                is_watching=watched is not None,
+                is_watching=source is not None,
                 is_connected=controls is not None,
-                has_history=watched is not None and watched.history is not None,
+                has_history=source is not None and source.history is not None,
                 is_replay=replay is not None,
                 has_live=self._live is not None,
                 is_demo=demo is not None,
@@ -294,9 +294,9 @@ class MainWindow(QMainWindow):
         self._show_title()
         # Nothing has the focus at first, so that Space holds the view; Tab goes to the first control. Whoever has
         # taken hold of the strip keeps it.
-        if not self.recorded.history.hasFocus() or watched is None:
-            if watched is None:
-                self.welcome.take_focus()
+        if not self.history_controller.history.hasFocus() or source is None:
+            if source is None:
+                self.start_page.take_focus()
             else:
                 self._central.setFocus()
         self.settings_controller.show_mistakes()
@@ -312,22 +312,22 @@ class MainWindow(QMainWindow):
 
     # Hold and replay
 
-    def hold(self) -> None:
+    def pause(self) -> None:
         """Pause the view or the replay. Recording continues."""
-        if self.recorded.replay is not None:
-            self.recorded.replay_controller.pause()
+        if self.history_controller.replay is not None:
+            self.history_controller.replay_controller.pause()
         else:
-            self._pause(True)
+            self._set_paused(True)
 
     def go_live(self) -> None:
         """Return to the present from a pause or a replay, also from one that is being opened."""
-        self.recorded.replay_controller.forget()
-        if self.recorded.replay is not None:
+        self.history_controller.replay_controller.forget()
+        if self.history_controller.replay is not None:
             self._show(self._live)
         else:
-            self._pause(False)
+            self._set_paused(False)
 
-    def _pause(self, is_paused: bool) -> None:
+    def _set_paused(self, is_paused: bool) -> None:
         self.view.pause(is_paused)
         self.pacer.refresh()
 
@@ -335,28 +335,30 @@ class MainWindow(QMainWindow):
         """Pause or resume the view or the replay, unless the page with all clusters covers it."""
         if self.pages.currentWidget() is self.all_clusters:
             return
-        if self.recorded.replay is not None:
-            self.recorded.replay_controller.toggle_play()
+        if self.history_controller.replay is not None:
+            self.history_controller.replay_controller.toggle_play()
         elif self.view.is_paused:
             self.go_live()
         else:
-            self.hold()
+            self.pause()
 
     def _history_changed(self) -> None:
         """The log of the live cluster was replaced, or older events were fetched."""
         self.panels.timeline.reload()
-        self.recorded.history.look_again()
+        self.history_controller.history.look_again()
         self._jumped()
 
     def _jumped(self) -> None:
         """Events and series were replaced, for example after a jump in a replay."""
         self.panels.show_jump()
-        self.pacer.note()
+        self.pacer.request_refresh()
 
     def _moved(self) -> None:
         """The time of the replay has changed."""
-        self.panels.timeline.set_instant(None if self.recorded.replay is None else self.recorded.replay.now_ns())
-        self.pacer.note()
+        self.panels.timeline.set_instant(
+            None if self.history_controller.replay is None else self.history_controller.replay.now_ns()
+        )
+        self.pacer.request_refresh()
 
     # What the user does
 
@@ -393,7 +395,7 @@ class MainWindow(QMainWindow):
     def parts(self) -> tuple[QWidget, ...]:
         """Everything in the window, in reading order."""
         panels = self.panels
-        above = (self.rail, panels.header, panels.banner, self.welcome, self.all_clusters)
+        above = (self.rail, panels.header, panels.banner, self.start_page, self.all_clusters)
         return (*above, *panels.in_order)
 
     def dragEnterEvent(self, event: QDragEnterEvent) -> None:
@@ -406,21 +408,21 @@ class MainWindow(QMainWindow):
         path = dropped_recording(event.mimeData())
         if path is not None:
             event.acceptProposedAction()
-            self.recorded.replay_controller.open(path)
+            self.history_controller.replay_controller.open(path)
 
     def _list_profiles(self) -> None:
         try:
             profiles, problem = self._host.profiles.list(), ""
         except ProfileError as error:
             profiles, problem = (), str(error)
-        self._start_page.show_profiles(profiles, problem)
+        self._start_controller.show_profiles(profiles, problem)
         self.clusters.saved = profiles
         self.command_controller.show_profiles(profiles)
         self.settings_controller.refresh()
 
     def _apply_theme(self, theme: Theme) -> None:
         apply_style_sheet(self, theme)
-        self.view.set_look(theme, self.view.times)
+        self.view.set_appearance(theme, self.view.times)
         for part in (self.settings_controller, self.command_controller):
             part.set_theme(theme)
         self.pacer.refresh()
@@ -431,7 +433,7 @@ class MainWindow(QMainWindow):
         return {profile.id: profile.name for profile in clusters}
 
     def _apply_time_style(self, style: TimeStyle) -> None:
-        self.view.set_look(self.view.theme, style)
+        self.view.set_appearance(self.view.theme, style)
         self.pacer.refresh()
 
     # What comes
@@ -445,7 +447,7 @@ class MainWindow(QMainWindow):
 
     def _build(self) -> None:
         self.setAcceptDrops(True)
-        self.pages.addWidget(self.welcome)
+        self.pages.addWidget(self.start_page)
         self.pages.addWidget(self.panels)
         self.pages.addWidget(self.all_clusters)
         central = self._central
@@ -460,7 +462,7 @@ class MainWindow(QMainWindow):
         for above in (self.panels.header, self.panels.banner):
             column.addWidget(above)
         column.addWidget(self.pages, 1)
-        self.panels.add_history(self.recorded.history)
+        self.panels.add_history(self.history_controller.history)
         self.setCentralWidget(central)
         self.menuBar().setVisible(False)
         self.setMinimumSize(*MINIMUM)
@@ -474,7 +476,7 @@ class MainWindow(QMainWindow):
         self._host.settings.profiles_changed.connect(self._list_profiles)
         header = self.panels.header
         header.pause.clicked.connect(
-            lambda: self.go_live() if self.view.is_paused or self.view.is_replay else self.hold()
+            lambda: self.go_live() if self.view.is_paused or self.view.is_replay else self.pause()
         )
         self.commands.explain(header.pause, "view.hold")
         self.commands.explain(header.search, "palette.open")
@@ -487,7 +489,7 @@ class MainWindow(QMainWindow):
         self.panels.banner.reconnect_requested.connect(self._connection_actions.reconnect)
         self.panels.banner.sign_in_requested.connect(self._connection_actions.sign_in)
         self.panels.banner.gateways_added.connect(self._connection_actions.add_gateways)
-        for part in (self.welcome, self.all_clusters):
+        for part in (self.start_page, self.all_clusters):
             part.search.clicked.connect(self.command_controller.palette.open)
             self.commands.explain(part.search, "palette.open")
         self.all_clusters.cluster.clicked.connect(self._open_menu)
@@ -495,20 +497,20 @@ class MainWindow(QMainWindow):
         for listed in (self.all_clusters, self.rail):
             listed.chosen.connect(self.show_cluster)
         self.rail.add.clicked.connect(self._connect_controller.ask)
-        self._start_page.connect_signals(
-            self._connect_controller, self.recorded.replay_controller, self.settings_controller
+        self._start_controller.connect_signals(
+            self._connect_controller, self.history_controller.replay_controller, self.settings_controller
         )
-        self.panels.charts.hold_requested.connect(self.hold)
-        self.panels.event_sought.connect(self.recorded.replay_controller.seek_event)
-        self.panels.inspector.changes_requested.connect(self.recorded.comparison_controller.show_since)
-        self.panels.charts.range_selected.connect(self.recorded.comparison_controller.set_cursors)
-        self.recorded.comparison_controller.event_activated.connect(self.panels.seek)
-        self.panels.timeline.hold_requested.connect(self.hold)
+        self.panels.charts.hold_requested.connect(self.pause)
+        self.panels.seek_requested.connect(self.history_controller.replay_controller.seek_event)
+        self.panels.inspector.changes_requested.connect(self.history_controller.comparison_controller.show_since)
+        self.panels.charts.range_selected.connect(self.history_controller.comparison_controller.set_cursors)
+        self.history_controller.comparison_controller.event_activated.connect(self.panels.seek)
+        self.panels.timeline.hold_requested.connect(self.pause)
         self.panels.timeline.live_requested.connect(self.go_live)
         self.panels.add_actions(self.commands)
         self.panels.follow(self.pacer)
-        self.pacer.add(self.recorded.history, self.recorded.history.refresh)
-        self.pacer.add(self.welcome, self._start_page.refresh)
+        self.pacer.add(self.history_controller.history, self.history_controller.history.refresh)
+        self.pacer.add(self.start_page, self._start_controller.refresh)
         self.pacer.add(self.all_clusters, self.all_clusters.refresh)
         self.pacer.add(self._central, self.rail.refresh)
         self.pacer.add(self.wall, self.wall.refresh)
@@ -519,7 +521,7 @@ class MainWindow(QMainWindow):
         return (
             *self._connect_controller.create_actions(),
             *self._connection_actions.create_actions(),
-            *self.recorded.create_actions(),
+            *self.history_controller.create_actions(),
             *self.panels.timeline.create_actions(),
             *self.panels.graph_actions.create_actions(),
             *self.appearance.create_actions(),
@@ -540,10 +542,12 @@ class MainWindow(QMainWindow):
                 self._connect_controller.open_profile,
             ),
             lambda: node_entries(self._shown, self.view.open_node, self.panels.timeline.show_only_node),
-            lambda: note_entries(self.recorded.history.notes, self.recorded.go_to_note, self.appearance.times),
+            lambda: note_entries(
+                self.history_controller.history.notes, self.history_controller.go_to_note, self.appearance.times
+            ),
         )
 
-    def bring_up(self) -> None:
+    def bring_to_front(self) -> None:
         """Show the window, and bring it to the front."""
         if self.isMinimized():
             self.showNormal()

@@ -26,8 +26,8 @@ from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.labels import plain_tip
 
 _GAP: Final = 8
-_LEAST_PX: Final = 150
-_TWO_LINES: Final = 4
+_MIN_WIDTH_PX: Final = 150
+_MAX_TWO_LINE_TILES: Final = 4
 """Up to so many nodes have a second line."""
 _DAY_NS: Final = 86_400 * NS
 
@@ -64,7 +64,7 @@ class NodeTiles(QWidget):
         self.tiles: dict[str, NodeTile] = {}
         self.setAccessibleName("Nodes")
         view.source_changed.connect(self.refresh)
-        view.look_changed.connect(self.refresh)
+        view.appearance_changed.connect(self.refresh)
         view.paused.connect(self.refresh)
         view.node_changed.connect(self.refresh)
 
@@ -92,10 +92,10 @@ class NodeTiles(QWidget):
     def _place(self) -> None:
         measures, count = measures_for(self.window().width()), max(1, len(self.tiles))
         room = self.width() - 2 * (MARGIN - OUTDENT) + _GAP
-        columns = max(1, min(count, room // (_LEAST_PX + _GAP)))
+        columns = max(1, min(count, room // (_MIN_WIDTH_PX + _GAP)))
         rows = -(-count // columns)
         columns = -(-count // rows)
-        height = measures.node if count <= _TWO_LINES else measures.node_line
+        height = measures.node if count <= _MAX_TWO_LINE_TILES else measures.node_line
         for number, tile in enumerate(self.tiles.values()):
             row, column = divmod(number, columns)
             left = MARGIN - OUTDENT + column * room // columns

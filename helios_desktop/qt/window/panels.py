@@ -33,7 +33,7 @@ from helios_desktop.qt.wording.connection_text import connection_summary
 class Panels(QWidget):
     """The window places `header` and `banner` above this page. `selected` is the event that is selected."""
 
-    event_sought = Signal(object)
+    seek_requested = Signal(object)
     """The user selected the event of this number, so a replay goes to its time."""
 
     def __init__(self, view: ViewContext, settings: QSettings, tasks: Tasks) -> None:
@@ -90,12 +90,12 @@ class Panels(QWidget):
     def seek(self, number: int) -> None:
         """Select this event everywhere, and go to its time in a replay."""
         self.choose(number)
-        self.event_sought.emit(number)
+        self.seek_requested.emit(number)
 
     def _seek_listed(self, number: int) -> None:
         # The timeline has it selected already, possibly below its incident.
         self.choose(number, also_in_timeline=False)
-        self.event_sought.emit(number)
+        self.seek_requested.emit(number)
 
     def _inspect(self, number: int) -> None:
         self._seek_listed(number)
@@ -111,7 +111,7 @@ class Panels(QWidget):
 
     def show_jump(self) -> None:
         """Log and series of what is shown are others than before."""
-        self.banner.forget_troubles()
+        self.banner.reset_problems()
         self.charts.redraw()
 
     def _show_connection(self) -> None:
@@ -229,7 +229,7 @@ class Panels(QWidget):
         self.header.live.clicked.connect(self._show_connection)
         range_menu = RangeMenu(self.header.range, self.charts.range, self.graph_actions.ask_range)
         self.charts.range.changed.connect(lambda: range_menu.show_range(view.times))
-        view.look_changed.connect(lambda: range_menu.show_range(view.times))
+        view.appearance_changed.connect(lambda: range_menu.show_range(view.times))
         range_menu.show_range(view.times)
         self.charts.heights_changed.connect(self._share)
         self.charts.range_selected.connect(self._filter_time)

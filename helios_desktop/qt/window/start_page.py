@@ -1,106 +1,396 @@
-"""Does what the user chooses on the start page, and keeps its lists up to date."""
+"""The start page: what one can do, the saved clusters with their last known state, and recent recordings."""
 
-import tempfile
 import time
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
+from typing import Final
 
-from PySide6.QtCore import QSettings
+from PySide6.QtCore import QPoint, QPointF, QRectF, QSettings, Qt, Signal
+from PySide6.QtGui import QPainter, QPaintEvent, QResizeEvent, QShowEvent
+from PySide6.QtWidgets import QHBoxLayout, QMenu, QScrollArea, QVBoxLayout, QWidget
 
 from helios_desktop.core.config.saved_clusters import Profile
 from helios_desktop.core.system.tasks import Tasks
-from helios_desktop.qt.clusters.saved_clusters import add_recording
-from helios_desktop.qt.connect.connect_controller import ConnectController
-from helios_desktop.qt.history.replay_controller import ReplayController
-from helios_desktop.qt.host import AppInterface
-from helios_desktop.qt.manage.settings_controller import SettingsController
+from helios_desktop.core.system.threads import in_thread
+from helios_desktop.qt.clusters.saved_clusters import (
+    RecordingRow,
+    SavedClusterRow,
+    read_history,
+    read_recording,
+    recent_recordings,
+)
+from helios_desktop.qt.style.icons import draw_symbol
+from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.window.example import unpack_example
-from helios_desktop.qt.window.welcome import Welcome
+from helios_desktop.qt.widgets.flat_button import PADDING, FlatButton, RowButton
+from helios_desktop.qt.widgets.labels import make_label, make_note, show_text
+from helios_desktop.qt.widgets.painting import (
+    MEDIUM,
+    SEMIBOLD,
+    draw_background,
+    draw_focus,
+    draw_paragraph,
+    draw_text,
+    enlarge,
+    scale_of,
+)
+from helios_desktop.qt.window.example import MIN_HEIGHT, Example
+
+_TOP_PX: Final = 10
+"""Between the headline's area and what is below it, as on the page of a cluster."""
+_SMALL_CHOICE_PX: Final = 88
+_EXAMPLE_PX: Final = 412
+_MAX_GAP: Final = 83
+_BUTTON_PX: Final = 30
 
 
-class StartPage:
-    """Owns `page`. Call `close` when the window is closed.
+class StartPage(QWidget):
+    """`set_busy` while a choice is being carried out, so that it is not asked for twice.
 
-    say:           shows an error
-    list_profiles: called after the clusters that wait for the user have changed
+    journal_of: returns where a saved cluster is recorded
+    """
+
+    demo_requested = Signal()
+    connect_requested = Signal()
+    recording_requested = Signal()
+    example_requested = Signal()
+    all_requested = Signal(object)
+    """The user wants to connect to these `Profile`s."""
+    profile_requested = Signal(object)
+    """A `Profile` was chosen."""
+    edit_requested = Signal(object)
+    """The user wants to edit this `Profile`."""
+    discard_requested = Signal(object)
+    """This `Profile` of the last session need not wait for the user any more."""
+    file_requested = Signal(object)
+    """The user wants to open the recording at this path."""
+
+    def __init__(
+        self, view: ViewContext, settings: QSettings, tasks: Tasks, journal_of: Callable[[Profile], Path]
+    ) -> None:
+        super().__init__()
+        self._view = view
+        self._settings = settings
+        self._tasks = tasks
+        self._journal_of = journal_of
+        self._listed: tuple[object, ...] = ()
+        self.settings = FlatButton("Settings", "settings")
+        self.search = FlatButton("Search", "search", "Ctrl K")
+        self.connect_all = FlatButton("Connect to all")
+        self.demo = StartChoice(
+            view,
+            ("play", "Try the demo", "Start demo"),
+            "Three simulated nodes on this machine. Stop one, and see what happens.",
+            "Three simulated nodes on this machine.",
+            is_primary=True,
+        )
+        self.connect_ = StartChoice(
+            view,
+            ("arrow", "Connect to a cluster", "Connect…"),
+            "You need the address of a Helios gateway or of an etcd member, and a login.",
+            "With the address of a gateway.",
+        )
+        self.recording = StartChoice(
+            view,
+            ("document", "Open a recording", "Open…"),
+            "Replay a .helios file that someone sent you. Or drop it on this window.",
+            "A .helios file. Or drop it on this window.",
+        )
+        self.example = Example(view)
+        self.problem = make_note(kind="problem")
+        self.profiles: list[SavedClusterRow] = []
+        self.recordings: list[RecordingRow] = []
+        self._scroll = QScrollArea()
+        self._files_head = QWidget()
+        self._open = FlatButton("Open…", "document")
+        self._build()
+        self.show_profiles(())
+
+    @property
+    def headline(self) -> tuple[str, str]:
+        """The headline, and the sentence below it."""
+        if self.profiles:
+            return "Saved clusters", "You are not connected. Each cluster shows its last known state."
+        sentence = "See who is leader, what happened, and why. Start with the demo, or with your own cluster."
+        return "Watch a Raft cluster", sentence
+
+    def take_focus(self) -> None:
+        """Give the focus to what Enter should do."""
+        (self.profiles[0] if self.profiles else self.demo).setFocus()
+
+    def set_busy(self, is_busy: bool) -> None:
+        """Disable all choices while one is being carried out."""
+        for button in (*self._choices, self.connect_all, self.example.replay, *self.profiles, *self.recordings):
+            button.setEnabled(not is_busy)
+
+    def show_profiles(
+        self, profiles: tuple[Profile, ...], problem: str = "", waiting: tuple[Profile, ...] = ()
+    ) -> None:
+        """List the saved clusters, and those that are `waiting` for the user to sign in, saved or not.
+
+        `problem` says why the saved ones cannot be read.
+        """
+        if (profiles, problem, waiting) == self._listed:
+            return  # the one that has the focus keeps it
+        self._listed = profiles, problem, waiting
+        had_focus = any(row.hasFocus() for row in self.profiles)
+        awaited = {profile.id for profile in waiting}
+        rows = (*profiles, *(one for one in waiting if not one.id))
+        for row in self.profiles:
+            row.deleteLater()
+        self.profiles = []
+        for number, profile in enumerate(rows):
+            row = SavedClusterRow(self._view, profile, is_first=not number, needs_login=profile.id in awaited)
+            row.clicked.connect(partial(self._choose, profile))
+            row.customContextMenuRequested.connect(partial(self._open_menu, row))
+            self._rows.insertWidget(number, row)
+            self.profiles.append(row)
+        show_text(self.problem, problem)
+        self._arrange()
+        if had_focus:
+            self.take_focus()
+        if self.isVisible():
+            self._tasks.start(self._read_histories())
+
+    def refresh(self) -> None:
+        """Draw it in another look."""
+        theme = self._view.theme
+        for button in (self.settings, self.search):
+            button.set_colours(theme.text_secondary, theme.text_tertiary, theme.accent)
+        self.connect_all.set_colours(theme.text, theme.text_tertiary, theme.accent, theme.surface)
+        self._open.set_colours(theme.text_secondary, theme.text_tertiary, theme.accent)
+        self.update()
+
+    def showEvent(self, event: QShowEvent) -> None:
+        """Read the histories again: a cluster may just have been closed."""
+        super().showEvent(event)
+        self._tasks.start(self._read_histories())
+        self._tasks.start(self._read_recordings())
+
+    def resizeEvent(self, event: QResizeEvent) -> None:
+        """Place everything."""
+        super().resizeEvent(event)
+        self._place()
+
+    def paintEvent(self, _event: QPaintEvent) -> None:
+        """Draw the name of the program, the headline and its sentence."""
+        painter, theme, measures = QPainter(self), self._view.theme, measures_for(self.window().width())
+        painter.fillRect(self.rect(), theme.background)
+        name = "Helios Desktop"
+        draw_text(painter, QPointF(MARGIN, measures.top_bar / 2), name, theme.text, measures.body, SEMIBOLD)
+        size = measures.headline
+        middle = measures.top_bar + (24.0 if size < 40 else 38.0 if size < 50 else 44.0)
+        headline, sentence = self.headline
+        draw_text(painter, QPointF(MARGIN, middle), headline, theme.text, size, MEDIUM)
+        middle += size / 2 + measures.title + (1 if size < 40 else 3)
+        if not self.problem.text():
+            room = self.width() - 2 * MARGIN
+            draw_text(painter, QPointF(MARGIN, middle), sentence, theme.text_secondary, measures.title, width=room)
+
+    # What is on the disk
+
+    async def _read_histories(self) -> None:
+        for row in tuple(self.profiles):
+            if not row.profile.id:
+                continue
+            history = await in_thread(partial(read_history, self._journal_of(row.profile)))
+            if row in self.profiles:
+                row.show_history(history, time.time_ns())
+
+    async def _read_recordings(self) -> None:
+        found = []
+        for recent in recent_recordings(self._settings):
+            if not self.isVisible():
+                return  # something is shown now, which needs the processor
+            if (one := await in_thread(partial(read_recording, recent))) is not None:
+                found.append(one)
+        if found == [row.recording for row in self.recordings]:
+            return
+        for row in self.recordings:
+            row.deleteLater()
+        self.recordings = []
+        for one in found:
+            row = RecordingRow(self._view, one, time.time_ns())
+            row.clicked.connect(partial(self._open_file, one.path))
+            self._files.addWidget(row)
+            self.recordings.append(row)
+        self._arrange()
+
+    # What is shown where
+
+    @property
+    def _choices(self) -> tuple["StartChoice", ...]:
+        return self.demo, self.connect_, self.recording
+
+    def _choose(self, profile: Profile, _is_checked: bool = False) -> None:
+        self.profile_requested.emit(profile)
+
+    def _open_menu(self, row: SavedClusterRow, at: QPoint) -> None:
+        self.menu(row).popup(row.mapToGlobal(at))
+
+    def menu(self, row: SavedClusterRow) -> QMenu:
+        """Return what else can be done with a saved cluster. It is deleted when it closes."""
+        menu = QMenu(self)
+        menu.aboutToHide.connect(menu.deleteLater)
+        menu.addAction("Connect", row.click)
+        if row.profile.id:
+            menu.addAction("Edit…", partial(self.edit_requested.emit, row.profile))
+        if row.needs_login:
+            menu.addAction("Do not restore this cluster", partial(self.discard_requested.emit, row.profile))
+        return menu
+
+    def _open_file(self, path: Path, _is_checked: bool = False) -> None:
+        self.file_requested.emit(path)
+
+    def _arrange(self) -> None:
+        """Show what belongs to a start with saved clusters, or to the first one."""
+        has_saved, has_files = bool(self.profiles), bool(self.recordings)
+        self._scroll.setVisible(has_saved or has_files)
+        self._files_head.setVisible(has_files)
+        self.connect_all.setVisible(len(self.profiles) > 1)
+        for choice in self._choices:
+            choice.show_small(has_saved)
+        self._place()
+        self.update()
+
+    def _place(self) -> None:
+        width, height, measures = self.width(), self.height(), measures_for(self.window().width())
+        right = width - MARGIN + PADDING
+        for button in (self.search, self.settings):
+            size = button.sizeHint()
+            button.setGeometry(
+                right - size.width(), (measures.top_bar - size.height()) // 2, size.width(), size.height()
+            )
+            right -= size.width() + 14
+        size = self.connect_all.sizeHint()
+        self.connect_all.setGeometry(width - MARGIN - size.width(), measures.top_bar + 22, size.width(), size.height())
+        top = measures.header + _TOP_PX
+        self.problem.setVisible(bool(self.problem.text()))
+        self.problem.setGeometry(MARGIN, measures.header - 42, width - 2 * MARGIN, 36)
+        has_saved = bool(self.profiles)
+        shown = [self.demo, self.connect_, self.recording]
+        if has_saved:
+            # The list of recordings has a button that opens one.
+            shown = [self.connect_, self.demo, *([] if self.recordings else [self.recording])]
+        column = (width - 2 * (MARGIN - OUTDENT) + 8) / len(shown)
+        tall = (
+            round(_SMALL_CHOICE_PX * scale_of(self))
+            if has_saved
+            else max(choice.height_for(round(column) - 8) for choice in shown)
+        )
+        y = height - tall if has_saved else top
+        for number, choice in enumerate(shown):
+            choice.setGeometry(round(MARGIN - OUTDENT + number * column), y, round(column) - 8, tall)
+        for choice in self._choices:
+            choice.setVisible(choice in shown)
+        if has_saved:
+            self._scroll.setGeometry(0, top, width, y - top - 8)
+        else:
+            top += tall
+            if self.recordings:
+                room = min(self._content.sizeHint().height(), height - top)
+                self._scroll.setGeometry(0, top + 24, width, room)
+                top += room + 24
+            wanted = max(_EXAMPLE_PX, height // 2)
+            top += min(_MAX_GAP, max(12, height - top - wanted))
+            self.example.setGeometry(0, top, width, min(wanted, height - top - 8))
+        self.example.setVisible(not has_saved and height - top >= MIN_HEIGHT)
+
+    def _build(self) -> None:
+        for part in (self.settings, self.search, self.connect_all, self.problem, self._scroll, self.example):
+            part.setParent(self)
+        for choice in self._choices:
+            choice.setParent(self)
+        self.connect_all.set_font_size(13, MEDIUM)
+        head = QHBoxLayout(self._files_head)
+        head.setContentsMargins(MARGIN, 20, MARGIN - PADDING, 0)
+        head.addWidget(make_label("Recordings", kind="heading"), 1)
+        head.addWidget(self._open)
+        self._content = QWidget()
+        self._content.setProperty("kind", "ground")
+        column = QVBoxLayout(self._content)
+        column.setContentsMargins(0, 0, 0, 0)
+        column.setSpacing(0)
+        self._rows, self._files = QVBoxLayout(), QVBoxLayout()
+        self._rows.setSpacing(2)
+        self._files.setSpacing(0)
+        column.addLayout(self._rows)
+        column.addWidget(self._files_head)
+        column.addLayout(self._files)
+        column.addStretch(1)
+        self._scroll.setWidgetResizable(True)
+        self._scroll.setFocusPolicy(Qt.FocusPolicy.NoFocus)
+        self._scroll.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
+        self._scroll.setWidget(self._content)
+        self._connect_signals()
+        self.refresh()
+
+    def _connect_signals(self) -> None:
+        self._view.appearance_changed.connect(self.refresh)
+        self.demo.clicked.connect(self.demo_requested)
+        self.connect_.clicked.connect(self.connect_requested)
+        for button in (self.recording, self._open):
+            button.clicked.connect(self.recording_requested)
+        self.example.replay.clicked.connect(self.example_requested)
+        self.connect_all.clicked.connect(lambda: self.all_requested.emit(tuple(row.profile for row in self.profiles)))
+
+
+class StartChoice(RowButton):
+    """Something to begin with. All of it can be pressed, not only what looks like a button.
+
+    name: its symbol, its title, and what its button says
+    about, short: what it is for, in the large form with the button, and in the small one
     """
 
     def __init__(
-        self,
-        host: AppInterface,
-        view: ViewContext,
-        settings: QSettings,
-        tasks: Tasks,
-        *,
-        say: Callable[[str], None],
-        list_profiles: Callable[[], None],
+        self, view: ViewContext, name: tuple[str, str, str], about: str, short: str, *, is_primary: bool = False
     ) -> None:
-        self._host = host
-        self._settings = settings
-        self._tasks = tasks
-        self._say = say
-        self._list_profiles = list_profiles
-        self._waiting = host.waiting
-        self._example: tempfile.TemporaryDirectory[str] | None = None
-        self.page = Welcome(view, settings, tasks, host.journal_of)
+        super().__init__(_SMALL_CHOICE_PX)
+        self._view = view
+        self._symbol, self._title, self._verb = name
+        self._about, self._short = about, short
+        self._is_primary = is_primary
+        self._is_small = False
+        self.setText(self._title)
+        self.setAccessibleName(self._title)
+        self.setAccessibleDescription(about)
 
-    def connect_signals(
-        self,
-        connect_controller: ConnectController,
-        replay_controller: ReplayController,
-        settings_controller: SettingsController,
-    ) -> None:
-        """Let these do what the user chooses."""
-        page = self.page
-        page.demo_requested.connect(connect_controller.start_demo)
-        page.connect_requested.connect(connect_controller.ask)
-        page.profile_requested.connect(connect_controller.open_profile)
-        page.all_requested.connect(connect_controller.open_all)
-        page.edit_requested.connect(connect_controller.edit)
-        page.discard_requested.connect(self._discard)
-        page.recording_requested.connect(replay_controller.ask)
-        page.file_requested.connect(replay_controller.open)
-        page.example_requested.connect(self._open_example)
-        page.settings.clicked.connect(settings_controller.show_settings)
+    def show_small(self, is_small: bool) -> None:
+        """Leave the button out."""
+        self._is_small = is_small
+        self.update()
 
-    def show_profiles(self, profiles: tuple[Profile, ...], problem: str) -> None:
-        """List the saved clusters, or why they cannot be read."""
-        self._waiting = self._host.waiting
-        self.page.show_profiles(profiles, problem, self._waiting)
+    def height_for(self, width: int) -> int:
+        """Return how high it is at this width."""
+        scale = scale_of(self)
+        return round((self._write(None, (width - 2 * OUTDENT) / scale + 2 * OUTDENT) + 14 + _BUTTON_PX) * scale)
 
-    def refresh(self) -> None:
-        """Update the list if other clusters wait for the user to sign in."""
-        if self._host.waiting != self._waiting:
-            self._list_profiles()
+    def paintEvent(self, _event: QPaintEvent) -> None:
+        """Draw the symbol, the title, the sentences and the button."""
+        painter, theme, left = QPainter(self), self._view.theme, OUTDENT + MARGIN
+        if self._is_small and self.underMouse():
+            draw_background(painter, QRectF(self.rect()).adjusted(0, 4, 0, -8), theme.surface, 8)
+        ink = theme.text if self.isEnabled() else theme.text_tertiary
+        full_width, _height = enlarge(painter, self, OUTDENT)
+        draw_symbol(painter, self._symbol, QPointF(OUTDENT + 8, 25), theme.text_secondary)
+        draw_text(painter, QPointF(left, 25), self._title, ink, 17, SEMIBOLD, full_width - left)
+        top = self._write(painter, full_width) + 14
+        if self._is_small:
+            draw_focus(painter, self, theme, 8)
+            return
+        width = draw_text(None, QPointF(), self._verb, ink, weight=MEDIUM) + 28
+        fill, ink = (theme.text, theme.background) if self._is_primary else (theme.surface, ink)
+        room = QRectF(left, top, width, _BUTTON_PX)
+        if self.underMouse() and not self._is_primary:
+            fill = theme.dialog_button
+        draw_background(painter, room, fill)
+        draw_text(painter, QPointF(left + 14, room.center().y()), self._verb, ink, weight=MEDIUM)
+        draw_focus(painter, self, theme, 8)
 
-    def add_recording(self, path: Path) -> None:
-        """List this recording, unless it is the example."""
-        if not self.is_example(path):
-            add_recording(self._settings, path, time.time_ns())
-
-    def is_example(self, path: Path | None) -> bool:
-        """Return whether this is the recording that comes with the program."""
-        return self._example is not None and path is not None and path.parent == Path(self._example.name)
-
-    def close(self) -> None:
-        """Delete the example."""
-        if self._example is not None:
-            self._example.cleanup()
-
-    def _discard(self, profile: Profile) -> None:
-        self._host.discard(profile)
-        self._list_profiles()
-
-    def _open_example(self) -> None:
-        self._example = self._example or tempfile.TemporaryDirectory(prefix="helios-")
-        try:
-            path = unpack_example(Path(self._example.name))
-        except OSError as error:
-            self._say(f"Cannot open the example: {error.strerror}.")
-        else:
-            self._tasks.start(self._replay_example(path))
-
-    async def _replay_example(self, path: Path) -> None:
-        # Its answer would only say that the recording of an earlier version was converted.
-        await self._host.open_recording(path)
+    def _write(self, painter: QPainter | None, width: float) -> float:
+        left = OUTDENT + MARGIN
+        room = QRectF(left, 42, min(330, width - left - OUTDENT), 0)
+        return room.top() + draw_paragraph(
+            painter, room, self._short if self._is_small else self._about, self._view.theme.text_secondary
+        )

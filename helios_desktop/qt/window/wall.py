@@ -34,7 +34,7 @@ from helios_desktop.qt.widgets.painting import (
     draw_text_before,
     round_axis_top,
 )
-from helios_desktop.qt.window.all_clusters import COMMITS, SPAN_S, current_commits, graph_begin
+from helios_desktop.qt.window.all_clusters import COMMITS, SPAN_S, current_commits, graph_start
 from helios_desktop.qt.window.header import Headline, headline_of
 from helios_desktop.qt.window.node_tiles import tiles_of
 from helios_desktop.qt.wording.connection_text import ProblemTracker, active_observers, connection_summary
@@ -44,8 +44,8 @@ _DESIGN: Final = (1_920, 1_080)
 _TEXT, _NAME, _HEADLINE, _AXIS = 28, 48, 96, 28
 _MARGIN: Final = 64
 _GUTTER: Final = 300
-_MOST_NODES: Final = 7
-_LEAST_NAMED_PX: Final = 8
+_MAX_NODES: Final = 7
+_MIN_GAP_PX: Final = 8
 
 
 class WallDisplay(QWidget):
@@ -55,20 +55,20 @@ class WallDisplay(QWidget):
         super().__init__(window)
         self._window = window
         self._view = view
-        self._troubles = ProblemTracker()
+        self._problems = ProblemTracker()
         self._state_before = window.windowState()
         self.setFocusPolicy(Qt.FocusPolicy.StrongFocus)
         self.setAttribute(Qt.WidgetAttribute.WA_OpaquePaintEvent)
         self.hide()
         view.source_changed.connect(self._follow)
-        view.look_changed.connect(self.update)
+        view.appearance_changed.connect(self.update)
 
     @property
     def headline(self) -> Headline:
         """What it says, as the header of the window does."""
         view = self._view
-        trouble = self._troubles.update(active_observers(view.state), view.now_ns)
-        return headline_of(view.health, view.state, trouble, view.now_ns)
+        problem = self._problems.update(active_observers(view.state), view.now_ns)
+        return headline_of(view.health, view.state, problem, view.now_ns)
 
     def toggle(self) -> None:
         """Open it, or leave it."""
@@ -100,7 +100,7 @@ class WallDisplay(QWidget):
         self.update()
 
     def _follow(self) -> None:
-        self._troubles = ProblemTracker()
+        self._problems = ProblemTracker()
         if self._view.source is None:
             self.leave()
 
@@ -147,9 +147,9 @@ class WallDisplay(QWidget):
         times = clock_style(view.times)
         clock = f"{minute_text(view.now_ns, times)} {zone_label(times, view.now_ns)}"
         before = draw_text_before(painter, QPointF(width - _MARGIN, 54), clock, band.quiet, _TEXT)
-        stands = connection_summary(view.state, view.now_ns)
-        text = "" if view.is_replay else stands.live_text or stands.text
-        symbol = "dot" if stands.level is Health.HEALTHY else "dot_outline"
+        connections = connection_summary(view.state, view.now_ns)
+        text = "" if view.is_replay else connections.live_text or connections.text
+        symbol = "dot" if connections.level is Health.HEALTHY else "dot_outline"
         if view.is_paused:
             text, symbol = f"Paused at {time_text(view.now_ns, view.times, digits=3, with_zone=True)}", "pause"
         before = draw_text_before(painter, QPointF(before - 48, 54), text, band.quiet, _TEXT)
@@ -170,7 +170,7 @@ class WallDisplay(QWidget):
 
     def _draw_nodes(self, painter: QPainter, width: float) -> None:
         view, theme = self._view, self._view.theme
-        tiles = tiles_of(view.state, view.health, view.now_ns, clock_style(view.times))[:_MOST_NODES]
+        tiles = tiles_of(view.state, view.health, view.now_ns, clock_style(view.times))[:_MAX_NODES]
         column = (width - 2 * (_MARGIN - 32) + 16) / max(3, len(tiles))
         is_narrow = column < 480
         for number, tile in enumerate(tiles):
@@ -201,7 +201,7 @@ class WallDisplay(QWidget):
         draw_text(painter, QPointF(end + 12, room.top() + 66), unit, theme.text_secondary, _NAME)
         until = view.now_ns / NS
         series = source.series.get(COMMITS)
-        since = until - SPAN_S if series is None else graph_begin(series.times_s, until)
+        since = until - SPAN_S if series is None else graph_start(series.times_s, until)
         wide = room.width() / (until - since)
         times = [] if series is None else series.times_s.tolist()
         values = [] if series is None else series.values.tolist()
@@ -214,8 +214,8 @@ class WallDisplay(QWidget):
             if one.leader is None and one.is_known and one.until_ns / NS > since:
                 left = room.left() + max(0.0, one.since_ns / NS - since) * wide
                 right = room.left() + min(until - since, one.until_ns / NS - since) * wide
-                if right - left < _LEAST_NAMED_PX:
-                    right = left + _LEAST_NAMED_PX / 2
+                if right - left < _MIN_GAP_PX:
+                    right = left + _MIN_GAP_PX / 2
                 painter.fillRect(QRectF(left, room.top(), right - left, room.height()), theme.no_leader)
                 text = f"no leader, {age_text(one.until_ns - one.since_ns)}"
                 at = QPointF(left - 16, room.bottom() - 30)

@@ -142,7 +142,7 @@ def tray(qapp: QApplication, live: Story) -> Iterator[Tray]:
     opened.monitor = live.monitor
     made = Tray(lambda: (opened,), lambda: 2)
     yield made
-    made.set_wanted(False)
+    made.set_enabled(False)
 
 
 def test_the_tray_shows_the_worst_cluster_by_shape_and_colour(tray: Tray, live: Story) -> None:

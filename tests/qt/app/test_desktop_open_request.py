@@ -14,7 +14,7 @@ from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.qt.app.desktop import _open_request
 from helios_desktop.qt.app.program import Program
-from helios_desktop.qt.app.session_restore import LastOpenFile, Reopening
+from helios_desktop.qt.app.session_restore import SessionFile, SessionRestore
 from helios_desktop.qt.app.single_instance import OpenRequest
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
@@ -41,8 +41,8 @@ async def program(tmp_path: Path) -> AsyncIterator[Program]:
 @pytest.fixture
 async def host(qapp: QApplication, program: Program, settings: QSettings, tmp_path: Path) -> AsyncIterator[WindowHost]:
     """Give the host of its window, which is open and empty."""
-    reopening = Reopening(program, LastOpenFile(tmp_path / "last_open.json"))
-    made = WindowHost(qapp, program, reopening, settings, LiveSettings(SettingsFile(tmp_path)), DARK)
+    session = SessionRestore(program, SessionFile(tmp_path / "last_open.json"))
+    made = WindowHost(qapp, program, session, settings, LiveSettings(SettingsFile(tmp_path)), DARK)
     made.window.show()
     yield made
     await made.shut_down()

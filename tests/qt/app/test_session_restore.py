@@ -14,7 +14,7 @@ from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.qt.app.program import Program
-from helios_desktop.qt.app.session_restore import MOST_ATTEMPTS, LastCluster, LastOpen, LastOpenFile, Reopening
+from helios_desktop.qt.app.session_restore import MAX_ATTEMPTS, LastCluster, LastSession, SessionFile, SessionRestore
 from helios_gateway.demo.demo_cluster import DemoOptions
 
 PROD = Profile(id="prod", name="prod-eu", addresses=("http://127.0.0.1:9",), username="ops")
@@ -27,7 +27,7 @@ class Home:
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
-        self.file = LastOpenFile(folder / "last_open.json")
+        self.file = SessionFile(folder / "last_open.json")
         self.profiles = Profiles(folder)
         self.secrets = Secrets(lambda: None)
         self.messages: list[str] = []
@@ -35,7 +35,7 @@ class Home:
             self.profiles.save(profile)
 
     @asynccontextmanager
-    async def run(self, *, reopens: bool = True) -> AsyncIterator[tuple[Program, Reopening]]:
+    async def run(self, *, restores: bool = True) -> AsyncIterator[tuple[Program, SessionRestore]]:
         """Start the program without a window, and stop it as closing the window does."""
         program = Program(
             DemoOptions(is_calm=True),
@@ -45,10 +45,10 @@ class Home:
             journals=self.folder / "journals",
             scratch=self.folder,
         )
-        reopening = Reopening(program, self.file)
-        running = asyncio.create_task(reopening.run(self.messages.append, reopens=reopens))
+        session = SessionRestore(program, self.file)
+        running = asyncio.create_task(session.run(self.messages.append, restores=restores))
         try:
-            yield program, reopening
+            yield program, session
         finally:
             running.cancel()
             await asyncio.wait({running})
@@ -73,36 +73,36 @@ def names(program: Program) -> list[str]:
 
 async def test_the_session_is_restored_with_the_shown_cluster_first(home: Home) -> None:
     await home.secrets.set("prod", "password", "kept")
-    async with home.run() as (program, reopening):
+    async with home.run() as (program, session):
         await program.fleet.open_demo()
         prod = ClusterConfig(
             "prod-eu", (parse_address(PROD.addresses[0]),), Credentials("ops", "kept"), profile_id="prod"
         )
-        reopening.shown = await program.fleet.open(prod)
+        session.shown = await program.fleet.open(prod)
         await program.fleet.open(BARE)
     assert "drowssap" not in home.file.path.read_text()
     assert "kept" not in home.file.path.read_text()
 
-    async with home.run() as (program, reopening):
-        await until(lambda: len(names(program)) == 2 and bool(reopening.waiting))
+    async with home.run() as (program, session):
+        await until(lambda: len(names(program)) == 2 and bool(session.waiting))
         assert names(program) == ["prod-eu", "Demo"]
-        assert [one.addresses for one in reopening.waiting] == [("http://127.0.0.1:11",)]
+        assert [one.addresses for one in session.waiting] == [("http://127.0.0.1:11",)]
         # Signing in removes it, whatever the name of the cluster.
         await program.fleet.open(BARE)
-        assert reopening.waiting == ()
+        assert session.waiting == ()
     assert len(home.file.read().clusters) == 3
     assert home.messages == []
 
 
 async def test_a_cluster_without_a_saved_password_waits_for_the_user(home: Home) -> None:
-    home.file.write(LastOpen((LastCluster(PROD, is_shown=True), LastCluster(STAGE))))
+    home.file.write(LastSession((LastCluster(PROD, is_shown=True), LastCluster(STAGE))))
     for _start in range(2):
-        async with home.run() as (program, reopening):
-            await until(lambda: len(reopening.waiting) == 2)
+        async with home.run() as (program, session):
+            await until(lambda: len(session.waiting) == 2)
             assert program.fleet.opened == ()
-    async with home.run() as (_program, reopening):
-        await until(lambda: len(reopening.waiting) == 2)
-        reopening.discard(PROD)
+    async with home.run() as (_program, session):
+        await until(lambda: len(session.waiting) == 2)
+        session.discard(PROD)
     assert home.file.read().clusters == (LastCluster(STAGE),)
 
 
@@ -111,7 +111,7 @@ async def test_an_error_in_one_cluster_does_not_affect_the_others(home: Home, mo
     asyncio.get_running_loop().set_exception_handler(lambda _loop, about: errors.append(about["message"]))
     for profile in (PROD, STAGE):
         await home.secrets.set(profile.id, "password", "kept")
-    home.file.write(LastOpen((LastCluster(PROD, is_shown=True), LastCluster(), LastCluster(STAGE))))
+    home.file.write(LastSession((LastCluster(PROD, is_shown=True), LastCluster(), LastCluster(STAGE))))
     by_id = Profiles.by_id
 
     def find(profiles: Profiles, profile_id: str) -> Profile | None:
@@ -120,39 +120,39 @@ async def test_an_error_in_one_cluster_does_not_affect_the_others(home: Home, mo
         return by_id(profiles, profile_id)
 
     monkeypatch.setattr(Profiles, "by_id", find)
-    async with home.run() as (program, _reopening):
+    async with home.run() as (program, _session):
         await until(lambda: len(names(program)) == 2)
         assert sorted(names(program)) == ["Demo", "staging"]
     assert errors == ["a cluster of the last session could not be opened"]
 
 
 async def test_the_session_is_not_restored_after_two_crashes(home: Home) -> None:
-    home.file.write(LastOpen((LastCluster(),), attempts=MOST_ATTEMPTS - 1))
-    async with home.run() as (program, _reopening):
+    home.file.write(LastSession((LastCluster(),), attempts=MAX_ATTEMPTS - 1))
+    async with home.run() as (program, _session):
         await until(lambda: names(program) == ["Demo"])
         # As a crash at this point leaves it.
-        assert home.file.read().attempts == MOST_ATTEMPTS
+        assert home.file.read().attempts == MAX_ATTEMPTS
         crashed = home.file.read()
     assert home.file.read().attempts == 0
     home.file.write(crashed)
-    async with home.run() as (program, _reopening):
+    async with home.run() as (program, _session):
         await until(lambda: bool(home.messages))
         assert program.fleet.opened == ()
     assert home.messages[0].startswith("Session not restored")
 
 
 async def test_a_start_without_session_restore_opens_nothing(home: Home) -> None:
-    home.file.write(LastOpen((LastCluster(),)))
-    async with home.run(reopens=False) as (program, _reopening):
+    home.file.write(LastSession((LastCluster(),)))
+    async with home.run(restores=False) as (program, _session):
         await asyncio.sleep(0)
         assert program.fleet.opened == ()
 
 
 async def test_deleted_clusters_and_an_invalid_file_are_ignored(home: Home) -> None:
-    home.file.write(LastOpen((LastCluster(PROD),)))
+    home.file.write(LastSession((LastCluster(PROD),)))
     home.profiles.remove(PROD.id)
-    async with home.run() as (program, reopening):
+    async with home.run() as (program, session):
         await until(lambda: home.file.read().clusters == ())
-        assert (program.fleet.opened, reopening.waiting) == ((), ())
+        assert (program.fleet.opened, session.waiting) == ((), ())
     home.file.path.write_text('{"clusters": 7}')
-    assert home.file.read() == LastOpen()
+    assert home.file.read() == LastSession()

@@ -16,7 +16,7 @@ from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.qt.app.program import Program
-from helios_desktop.qt.app.session_restore import LastOpenFile, Reopening
+from helios_desktop.qt.app.session_restore import SessionFile, SessionRestore
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.clusters.saved_clusters import recent_recordings
 from helios_desktop.qt.live_settings import LiveSettings
@@ -44,8 +44,8 @@ async def program(tmp_path: Path) -> AsyncIterator[Program]:
 @pytest.fixture
 async def host(qapp: QApplication, program: Program, settings: QSettings, tmp_path: Path) -> AsyncIterator[WindowHost]:
     """Give the host of its window, which is open and empty."""
-    reopening = Reopening(program, LastOpenFile(tmp_path / "last_open.json"))
-    made = WindowHost(qapp, program, reopening, settings, LiveSettings(SettingsFile(tmp_path)), DARK)
+    session = SessionRestore(program, SessionFile(tmp_path / "last_open.json"))
+    made = WindowHost(qapp, program, session, settings, LiveSettings(SettingsFile(tmp_path)), DARK)
     made.window.show()
     yield made
     await made.shut_down()
@@ -73,7 +73,7 @@ async def test_closing_a_cluster_leads_to_the_next_one_and_the_last_to_the_first
     await host.close(c)
     await host.close(a)
     assert program.fleet.opened == ()
-    assert window.pages.currentWidget() is window.welcome
+    assert window.pages.currentWidget() is window.start_page
 
 
 async def test_chosen_theme_and_times_are_applied_and_saved(host: WindowHost) -> None:
@@ -83,7 +83,7 @@ async def test_chosen_theme_and_times_are_applied_and_saved(host: WindowHost) ->
     assert window.commands["theme.light"].isChecked()
     assert window.commands["times.local"].isChecked()
     assert window.panels.grab().toImage().pixelColor(0, 0) == LIGHT.background
-    assert (host.settings.now.window.theme, host.settings.now.window.times) == ("light", "local")
+    assert (host.settings.current.window.theme, host.settings.current.window.times) == ("light", "local")
 
 
 async def test_quit_closes_the_window_and_saves_its_layout(host: WindowHost, settings: QSettings) -> None:
@@ -96,7 +96,7 @@ async def test_example_of_the_start_page_plays_and_is_no_recent_recording(
     host: WindowHost, settings: QSettings, until: Until
 ) -> None:
     window = host.window
-    window.welcome.example.replay.click()
+    window.start_page.example.replay.click()
     await until(lambda: isinstance(window.shown, Replay))
     assert isinstance(window.shown, Replay)
     assert window.shown.is_playing

@@ -31,10 +31,10 @@ from helios_desktop.qt.style.measures import measures_for
 from helios_desktop.qt.style.theme import DARK, LIGHT
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import FlatButton
-from tests.qt.pictures import no_quorum
 from tests.qt.real_cluster import RealCluster
 from tests.qt.recordings import Until, begin, go_on, written
 from tests.qt.scene import NS, START_S, Story, view_of
+from tests.tools.pictures import no_quorum
 
 NBSP = "\N{NO-BREAK SPACE}"
 
@@ -491,7 +491,7 @@ def test_lines_are_drawn_after_the_first_paint(
 async def test_all_states_can_be_drawn(
     panel: GraphsPanel, view: ViewContext, recorded: Story, until: Callable[..., object], theme: object
 ) -> None:
-    view.set_look(theme, TimeStyle.LOCAL)  # type: ignore[arg-type]
+    view.set_appearance(theme, TimeStyle.LOCAL)  # type: ignore[arg-type]
     view.show(recorded.monitor)
     panel.range.follow(0)
     panel.point((START_S + 20) * NS)

@@ -207,7 +207,7 @@ async def test_in_the_window_an_event_leads_to_what_changed_since_and_a_change_t
     (lost,) = events_of(recorded.monitor.history, "leader_lost")
     window.panels.timeline.event_activated.emit(lost)
     window.panels.inspector.changes_requested.emit(window.panels.inspector.shown)
-    dialog = window.recorded.comparison_controller.dialog
+    dialog = window.history_controller.comparison_controller.dialog
     assert dialog.first.currentText() == "Before leader_lost, 22:15:10 UTC"
     await until(lambda: TAKEN_OVER in rows(dialog))
     dialog.table.setCurrentIndex(dialog.model.index(rows(dialog).index(TAKEN_OVER), 0))

@@ -100,7 +100,7 @@ async def test_b_bookmarks_the_event_that_is_chosen_with_its_instant(
 async def test_b_bookmarks_the_range_that_is_chosen_on_the_strip(
     window: MainWindow, story: Story, until: Until
 ) -> None:
-    strip = window.recorded.history
+    strip = window.history_controller.history
     await until(lambda: strip.whole[0] < story.now_ns - 60 * NS)
     for _press in range(5):
         QTest.keyClick(strip, Qt.Key.Key_Left, Qt.KeyboardModifier.ShiftModifier)
@@ -138,8 +138,8 @@ async def test_they_are_listed_edited_removed_and_gone_to(window: MainWindow, st
     (number,) = events_of(journal_of(story), "leader_lost")
     window.panels.timeline.event_activated.emit(number)
     await noted(window, "lost", until)
-    window.recorded.noting.show_list()
-    notes = window.recorded.noting.list
+    window.history_controller.noting.show_list()
+    notes = window.history_controller.noting.list
     await until(lambda: len(notes.model.notes) == 1)
     assert notes.model.data(notes.model.index(0, 1)) == "lost"
     assert "node1" in str(notes.model.data(notes.model.index(0, 2)))
@@ -152,9 +152,9 @@ async def test_they_are_listed_edited_removed_and_gone_to(window: MainWindow, st
     await until(lambda: [note.text for note in notes.model.notes] == ["lost for good"])
     assert len(notes_in(journal_of(story))) == 1
     QTest.keyClick(notes.table, Qt.Key.Key_Return)
-    await until(lambda: window.recorded.replay is not None)
-    assert window.recorded.replay is not None
-    assert window.recorded.replay.now_ns() == notes.model.notes[0].at_ns
+    await until(lambda: window.history_controller.replay is not None)
+    assert window.history_controller.replay is not None
+    assert window.history_controller.replay.now_ns() == notes.model.notes[0].at_ns
     notes.remove.click()
     await until(lambda: notes.model.notes == [])
     assert notes_in(journal_of(story)) == []
@@ -163,7 +163,7 @@ async def test_they_are_listed_edited_removed_and_gone_to(window: MainWindow, st
 
 async def test_a_bookmark_is_seen_on_the_strip_at_once(window: MainWindow, story: Story, until: Until) -> None:
     await noted(window, "here", until)
-    strip = window.recorded.history
+    strip = window.history_controller.history
     story.now_s += 30  # as long as it is the present, the handle stands before it
     story.tick()
     window.pacer.refresh()
@@ -184,8 +184,8 @@ async def test_where_nothing_is_recorded_there_is_nothing_to_keep_it_in(window: 
 
 async def test_of_another_cluster_nothing_of_this_one_is_said(window: MainWindow, until: Until) -> None:
     await noted(window, "the lease expired", until)
-    notes, history = window.recorded.noting.list.model, window.recorded.history
-    window.recorded.noting.show_list()
+    notes, history = window.history_controller.noting.list.model, window.history_controller.history
+    window.history_controller.noting.show_list()
     await until(lambda: bool(notes.notes and history.survey))
     window.show_monitor(Story().monitor)
     assert (notes.notes, history.survey) == ([], None)

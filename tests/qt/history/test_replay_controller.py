@@ -46,14 +46,14 @@ async def window(qapp: QApplication, host: FakeHost, settings: QSettings, story:
 @pytest.fixture
 async def replaying(window: MainWindow, story: Story, until: Until) -> MainWindow:
     """Give the same, gone back to the middle of the second run."""
-    window.recorded.history.sought.emit(story.now_ns - 30 * NS)
-    await until(lambda: window.recorded.replay is not None)
+    window.history_controller.history.sought.emit(story.now_ns - 30 * NS)
+    await until(lambda: window.history_controller.replay is not None)
     return window
 
 
 def replay_of(window: MainWindow) -> Replay:
     """Give the replay that is shown."""
-    replay = window.recorded.replay
+    replay = window.history_controller.replay
     assert replay is not None
     return replay
 
@@ -87,13 +87,13 @@ async def test_a_replay_is_marked_in_words_in_colour_and_in_the_title(replaying:
     assert replaying.windowTitle() == "REPLAY · Demo [DEMO] · Helios"
     header = replaying.panels.header
     assert header.badge.text == "REPLAY"
-    assert replaying.recorded.history.controls.isVisible()
+    assert replaying.history_controller.history.controls.isVisible()
     assert header.grab().toImage().pixelColor(2, 2) == DARK.accent_fill
 
 
 async def test_the_instant_is_shown_with_its_date_and_zone(replaying: MainWindow, story: Story, until: Until) -> None:
     at_ns = story.now_ns - 12 * NS
-    replaying.recorded.history.sought.emit(at_ns)
+    replaying.history_controller.history.sought.emit(at_ns)
     await until(lambda: is_at(replaying, at_ns))
     replaying.pacer.refresh()
     assert replaying.panels.header.time.text() == "2023-11-14 22:15:20.000 UTC"
@@ -111,7 +111,7 @@ async def test_three_ways_lead_back_to_live(replaying: MainWindow, story: Story,
             replaying.commands["view.live"].trigger()
     assert replaying.shown is story.monitor
     assert replaying.windowTitle() == "Demo [DEMO] · Helios"
-    assert not replaying.recorded.history.controls.isVisible()
+    assert not replaying.history_controller.history.controls.isVisible()
     assert replaying.panels.header.badge.text == "DEMO"
 
 
@@ -119,7 +119,7 @@ async def test_live_is_asked_for_while_the_past_is_being_opened(
     window: MainWindow, story: Story, until: Until, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     opened = watch_opening(monkeypatch)
-    window.recorded.history.sought.emit(story.now_ns - 30 * NS)
+    window.history_controller.history.sought.emit(story.now_ns - 30 * NS)
     await until(lambda: opened.begun == 1)
     QTest.keyClick(window, Qt.Key.Key_L)
     opened.may_end.set()
@@ -127,9 +127,9 @@ async def test_live_is_asked_for_while_the_past_is_being_opened(
     assert window.shown is story.monitor
     # The strip dragged back to its end means the present, too.
     opened.may_end.clear()
-    window.recorded.history.sought.emit(story.now_ns - 30 * NS)
+    window.history_controller.history.sought.emit(story.now_ns - 30 * NS)
     await until(lambda: opened.begun == 2)
-    window.recorded.history.sought.emit(story.now_ns)
+    window.history_controller.history.sought.emit(story.now_ns)
     opened.may_end.set()
     await until(lambda: opened.closed == 2)
     assert window.shown is story.monitor
@@ -139,11 +139,11 @@ async def test_a_move_that_is_asked_for_while_the_past_is_being_opened_is_made(
     window: MainWindow, story: Story, until: Until, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     opened = watch_opening(monkeypatch)
-    window.recorded.history.sought.emit(story.now_ns - 30 * NS)
+    window.history_controller.history.sought.emit(story.now_ns - 30 * NS)
     await until(lambda: opened.begun == 1)
-    window.recorded.history.sought.emit(story.now_ns - 10 * NS)
+    window.history_controller.history.sought.emit(story.now_ns - 10 * NS)
     opened.may_end.set()
-    await until(lambda: window.recorded.replay is not None and is_at(window, story.now_ns - 10 * NS))
+    await until(lambda: window.history_controller.replay is not None and is_at(window, story.now_ns - 10 * NS))
 
 
 async def test_what_is_chosen_stays_so_on_the_way_into_the_past_and_back(
@@ -158,8 +158,8 @@ async def test_what_is_chosen_stays_so_on_the_way_into_the_past_and_back(
     lost, elected = (events_of(story.monitor.history, name)[-1] for name in ("leader_lost", "leader_change"))
     window.panels.charts.event_activated.emit(lost)
     assert chosen() == (lost, "leader_lost")
-    window.recorded.history.sought.emit(story.now_ns - 30 * NS)
-    await until(lambda: window.recorded.replay is not None)
+    window.history_controller.history.sought.emit(story.now_ns - 30 * NS)
+    await until(lambda: window.history_controller.replay is not None)
     await until(lambda: chosen() == (lost, "leader_lost"))
     assert is_at(window, story.now_ns - 30 * NS)
     window.panels.charts.event_activated.emit(elected)
@@ -181,14 +181,14 @@ async def test_a_recording_without_anything_live_is_closed_instead(
     window.show_monitor(None)
     assert story.monitor.history is not None
     window.show_replay(await open_replay(story.monitor.history, story.monitor.target))
-    play = window.recorded.history.controls.play
+    play = window.history_controller.history.controls.play
     assert window.panels.header.pause.text() == "Close recording"
     assert play.isEnabled()
     await replay_of(window).seek(2**62)
     window.pacer.refresh()
     assert not play.isEnabled()
     QTest.keyClick(window, Qt.Key.Key_L)
-    assert window.pages.currentWidget() is window.welcome
+    assert window.pages.currentWidget() is window.start_page
     assert window.shown is None
 
 
@@ -218,7 +218,7 @@ async def test_a_replay_continues_when_a_new_monitor_records_the_same_journal(
 async def test_who_watches_another_cluster_leaves_the_replay(replaying: MainWindow) -> None:
     other = Story(name="other", environment="")
     replaying.show_monitor(other.monitor)
-    assert replaying.recorded.replay is None
+    assert replaying.history_controller.replay is None
     assert replaying.windowTitle() == "other · Helios"
 
 
@@ -236,7 +236,7 @@ async def test_of_many_seeks_the_latest_is_shown(replaying: MainWindow, story: S
     replay.jumped = count_jump
     first_ns, last_ns = replay.first_ns, story.now_ns - 5 * NS
     for part in range(200, -1, -1):
-        replaying.recorded.history.sought.emit(first_ns + (last_ns - first_ns) * part // 200)
+        replaying.history_controller.history.sought.emit(first_ns + (last_ns - first_ns) * part // 200)
     await until(lambda: is_at(replaying, first_ns))
     assert len(jumps) <= 3
 
@@ -259,7 +259,7 @@ async def test_space_plays_and_pauses_and_arrows_step_from_event_to_event(replay
 
 
 async def test_arrows_belong_to_the_strip_while_it_has_the_focus(replaying: MainWindow, until: Until) -> None:
-    replay, strip = replay_of(replaying), replaying.recorded.history
+    replay, strip = replay_of(replaying), replaying.history_controller.history
     await until(lambda: "Leader" in strip.accessibleDescription())
     strip.setFocus()
     before_ns, span_ns = replay.now_ns(), strip.scale.span_ns
@@ -279,7 +279,7 @@ async def test_choosing_a_row_moves_the_replay_there(replaying: MainWindow, unti
 
 
 async def test_scrolling_in_a_replay_stops_it_and_never_holds(replaying: MainWindow) -> None:
-    replaying.recorded.replay_controller.toggle_play()
+    replaying.history_controller.replay_controller.toggle_play()
     assert replay_of(replaying).is_playing
     replaying.panels.charts.hold_requested.emit()
     assert not replay_of(replaying).is_playing
@@ -290,9 +290,9 @@ async def test_it_plays_to_the_end_at_a_thousand_times_the_pace(
     replaying: MainWindow, story: Story, until: Until
 ) -> None:
     replay = replay_of(replaying)
-    replaying.recorded.history.sought.emit(0)
+    replaying.history_controller.history.sought.emit(0)
     await until(lambda: replay.now_ns() == replay.first_ns)
-    controls = replaying.recorded.history.controls
+    controls = replaying.history_controller.history.controls
     controls.speed_chosen.emit(1000)
     assert replay.speed == 1000
     controls.play.click()
@@ -347,7 +347,7 @@ async def test_no_control_of_a_replay_reaches_the_cluster(
     QTest.keyClick(replaying, Qt.Key.Key_R, Qt.KeyboardModifier.ControlModifier)
     replaying.panels.banner.reconnect_requested.emit()
     replaying.panels.banner.sign_in_requested.emit()
-    assert replaying.recorded.replay is not None
+    assert replaying.history_controller.replay is not None
     assert (story.monitor.asked, story.monitor.reconnects, story.monitor.disconnects) == ([], 0, 0)
     assert (demo.faults, host.targets, host.demos) == ([], [], 0)
 
@@ -360,8 +360,8 @@ async def test_trouble_of_the_past_is_shown_without_a_way_to_act_on_it(
     story.now_s += 5
     story.tick()
     await written(story, until)
-    window.recorded.history.sought.emit(story.now_ns - 3 * NS)
-    await until(lambda: window.recorded.replay is not None)
+    window.history_controller.history.sought.emit(story.now_ns - 3 * NS)
+    await until(lambda: window.history_controller.replay is not None)
     window.pacer.refresh()
     assert window.panels.banner.isVisible()
     assert not window.panels.banner.sign_in.isVisible()
@@ -396,7 +396,7 @@ async def test_why_a_recording_cannot_be_opened_is_a_sentence_in_the_window(
     window: MainWindow, host: FakeHost, tmp_path: Path, until: Until
 ) -> None:
     host.error = "x.helios is no recording."
-    window.recorded.replay_controller.open(tmp_path / "x.helios")
+    window.history_controller.replay_controller.open(tmp_path / "x.helios")
     await until(lambda: window.panels.banner.text == host.error)
 
 
@@ -404,7 +404,7 @@ async def test_the_first_page_and_the_menu_ask_for_a_recording(
     window: MainWindow, until: Until, tmp_path: Path, host: FakeHost
 ) -> None:
     window.show_monitor(None)
-    window.welcome.recording.click()
+    window.start_page.recording.click()
     await until(lambda: any(dialog.isVisible() for dialog in window.findChildren(QFileDialog)))
     dialog = next(dialog for dialog in window.findChildren(QFileDialog) if dialog.isVisible())
     path = tmp_path / "a.helios"
@@ -424,7 +424,7 @@ async def test_a_file_that_breaks_while_it_is_replayed_is_shown_and_live_stays(
     path = replay_of(replaying).history
     await story.monitor.close_recording()
     spoil(path)
-    replaying.recorded.history.sought.emit(0)
+    replaying.history_controller.history.sought.emit(0)
     await until(replaying.panels.banner.isVisible)
     assert path.name in replaying.panels.banner.text
     replaying.go_live()

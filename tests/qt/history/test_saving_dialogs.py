@@ -73,7 +73,7 @@ async def test_the_last_half_hour_is_saved_into_a_file_that_opens(
 async def test_the_range_of_the_strip_is_what_is_meant_where_there_is_one(
     window: MainWindow, story: Story, tmp_path: Path, until: Until
 ) -> None:
-    strip = window.recorded.history
+    strip = window.history_controller.history
     await until(lambda: strip.whole[0] < story.now_ns - 60 * NS)
     for _press in range(10):
         QTest.keyClick(strip, Qt.Key.Key_Left, Qt.KeyboardModifier.ShiftModifier)

@@ -137,7 +137,7 @@ async def test_without_a_recording_the_state_before_is_unknown(qapp: QApplicatio
     page.show()
     page.show_event(live.monitor.log.end - 1)
     assert "Unknown: the state before this event is not recorded." in text_of(page)
-    view.set_look(LIGHT, TimeStyle.LOCAL)
+    view.set_appearance(LIGHT, TimeStyle.LOCAL)
     page.refresh()
     view.show(None)
     assert page.shown is None

@@ -22,11 +22,11 @@ from helios_desktop.qt.inspector.health_details import (
     draw_connectivity,
 )
 from helios_desktop.qt.style.theme import DARK
-from tests.qt.pictures import recorded
 from tests.qt.real_cluster import RealCluster
 from tests.qt.recordings import Until, written
 from tests.qt.rings import Ring
 from tests.qt.scene import Story, strict_tasks, view_of
+from tests.tools.pictures import recorded
 
 
 def page_of(qtbot: QtBot, story: Story) -> HealthDetails:

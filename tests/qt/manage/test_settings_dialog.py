@@ -62,14 +62,14 @@ def test_every_setting_has_a_row_that_is_shown_to_screen_readers(dialog: Setting
 
 def test_what_is_chosen_holds_at_once_and_is_in_the_file(dialog: SettingsDialog, live: LiveSettings) -> None:
     segments(dialog, THEME).buttons["light"].click()
-    assert live.now.window.theme == "light"
+    assert live.current.window.theme == "light"
     spin = number(dialog, DAYS)
     spin.selectAll()
     QTest.keyClicks(spin, "30")
-    assert live.now.recording.keep_days == 7  # half a number is not meant
+    assert live.current.recording.keep_days == 7  # half a number is not meant
     QTest.keyClick(spin, Qt.Key.Key_Return)
-    assert live.now.recording.keep_days == 30
-    assert live.file.read() == (live.now, ())
+    assert live.current.recording.keep_days == 30
+    assert live.file.read() == (live.current, ())
     assert dialog.isVisible()
 
 
@@ -93,7 +93,7 @@ def test_only_a_changed_setting_can_be_reset_and_the_button_names_the_default(
     assert row.back.text() == "Reset to Use system setting"
     assert dialog.rows[DAYS].back.text() == "Reset to 7\xa0days"
     row.back.click()
-    assert live.now == Settings()
+    assert live.current == Settings()
     assert row.back.isHidden()
 
 
@@ -138,7 +138,7 @@ async def test_an_editor_changes_the_dialog_and_a_mistake_is_shown_by_line(
     assert segments(dialog, THEME).value == "light"
     assert "Line 4: “keep_days” must be a whole number" in dialog.mistakes.text()
     live.file.path.unlink()
-    await until(lambda: live.now == Settings())
+    await until(lambda: live.current == Settings())
     assert not dialog.mistakes.isVisible()
 
 
@@ -179,7 +179,7 @@ def test_the_wheel_scrolls_the_page_and_changes_nothing(dialog: SettingsDialog, 
             False,
         )
         QApplication.sendEvent(widget, event)
-    assert live.now == Settings()
+    assert live.current == Settings()
 
 
 # The controls of types that the alerts have

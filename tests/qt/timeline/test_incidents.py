@@ -28,11 +28,11 @@ from helios_desktop.qt.timeline.incident_model import IncidentModel
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.view import ViewContext
 from helios_gateway.simulation.engine.faults import Heal, Partition
-from tests.qt import pictures
 from tests.qt.recorded import Recorded
 from tests.qt.recordings import Until
 from tests.qt.scene import Story, strict_tasks
 from tests.qt.simulated import SimulatedStory
+from tests.tools import pictures
 
 NS = 1_000_000_000
 START_NS = 1_700_000_000 * NS

@@ -357,7 +357,7 @@ def test_long_search_continues_by_itself_and_says_so(timeline: Timeline, qtbot: 
 def test_theme_and_time_format_can_change_at_any_time(timeline: Timeline) -> None:
     timeline.add([event(0), event(1, "gap"), event(2, "leader_lost")])
     dark = timeline.panel.grab().toImage()
-    timeline.view.set_look(LIGHT, TimeStyle.LOCAL)
+    timeline.view.set_appearance(LIGHT, TimeStyle.LOCAL)
     assert timeline.panel.grab().toImage() != dark
 
 

@@ -194,7 +194,7 @@ async def test_wall_display_covers_the_window_until_escape(window: MainWindow) -
 
 
 async def test_wall_display_shows_the_present_although_the_view_was_paused(window: MainWindow) -> None:
-    window.hold()
+    window.pause()
     window.commands["wall.show"].trigger()
     assert not window.view.is_paused
 

@@ -14,9 +14,9 @@ from helios_desktop.core.sources.failures import explain
 from helios_desktop.qt.connect.targets import guess_gateways
 from helios_desktop.qt.window.banner import Banner
 from helios_desktop.qt.wording.connection_text import set_aside_text
-from tests.qt.pictures import follower
 from tests.qt.real_cluster import GATEWAYS, RealCluster
 from tests.qt.scene import NS, SpyMonitor, Story, view_of
+from tests.tools.pictures import follower
 
 
 def banner_of(qtbot: QtBot, story: Story) -> Banner:

@@ -133,7 +133,7 @@ def test_wrong_password_offers_to_sign_in_instead(header: Header, view: ViewCont
 def test_height_does_not_depend_on_the_state(header: Header, view: ViewContext, live: Story) -> None:
     heights = {header.height()}
     for theme in (DARK, LIGHT):
-        view.set_look(theme, TimeStyle.LOCAL)
+        view.set_appearance(theme, TimeStyle.LOCAL)
         view.show(live.monitor)
         header.refresh()
         heights.add(header.height())

@@ -8,7 +8,7 @@ from pytestqt.qtbot import QtBot
 
 from helios_desktop.qt.style.measures import measures_for
 from helios_desktop.qt.style.theme import DARK
-from helios_desktop.qt.window.layout import LEAST_GRAPH, LEAST_ROWS, MOST_GRAPH, share_height
+from helios_desktop.qt.window.layout import MAX_GRAPH, MIN_GRAPH, MIN_ROWS, share_height
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.recordings import Until
 from tests.qt.scene import FakeHost, Story
@@ -22,8 +22,8 @@ def test_every_part_has_its_least_height_or_is_left_out(room: int, graphs: int, 
     heights = share_height(room, graphs, measures)
     assert 0 <= heights.graphs <= graphs
     if heights.graphs:
-        assert LEAST_GRAPH <= heights.graph <= MOST_GRAPH
-        assert heights.timeline >= LEAST_ROWS * measures.row
+        assert MIN_GRAPH <= heights.graph <= MAX_GRAPH
+        assert heights.timeline >= MIN_ROWS * measures.row
     assert heights.timeline >= 0
 
 

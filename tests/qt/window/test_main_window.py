@@ -25,10 +25,10 @@ from helios_desktop.qt.commands.palette_entries import action_entries
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.style.theme import DARK, LIGHT
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt.pictures import follower
 from tests.qt.recordings import Until
 from tests.qt.scene import FakeDemo, FakeHost, Story
 from tests.tools.gallery.access import nameless
+from tests.tools.pictures import follower
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
@@ -61,9 +61,9 @@ def open_dialog(window: MainWindow) -> ConnectDialog | None:
 
 
 async def test_the_first_run_offers_what_one_can_do(window: MainWindow, host: FakeHost, until: Until) -> None:
-    assert window.pages.currentWidget() is window.welcome
+    assert window.pages.currentWidget() is window.start_page
     assert window.windowTitle() == "Helios"
-    window.welcome.demo.click()
+    window.start_page.demo.click()
     await until(lambda: host.demos == 1)
 
 
@@ -72,8 +72,8 @@ async def test_saved_clusters_are_listed_and_ask_for_a_missing_password(
 ) -> None:
     host.profiles.save(Profile(id="p1", name="prod", addresses=("https://gw.example.com",), username="ops"))
     window.show_monitor(None)
-    assert [row.profile.name for row in window.welcome.profiles] == ["prod"]
-    window.welcome.profiles[0].click()
+    assert [row.profile.name for row in window.start_page.profiles] == ["prod"]
+    window.start_page.profiles[0].click()
     await until(lambda: open_dialog(window) is not None)
     dialog = open_dialog(window)
     assert dialog is not None
@@ -89,7 +89,7 @@ async def test_a_cluster_of_several_gateways_is_listed_in_a_few_letters(window: 
     gateways = ("https://a.example.com", "b.example.com:8443", "https://c.example.com")
     host.profiles.save(Profile(id="p1", name="R&D", addresses=gateways, environment="PROD"))
     window.show_monitor(None)
-    (row,) = window.welcome.profiles
+    (row,) = window.start_page.profiles
     assert row.accessibleName().startswith("R&D, PROD, 3 gateways, a.example.com:443 + 2")
     (action,) = window.command_controller.menus.saved.actions()
     assert action.text() == "R&&D\ta.example.com:443 + 2"
@@ -100,18 +100,18 @@ async def test_the_saved_cluster_that_has_the_focus_keeps_it_while_files_change(
 ) -> None:
     host.profiles.save(Profile(id="p1", name="prod", addresses=("https://gw.example.com",)))
     window.show_monitor(None)
-    chosen = window.welcome.profiles[0]
+    chosen = window.start_page.profiles[0]
     await until(chosen.isVisible)
     chosen.setFocus()
     host.settings.profiles_changed.emit()
-    assert window.focusWidget() is chosen is window.welcome.profiles[0]
+    assert window.focusWidget() is chosen is window.start_page.profiles[0]
 
 
 async def test_a_kept_password_is_used_without_asking(window: MainWindow, host: FakeHost, until: Until) -> None:
     host.profiles.save(Profile(id="p1", name="prod", addresses=("https://gw.example.com",), username="ops"))
     await host.secrets.set("p1", "password", "kept")
     window.show_monitor(None)
-    window.welcome.profiles[0].click()
+    window.start_page.profiles[0].click()
     await until(lambda: len(host.targets) == 1)
     assert (host.targets[0].name, host.targets[0].credentials.password) == ("prod", "kept")
 
@@ -130,10 +130,10 @@ async def test_a_token_replaces_the_password_that_was_kept(window: MainWindow, h
     assert dialog is not None
     dialog.more.token.setText("abc")
     dialog.accept()
-    await until(window.welcome.demo.isEnabled)
+    await until(window.start_page.demo.isEnabled)
     assert host.targets == []
     assert (await host.secrets.get("p1", "password"), await host.secrets.get("p1", "token")) == (None, "abc")
-    window.welcome.profiles[0].click()
+    window.start_page.profiles[0].click()
     await until(lambda: len(host.targets) == 1)
     assert (host.targets[0].credentials.token, host.targets[0].credentials.has_login) == ("abc", False)
 
@@ -142,20 +142,20 @@ async def test_a_broken_profile_file_is_shown_on_the_first_page(window: MainWind
     host.profiles.path.parent.mkdir(parents=True, exist_ok=True)
     host.profiles.path.write_text("nonsense")
     window.show_monitor(None)
-    assert str(host.profiles.path) in window.welcome.problem.text()
-    assert window.welcome.demo.isEnabled()
+    assert str(host.profiles.path) in window.start_page.problem.text()
+    assert window.start_page.demo.isEnabled()
 
 
 async def test_one_choice_at_a_time_and_a_dialog_that_is_cancelled_frees_the_next(
     window: MainWindow, until: Until
 ) -> None:
-    window.welcome.connect_.click()
+    window.start_page.connect_.click()
     await until(lambda: open_dialog(window) is not None)
-    assert not window.welcome.demo.isEnabled()
+    assert not window.start_page.demo.isEnabled()
     dialog = open_dialog(window)
     assert dialog is not None
     dialog.reject()
-    await until(window.welcome.demo.isEnabled)
+    await until(window.start_page.demo.isEnabled)
 
 
 async def test_a_link_fills_in_the_address_and_does_not_connect(
@@ -170,7 +170,7 @@ async def test_a_link_fills_in_the_address_and_does_not_connect(
     assert dialog.reason.isVisible()
     assert "link" in dialog.reason.text()
     dialog.reject()
-    await until(window.welcome.demo.isEnabled)
+    await until(window.start_page.demo.isEnabled)
     assert host.targets == []
 
 
@@ -185,7 +185,7 @@ async def test_a_failure_of_the_program_is_a_sentence_in_the_window(
     window: MainWindow, host: FakeHost, until: Until
 ) -> None:
     host.error = "The demo cannot start: no free port."
-    window.welcome.demo.click()
+    window.start_page.demo.click()
     await until(window.panels.banner.isVisible)
     assert window.panels.banner.text == host.error
 
@@ -321,15 +321,15 @@ async def test_the_theme_is_changed_kept_and_worn_by_all(
     watching.commands["theme.light"].trigger()
     assert watching.view.theme is LIGHT
     assert qapp.palette().window().color() == LIGHT.background
-    assert host.settings.now.window.theme == "light"
+    assert host.settings.current.window.theme == "light"
 
 
 async def test_the_time_convention_is_changed_for_all(watching: MainWindow, host: FakeHost) -> None:
-    watching.hold()
+    watching.pause()
     watching.commands["times.local"].trigger()
     paused = watching.panels.header.live
     assert "UTC+" in paused.text() or "UTC-" in paused.text()
-    assert host.settings.now.window.times == "local"
+    assert host.settings.current.window.times == "local"
     host.settings.put(("window", "times"), "utc")
     assert paused.text().endswith("UTC")
 
@@ -340,12 +340,12 @@ async def test_a_mistake_in_the_settings_is_shown_by_line_until_it_is_mended(
     host.settings.put(("window", "times"), "local")
     text = host.settings.file.path.read_text("utf-8")
     host.settings.file.path.write_text("[window]\nthme = 1\ntims = 2\n", "utf-8")
-    host.settings.look()
+    host.settings.reload()
     assert "line 2: Unknown key “thme”; did you mean “theme”? And 1 more." in window.panels.banner.text
     window.show_monitor(live.monitor)
     assert window.panels.banner.isVisible()
     host.settings.file.path.write_text(text, "utf-8")
-    host.settings.look()
+    host.settings.reload()
     assert not window.panels.banner.isVisible()
 
 
@@ -364,7 +364,7 @@ async def test_settings_and_saved_clusters_are_opened_from_the_menu_and_close_wi
     host.settings.watch(host.profiles.path)
     host.profiles.save(Profile(id="p1", name="prod", addresses=("https://gw.example.com",)))
     await until(lambda: profiles.model.rowCount() == 1)
-    await until(lambda: len(watching.welcome.profiles) == 1)
+    await until(lambda: len(watching.start_page.profiles) == 1)
     watching.close()
     assert not settings.isVisible()
     assert not profiles.isVisible()
@@ -452,7 +452,7 @@ async def test_closing_hides_at_once_and_lets_the_program_end(window: MainWindow
 
 
 async def test_closing_ends_a_question_that_is_open(window: MainWindow, until: Until) -> None:
-    window.welcome.connect_.click()
+    window.start_page.connect_.click()
     await until(lambda: open_dialog(window) is not None)
     window.close()
     await window.shut_down()

@@ -67,10 +67,10 @@ async def test_recording_with_damaged_metadata_is_shown(
         connection.execute(change)
     replay = await show(path)
     assert window.shown is replay
-    await until(lambda: window.recorded.history.survey is not None)
+    await until(lambda: window.history_controller.history.survey is not None)
     window.commands["recording.save"].trigger()
     window.commands["changes.show"].trigger()
-    await until(lambda: bool(window.recorded.comparison_controller.dialog.model.rows))
+    await until(lambda: bool(window.history_controller.comparison_controller.dialog.model.rows))
 
 
 async def test_incident_report_of_an_opened_recording_covers_the_same_range_as_the_command(
@@ -94,7 +94,7 @@ async def test_incident_report_of_an_opened_recording_covers_the_same_range_as_t
 async def test_last_minutes_of_an_opened_recording_end_with_it(window: MainWindow, show: Open, tmp_path: Path) -> None:
     replay = await show(make(tmp_path / "a.helios"))
     assert replay.now_ns() < replay.last_ns
-    dialog = window.recorded.saving.save_recording(None, None)
+    dialog = window.history_controller.saving.save_recording(None, None)
     assert dialog is not None
     untils = {label.text() for label in dialog.findChildren(QLabel) if label.text().startswith("until ")}
     assert untils == {"until 2024-01-15 10:31:00 UTC"}
@@ -106,6 +106,6 @@ async def test_changes_of_an_opened_recording_are_those_from_its_start_to_its_en
 ) -> None:
     await show(make(tmp_path / "a.helios"))
     window.commands["changes.show"].trigger()
-    dialog = window.recorded.comparison_controller.dialog
+    dialog = window.history_controller.comparison_controller.dialog
     assert (dialog.first.currentText(), dialog.last.currentText()) == ("Start of the recording", "End of the recording")
     await until(lambda: ("node1", "node2") in [(row.before, row.after) for row in dialog.model.rows])

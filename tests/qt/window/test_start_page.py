@@ -40,7 +40,7 @@ def save(window: MainWindow, host: FakeHost, *profiles: Profile) -> None:
 
 
 async def test_first_start_offers_three_choices_and_an_example(window: MainWindow) -> None:
-    page = window.welcome
+    page = window.start_page
     assert page.headline[0] == "Watch a Raft cluster"
     for choice in (page.demo, page.connect_, page.recording, page.example):
         assert choice.isVisible()
@@ -49,7 +49,7 @@ async def test_first_start_offers_three_choices_and_an_example(window: MainWindo
 async def test_example_is_replayed_from_a_recording_that_comes_with_the_program(
     window: MainWindow, host: FakeHost, until: Until
 ) -> None:
-    window.welcome.example.replay.click()
+    window.start_page.example.replay.click()
     await until(lambda: bool(host.recordings))
     assert host.recordings[0].is_file()
 
@@ -64,7 +64,7 @@ async def test_example_recording_shows_the_story_of_the_page(tmp_path: Path) -> 
 async def test_enter_connects_to_the_first_saved_cluster(window: MainWindow, host: FakeHost, until: Until) -> None:
     await host.secrets.set("prod", "token", "abc")
     save(window, host, PROD, STAGE)
-    page = window.welcome
+    page = window.start_page
     assert page.headline[0] == "Saved clusters"
     page.take_focus()
     assert [row.is_selected for row in page.profiles] == [True, False]
@@ -80,7 +80,7 @@ async def test_saved_cluster_shows_its_last_known_state_from_the_journal(
     story = await journal(path)
     await story.monitor.close_recording()
     save(window, host, PROD, STAGE)
-    recorded, other = window.welcome.profiles
+    recorded, other = window.start_page.profiles
     assert (
         recorded.accessibleName() == "shop-prod, PROD, 2 gateways, a:1 + 1"
     )  # nothing is claimed before the journal is read
@@ -102,17 +102,17 @@ async def test_recent_recordings_are_listed_and_open_again(
     ]
     window.hide()
     window.show()
-    await until(lambda: len(window.welcome.recordings) == 1)
-    window.welcome.recordings[0].click()
+    await until(lambda: len(window.start_page.recordings) == 1)
+    window.start_page.recordings[0].click()
     await until(lambda: host.recordings == [path])
 
 
 async def test_a_cluster_of_the_last_session_asks_to_sign_in(window: MainWindow, host: FakeHost) -> None:
     host.waiting = (PROD, Profile(id="", name="", addresses=("http://127.0.0.1:8080",)))
     save(window, host, PROD)
-    for row in window.welcome.profiles:
+    for row in window.start_page.profiles:
         assert "Its password is not saved" in row.accessibleName()
-    *_others, discard = window.welcome.menu(window.welcome.profiles[0]).actions()
+    *_others, discard = window.start_page.menu(window.start_page.profiles[0]).actions()
     discard.trigger()
     assert host.asked == [("forget", PROD)]
 
@@ -124,6 +124,6 @@ async def test_start_page_lists_what_was_recorded_of_the_last_demo(
     window.show_monitor(recorded.monitor)
     host.demo = None
     window.show_monitor(None)
-    await until(lambda: bool(window.welcome.recordings))
-    window.welcome.recordings[0].click()
+    await until(lambda: bool(window.start_page.recordings))
+    window.start_page.recordings[0].click()
     await until(lambda: host.recordings == [recorded.monitor.history])

@@ -14,7 +14,7 @@ from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.system.process import tune
 from helios_desktop.qt import loop
 from helios_desktop.qt.app.program import Program
-from helios_desktop.qt.app.session_restore import LastOpenFile, Reopening
+from helios_desktop.qt.app.session_restore import SessionFile, SessionRestore
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK, load_fonts
@@ -34,9 +34,9 @@ def measure_program(folder: Path, options: DemoOptions, measure: Measure) -> int
         program = Program(
             options, make_clock(), Profiles(folder), Secrets(), journals=folder / "journals", scratch=folder
         )
-        reopening = Reopening(program, LastOpenFile(folder / "last_open.json"))
+        session = SessionRestore(program, SessionFile(folder / "last_open.json"))
         layout = QSettings(f"{folder}/window.ini", QSettings.Format.IniFormat)
-        host = WindowHost(app, program, reopening, layout, LiveSettings(SettingsFile(folder)), DARK)
+        host = WindowHost(app, program, session, layout, LiveSettings(SettingsFile(folder)), DARK)
         window = host.window
         window.resize(1280, 800)
         window.show()

@@ -42,8 +42,8 @@ from helios_desktop.qt.window.header import Header
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.window.node_tiles import NodeTiles
 from helios_desktop.qt.window.side_panel import SidePanel
+from helios_desktop.qt.window.start_page import StartPage
 from helios_desktop.qt.window.wall import WallDisplay
-from helios_desktop.qt.window.welcome import Welcome
 from tests.qt.scene import NS
 from tests.tools.gallery.stage import PROFILES, Stage, until
 from tests.tools.gallery.states import STATES
@@ -215,8 +215,8 @@ async def _export(stage: Stage) -> QWidget:
 
 
 async def _history_table(stage: Stage) -> QWidget:
-    stage.window.recorded.history.show_table()
-    return stage.window.recorded.history.table
+    stage.window.history_controller.history.show_table()
+    return stage.window.history_controller.history.table
 
 
 _RESULTS: Final = (
@@ -245,13 +245,13 @@ SHOWN: Final = (
     Panel(FRAME, "Window of 1440 × 900", MainWindow, _sized(1440, 900), WHOLE),
     Panel(FRAME, "Window of 1920 × 1080", MainWindow, _sized(1920, 1080), WHOLE),
     Panel(FRAME, "Window of 2560 × 1440", MainWindow, _sized(2560, 1440), WHOLE),
-    Panel(FRAME, "Start page", Welcome, _of(lambda stage: stage.window.welcome)),
+    Panel(FRAME, "Start page", StartPage, _of(lambda stage: stage.window.start_page)),
     Panel(FRAME, "All clusters", AllClusters, _all_clusters, SOME | {"no-quorum"}),
     Panel(FRAME, "Rail", Rail, _of(lambda stage: stage.window.rail), frozenset({"live"})),
     Panel(FRAME, "Wall display", WallDisplay, _wall, SOME | {"no-quorum"}),
     Panel(FRAME, "Header", Header, _of(lambda stage: stage.window.panels.header)),
     Panel(FRAME, "Banner", Banner, _of(lambda stage: stage.window.panels.banner)),
-    Panel(FRAME, "History", HistoryBar, _of(lambda stage: stage.window.recorded.history)),
+    Panel(FRAME, "History", HistoryBar, _of(lambda stage: stage.window.history_controller.history)),
     Panel(PANELS, "Nodes", NodeTiles, _of(lambda stage: stage.window.panels.nodes)),
     Panel(PANELS, "Graphs", GraphsPanel, _of(lambda stage: stage.window.panels.charts)),
     Panel(PANELS, "Timeline", TimelinePanel, _of(lambda stage: stage.window.panels.timeline)),

@@ -160,11 +160,11 @@ async def _enter(stage: Stage, cluster: GalleryCluster, state: State) -> None:
         window.panels.charts.event_activated.emit(numbers[state.selects])
     match state.then:
         case "hold":
-            window.hold()
+            window.pause()
             await cluster.run(state.goes_on_s)
         case "replay":
-            window.recorded.history.sought.emit(story.now_ns - 17 * NS)
-            await until(lambda: window.recorded.replay is not None)
+            window.history_controller.history.sought.emit(story.now_ns - 17 * NS)
+            await until(lambda: window.history_controller.replay is not None)
         case "faults":
             window.panels.side.open("demo")
         case _:

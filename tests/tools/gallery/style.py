@@ -25,7 +25,7 @@ from helios_desktop.qt.style.theme import (
     ui_font,
 )
 from helios_desktop.qt.widgets.labels import fill, make_label, tint
-from tests.qt.small_png import save_small
+from tests.tools.small_png import save_small
 
 _ACROSS: Final = 6
 _SWATCH_PX: Final = (140, 40)

@@ -26,7 +26,7 @@ from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.qt.app.program import Program
-from helios_desktop.qt.app.session_restore import LastOpenFile, Reopening
+from helios_desktop.qt.app.session_restore import SessionFile, SessionRestore
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK
@@ -122,7 +122,9 @@ async def _program(app: QApplication, home: Path, rng: random.Random) -> AsyncIt
         scratch=home,
     )
     layout = QSettings(str(home / "window.ini"), QSettings.Format.IniFormat)
-    host = WindowHost(app, program, Reopening(program, LastOpenFile(home / "last_open.json")), layout, settings, DARK)
+    host = WindowHost(
+        app, program, SessionRestore(program, SessionFile(home / "last_open.json")), layout, settings, DARK
+    )
     async with embedded_gateway(seed=rng.randrange(1000), speed=4) as gateway, wire_to(gateway.url, rng) as wire:
         window = host.window
         window.resize(1280, 800)

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from helios_desktop.qt.alerts.notification_service import NotificationService
 
 
-class Notifications:
+class AlertController:
     """Connects alerts to the desktop and to the window.
 
     Call `begin` after the window is painted, and `close` before it is shut down.
@@ -40,14 +40,12 @@ class Notifications:
         self._shown_count = 0
         self._service = _find_service(self._go_to)
         self.alerting = Alerting(program.fleet, settings)
-        self._notifier = Notifier(lambda: settings.now.alerts)
+        self._notifier = Notifier(lambda: settings.current.alerts)
         self.tray = Tray(lambda: program.fleet.opened, self._count)
-        self.notifying = DesktopNotifications(
-            self.alerting, self._service, self.tray.show_message, settings, self._tasks
-        )
+        self.desktop = DesktopNotifications(self.alerting, self._service, self.tray.show_message, settings, self._tasks)
         self.alerting.changed.connect(self._show_alerts)
-        self.notifying.changed.connect(self._show_alerts)
-        self.tray.window_requested.connect(window.bring_up)
+        self.desktop.changed.connect(self._show_alerts)
+        self.tray.window_requested.connect(window.bring_to_front)
         self.tray.cluster_requested.connect(self._show_cluster)
         self.tray.message_clicked.connect(self._go_to)
         self.tray.quit_requested.connect(window.close)
@@ -59,30 +57,30 @@ class Notifications:
         """Allow notifications, and show the tray icon."""
         self._settings.changed.connect(self._apply_settings)
         self._apply_settings()
-        self.notifying.begin()
+        self.desktop.begin()
         self.alerting.notified.connect(self._send)
         self._tasks.start(self._notifier.run())
 
     async def close(self) -> None:
-        """Stop notifying, and remove the tray icon and the notifications that are still shown."""
+        """Stop desktop, and remove the tray icon and the notifications that are still shown."""
         self.alerting.stop()
-        self.tray.set_wanted(False)
+        self.tray.set_enabled(False)
         await self._tasks.close()
-        await self.notifying.close()
+        await self.desktop.close()
 
     def _send(self, alert: ClusterAlert) -> None:
         if alert.opened.monitor is not None:
             send_alert(self._notifier, alert.opened.monitor, alert.alert)
 
     def _apply_settings(self) -> None:
-        self.tray.set_wanted(self._settings.now.alerts.tray)
+        self.tray.set_enabled(self._settings.current.alerts.tray)
         self._show_alerts()
 
     def _count(self) -> int:
         return sum(alert.is_open for alert in self.alerting.all)
 
     def _show_alerts(self) -> None:
-        self._bell.problem = self.notifying.problem
+        self._bell.problem = self.desktop.problem
         self._window.show_alerts(self.alerting.all)
         count = self._count()
         if count == self._shown_count:
@@ -95,9 +93,9 @@ class Notifications:
 
     def _go_to(self, key: object) -> None:
         """Show the alert of a notification that was clicked."""
-        alert: ClusterAlert | None = self.notifying.find(key)
+        alert: ClusterAlert | None = self.desktop.find(key)
         if alert is not None:
-            self._window.bring_up()
+            self._window.bring_to_front()
             self._show_alert(alert)
 
     def _show_alert(self, alert: ClusterAlert) -> None:
@@ -105,7 +103,7 @@ class Notifications:
         self.alerting.mark_seen((alert,))
 
     def _show_cluster(self, opened: OpenCluster) -> None:
-        self._window.bring_up()
+        self._window.bring_to_front()
         self._window.show_cluster(opened)
 
 

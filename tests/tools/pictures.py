@@ -1,4 +1,4 @@
-"""The pictures of the docs: `make screenshots`, or `python -m tests.qt.pictures FOLDER [NAME…]`.
+"""The pictures of the docs: `make screenshots`, or `python -m tests.tools.pictures FOLDER [NAME…]`.
 
 Messages of real gateways are captured frames; the others are of simulated clusters. They are the same at each run, but
 for the size of a journal where it is shown.
@@ -35,7 +35,7 @@ from tests.core.sources.etcd.captures import observations
 from tests.qt.real_cluster import GATEWAYS, RealCluster, replay
 from tests.qt.scene import NS, START_S, FakeDemo, FakeHost, Story
 from tests.qt.simulated import SimulatedStory
-from tests.qt.small_png import save_small
+from tests.tools.small_png import save_small
 
 SIZE_PX: Final = (1280, 720)
 LARGE_PX: Final = (1440, 900)
@@ -249,15 +249,15 @@ async def palette(window: MainWindow) -> QPixmap:
 
 async def replay_of_the_loss(window: MainWindow) -> QPixmap:
     """A moment after the leader was lost: the next one has just been elected."""
-    window.recorded.history.sought.emit((START_S + 113) * NS)
-    await until(lambda: window.recorded.replay is not None)
+    window.history_controller.history.sought.emit((START_S + 113) * NS)
+    await until(lambda: window.history_controller.replay is not None)
     await settle(window)
     return window.grab()
 
 
 async def changes(window: MainWindow) -> QPixmap:
     """What changed in the last minute."""
-    comparing = window.recorded.comparison_controller
+    comparing = window.history_controller.comparison_controller
     comparing.set_cursors(((START_S + 100) * NS, (START_S + 140) * NS))
     comparing.show()
     await until(lambda: bool(comparing.dialog.model.rows))
@@ -283,7 +283,7 @@ async def settle(window: MainWindow) -> None:
     """Layouts settle within a few turns of the loop; each refresh draws the same instant."""
     source = window.view.source
     if source is not None and source.history is not None:
-        await until(lambda: window.recorded.history.survey is not None)
+        await until(lambda: window.history_controller.history.survey is not None)
     for _turn in range(_TURNS):
         await asyncio.sleep(0)
         window.pacer.refresh()

@@ -1,4 +1,4 @@
-"""Makes the recording of the start page again: `python -m tests.qt.example`.
+"""Makes the recording of the start page again: `python -m tests.tools.example_recording`.
 
 Its figures are drawn by `window.example`, which has a copy of them.
 """

@@ -17,9 +17,9 @@ from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.recordings.replay import open_replay
-from helios_desktop.qt.app.notifications import Notifications
+from helios_desktop.qt.app.alert_controller import AlertController
 from helios_desktop.qt.app.program import Program
-from helios_desktop.qt.app.session_restore import LastOpenFile, Reopening
+from helios_desktop.qt.app.session_restore import SessionFile, SessionRestore
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK
@@ -36,7 +36,7 @@ class Desk(NamedTuple):
 
     program: Program
     host: WindowHost
-    telling: Notifications
+    telling: AlertController
 
     def open(self, story: Story) -> OpenCluster:
         """Open a cluster that somebody else watches."""
@@ -54,9 +54,9 @@ async def desk(
     monkeypatch.setenv("DBUS_SESSION_BUS_ADDRESS", "unix:path=/nowhere")
     profiles, secrets, live = Profiles(tmp_path), Secrets(lambda: None), LiveSettings(SettingsFile(tmp_path))
     program = Program(DemoOptions(), lambda: 0, profiles, secrets, journals=tmp_path / "journals", scratch=tmp_path)
-    reopening = Reopening(program, LastOpenFile(tmp_path / "last_open.json"))
-    host = WindowHost(qapp, program, reopening, settings, live, DARK)
-    made = Desk(program, host, Notifications(qapp, program, host.window, live))
+    session = SessionRestore(program, SessionFile(tmp_path / "last_open.json"))
+    host = WindowHost(qapp, program, session, settings, live, DARK)
+    made = Desk(program, host, AlertController(qapp, program, host.window, live))
     host.window.show()
     made.telling.begin()
     # Between a fixture and its test, Qt runs tasks without asyncio knowing the loop, so they must be waiting by then.

@@ -1,0 +1,106 @@
+"""Does what the user chooses on the start page, and keeps its lists up to date."""
+
+import tempfile
+import time
+from collections.abc import Callable
+from pathlib import Path
+
+from PySide6.QtCore import QSettings
+
+from helios_desktop.core.config.saved_clusters import Profile
+from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.qt.clusters.saved_clusters import add_recording
+from helios_desktop.qt.connect.connect_controller import ConnectController
+from helios_desktop.qt.history.replay_controller import ReplayController
+from helios_desktop.qt.host import AppInterface
+from helios_desktop.qt.manage.settings_controller import SettingsController
+from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.window.example import unpack_example
+from helios_desktop.qt.window.start_page import StartPage
+
+
+class StartController:
+    """Owns `page`. Call `close` when the window is closed.
+
+    say:           shows an error
+    list_profiles: called after the clusters that wait for the user have changed
+    """
+
+    def __init__(
+        self,
+        host: AppInterface,
+        view: ViewContext,
+        settings: QSettings,
+        tasks: Tasks,
+        *,
+        say: Callable[[str], None],
+        list_profiles: Callable[[], None],
+    ) -> None:
+        self._host = host
+        self._settings = settings
+        self._tasks = tasks
+        self._say = say
+        self._list_profiles = list_profiles
+        self._waiting = host.waiting
+        self._example: tempfile.TemporaryDirectory[str] | None = None
+        self.page = StartPage(view, settings, tasks, host.journal_of)
+
+    def connect_signals(
+        self,
+        connect_controller: ConnectController,
+        replay_controller: ReplayController,
+        settings_controller: SettingsController,
+    ) -> None:
+        """Let these do what the user chooses."""
+        page = self.page
+        page.demo_requested.connect(connect_controller.start_demo)
+        page.connect_requested.connect(connect_controller.ask)
+        page.profile_requested.connect(connect_controller.open_profile)
+        page.all_requested.connect(connect_controller.open_all)
+        page.edit_requested.connect(connect_controller.edit)
+        page.discard_requested.connect(self._discard)
+        page.recording_requested.connect(replay_controller.ask)
+        page.file_requested.connect(replay_controller.open)
+        page.example_requested.connect(self._open_example)
+        page.settings.clicked.connect(settings_controller.show_settings)
+
+    def show_profiles(self, profiles: tuple[Profile, ...], problem: str) -> None:
+        """List the saved clusters, or why they cannot be read."""
+        self._waiting = self._host.waiting
+        self.page.show_profiles(profiles, problem, self._waiting)
+
+    def refresh(self) -> None:
+        """Update the list if other clusters wait for the user to sign in."""
+        if self._host.waiting != self._waiting:
+            self._list_profiles()
+
+    def add_recording(self, path: Path) -> None:
+        """List this recording, unless it is the example."""
+        if not self.is_example(path):
+            add_recording(self._settings, path, time.time_ns())
+
+    def is_example(self, path: Path | None) -> bool:
+        """Return whether this is the recording that comes with the program."""
+        return self._example is not None and path is not None and path.parent == Path(self._example.name)
+
+    def close(self) -> None:
+        """Delete the example."""
+        if self._example is not None:
+            self._example.cleanup()
+
+    def _discard(self, profile: Profile) -> None:
+        self._host.discard(profile)
+        self._list_profiles()
+
+    def _open_example(self) -> None:
+        self._example = self._example or tempfile.TemporaryDirectory(prefix="helios-")
+        try:
+            path = unpack_example(Path(self._example.name))
+        except OSError as error:
+            self._say(f"Cannot open the example: {error.strerror}.")
+        else:
+            self._tasks.start(self._replay_example(path))
+
+    async def _replay_example(self, path: Path) -> None:
+        # Its answer would only say that the recording of an earlier version was converted.
+        await self._host.open_recording(path)
