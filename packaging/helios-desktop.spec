@@ -33,7 +33,7 @@ analysis = Analysis(
     # With their metadata, the versions of all distributions can be read.
     datas=[*collect_data_files("helios_resources"), *chain(*map(copy_metadata, DISTRIBUTIONS))],
     # The commands are imported by their names.
-    hiddenimports=collect_submodules("helios_desktop.cli"),
+    hiddenimports=collect_submodules("helios_desktop.cli.commands"),
     excludes=EXCLUDED,
     noarchive=False,
 )

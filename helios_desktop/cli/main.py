@@ -10,7 +10,7 @@ from typing import Any, Final
 
 import click
 
-from helios_desktop.cli import window
+from helios_desktop.cli.commands import window
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
 from helios_desktop.cli.options import LOG_LEVEL
 from helios_desktop.cli.output import print_message
@@ -35,7 +35,7 @@ COMMANDS: Final = {
     "tail": "Print events in the terminal.",
     "trim": "Save a part of a recording.",
 }
-"""Each is the `command` of the module with its name. The summary is here so that `--help` loads none of them."""
+"""Each is the `command` of the file with its name in `commands/`. With the summary here, `--help` loads none."""
 _SECRET_OPTIONS: Final = ("--password", "--token")
 
 _log = logging.getLogger(__name__)
@@ -43,7 +43,7 @@ _log = logging.getLogger(__name__)
 
 def load_command(name: str) -> click.Command:
     """Import one of `COMMANDS`."""
-    command: click.Command = import_module(f"helios_desktop.cli.{name}").command
+    command: click.Command = import_module(f"helios_desktop.cli.commands.{name}").command
     return command
 
 

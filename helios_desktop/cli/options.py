@@ -1,17 +1,13 @@
-"""Options that several commands have, and the types of their values. SOURCE is in `source.py`."""
+"""Options that several commands have, and the types of their values. Times and SOURCE have files of their own."""
 
 import math
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
-from datetime import UTC, tzinfo
 from pathlib import Path
 from typing import Any, Final
 
 import click
 
 from helios_desktop.cli.exit_codes import MEANINGS
-from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.recordings.time_arguments import Instant, InstantError, parse_instant, parse_span
 from helios_desktop.core.system.log_file import LEVELS
 
 Callback = Callable[..., Any]
@@ -21,22 +17,6 @@ FILE: Final = click.Path(readable=False, path_type=Path)
 """Not checked here: a file error has the exit code 1, and the command knows what to advise."""
 LOG_LEVEL: Final = "helios_desktop.log_level"
 """The key of `--log-level` in the `meta` of click's context."""
-
-
-@dataclass(frozen=True)
-class TimeRange:
-    """A part of a recording: from `since` on, and before `until`. None means no limit."""
-
-    since: Instant | None = None
-    until: Instant | None = None
-
-    @property
-    def is_open(self) -> bool:
-        """Whether there is no limit."""
-        return self.since is None and self.until is None
-
-
-WHOLE_RECORDING: Final = TimeRange()
 
 
 def command(name: str) -> Callable[[Callback], click.Command]:
@@ -101,27 +81,6 @@ def names(example: str) -> Callable[[str], frozenset[str]]:
     return parse
 
 
-def instant(text: str) -> Instant:
-    """Parse a time like `2024-01-15T10:30:00Z`, `10:30` or `-30m`."""
-    try:
-        return parse_instant(text)
-    except InstantError as error:
-        raise click.BadParameter(str(error)) from None
-
-
-def span_ns(text: str) -> int:
-    """Return the nanoseconds of a duration like `90` or `1h30m`."""
-    try:
-        return parse_span(text)
-    except InstantError as error:
-        raise click.BadParameter(str(error)) from None
-
-
-def seconds(text: str) -> float:
-    """Return the seconds of a duration like `90` or `1h30m`."""
-    return span_ns(text) / NS
-
-
 # Options
 
 
@@ -135,20 +94,6 @@ def out(meaning: str) -> Decorator:
         return path
 
     return click.option("--out", "path", metavar="FILE", type=FILE, required=True, callback=refuse_dash, help=meaning)
-
-
-def for_s(meaning: str) -> Decorator:
-    """Return `--for S`, which is passed as `for_s`; None without it."""
-    return click.option("--for", "for_s", metavar="S", type=seconds, help=meaning)
-
-
-def utc(meaning: str) -> Decorator:
-    """Return `--utc`, which is passed as `zone`; None means local time."""
-
-    def zone(_context: click.Context, _option: click.Parameter, is_utc: bool) -> tzinfo | None:
-        return UTC if is_utc else None
-
-    return click.option("--utc", "zone", is_flag=True, callback=zone, help=meaning)
 
 
 recording: Final = click.argument("recording", type=FILE)
@@ -168,17 +113,5 @@ new_recording: Final = combined(
     [
         out("The new recording (.helios)."),
         click.option("--force", "overwrites", is_flag=True, help="Replace an existing file."),
-    ]
-)
-since_until: Final = combined(
-    [
-        click.option(
-            "--since",
-            metavar="T",
-            type=instant,
-            help="Start in a recording: a time like 2024-01-15T10:30:00+01:00, a time of day like 10:30, or a time "
-            "before the end like -30m.",
-        ),
-        click.option("--until", metavar="T", type=instant, help="End in a recording, written like --since."),
     ]
 )

@@ -10,8 +10,8 @@ from typing import Final, TextIO, TypeVar
 from helios_desktop.cli.exit_codes import CommandError, CommandResult, ExitCode, StopReason
 from helios_desktop.cli.signals import caught_signals
 from helios_desktop.core.model.formatting import plain_numbers, share_text
-from helios_desktop.core.system.atomic_file import IsCancelled, Progress, in_background
 from helios_desktop.core.system.terminal import escaped, unescaped
+from helios_desktop.core.system.threads import IsCancelled, Progress, run_with_progress
 
 T = TypeVar("T")
 _CLEAR_LINE: Final = "\r\x1b[K"
@@ -134,7 +134,7 @@ async def run_job(
 
     try:
         with caught_signals(stopped.append):
-            return await in_background(work, progress=show, is_cancelled=lambda: bool(stopped))
+            return await run_with_progress(work, progress=show, should_stop=lambda: bool(stopped))
     except Exception as error:
         # An interrupted job can fail in many ways. They all mean the same.
         if stopped and isinstance(error, (CommandError, *failures)):

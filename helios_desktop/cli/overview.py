@@ -4,8 +4,8 @@ from collections import deque
 from typing import Final, TextIO
 
 from helios_desktop.cli.event_lines import line_start
+from helios_desktop.cli.live_cluster import Listener, print_live
 from helios_desktop.cli.output import Output
-from helios_desktop.cli.watch import Listener, print_live
 from helios_desktop.core.cluster.health import LOST, ClusterHealth, Health, MemberHealth, assess
 from helios_desktop.core.cluster.problems import IN_FLIGHT_LAG
 from helios_desktop.core.cluster.state import ClusterState, Role

@@ -6,8 +6,8 @@ from pathlib import Path
 from typing import Final, TextIO
 
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
-from helios_desktop.cli.options import TimeRange
 from helios_desktop.cli.output import print_message
+from helios_desktop.cli.time_options import TimeRange
 from helios_desktop.core.journal.copying import Within
 from helios_desktop.core.journal.reader import Extent
 from helios_desktop.core.journal.recording import (

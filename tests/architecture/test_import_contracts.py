@@ -25,7 +25,7 @@ PLANTS = [
     ("the rooms of the window", "helios_desktop.qt.inspector.node_details", "helios_desktop.qt.alerts.notifications"),
     ("the rooms of the gateway", "helios_gateway.admission.http_protocol", "helios_gateway.websocket.frame_parser"),
     ("the rooms of the gateway", "helios_gateway.backend", "helios_gateway.accounts.auth"),
-    ("only qt and app reach Qt", "helios_desktop.cli.tail", "PySide6"),
+    ("only qt and app reach Qt", "helios_desktop.cli.commands.tail", "PySide6"),
     ("only qt and app reach Qt", "helios_desktop.core.journal.writer_thread", "PySide6"),
     ("only qt and app reach Qt", "helios_gateway.websocket.hub", "qasync"),
     ("the gateway sees", "helios_gateway.websocket.hub", "helios_desktop.core.model.sentences"),

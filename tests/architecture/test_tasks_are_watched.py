@@ -11,7 +11,7 @@ SOURCES: Final = [path for folder in ("helios_desktop", "server") for path in (R
 STARTERS: Final = frozenset({"create_task", "ensure_future", "run_coroutine_threadsafe", "Task", "Thread", "submit"})
 WATCHED_ELSEWHERE: Final = {
     "helios_desktop/core/system/tasks.py: start": "`_end` reports its exception",
-    "helios_desktop/cli/watch.py: run": "`_on_monitor_done` passes its exception to the command",
+    "helios_desktop/cli/live_cluster.py: run": "`_on_monitor_done` passes its exception to the command",
     "helios_desktop/core/config/secrets.py: _call_in_thread": "the thread catches every exception",
     "helios_desktop/core/journal/recorder.py: open": "its failure is logged, and raises the alert `not_recording`",
     "helios_desktop/qt/event_rows.py: __init__": "the thread passes every exception to the loop, and continues",

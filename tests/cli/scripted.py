@@ -6,7 +6,7 @@ import os
 import random
 from collections.abc import Container, Sequence
 
-from helios_desktop.cli.watch import LiveCluster
+from helios_desktop.cli.live_cluster import LiveCluster
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.model.observation import (

@@ -12,18 +12,19 @@ from typing import Any
 
 import pytest
 
-from helios_desktop.cli import export, main, window
-from helios_desktop.cli.changes import ChangesOptions
-from helios_desktop.cli.check import CheckCommandOptions
-from helios_desktop.cli.export import ExportOptions
-from helios_desktop.cli.fetch import FetchOptions
-from helios_desktop.cli.incidents import IncidentsOptions
-from helios_desktop.cli.info import InfoOptions
-from helios_desktop.cli.options import TimeRange
-from helios_desktop.cli.record import RecordOptions
-from helios_desktop.cli.source import GivenSource
-from helios_desktop.cli.tail import TailOptions
-from helios_desktop.cli.trim import TrimOptions
+from helios_desktop.cli import main
+from helios_desktop.cli.commands import export, window
+from helios_desktop.cli.commands.changes import ChangesOptions
+from helios_desktop.cli.commands.check import CheckCommandOptions
+from helios_desktop.cli.commands.export import ExportOptions
+from helios_desktop.cli.commands.fetch import FetchOptions
+from helios_desktop.cli.commands.incidents import IncidentsOptions
+from helios_desktop.cli.commands.info import InfoOptions
+from helios_desktop.cli.commands.record import RecordOptions
+from helios_desktop.cli.commands.tail import TailOptions
+from helios_desktop.cli.commands.trim import TrimOptions
+from helios_desktop.cli.source_options import GivenSource
+from helios_desktop.cli.time_options import TimeRange
 from helios_desktop.core.config.resolve import SourceOptions
 from helios_desktop.core.export.events_file import Format
 from helios_desktop.core.model.event_filter import EventFilter
@@ -69,7 +70,7 @@ def passed(monkeypatch: pytest.MonkeyPatch) -> Passed:
 
     def run(line: str, function: str) -> list[Any]:
         seen.clear()
-        module = import_module(f"helios_desktop.cli.{line.split(maxsplit=1)[0]}")
+        module = import_module(f"helios_desktop.cli.commands.{line.split(maxsplit=1)[0]}")
         monkeypatch.setattr(export, "open_cluster", open_cluster)
         for name in ("open_cluster", "open_cluster_config"):
             monkeypatch.setattr(module, name, open_cluster, raising=False)

@@ -7,7 +7,7 @@ from typing import Final
 import click
 
 from helios_desktop.cli.exit_codes import MEANINGS
-from helios_desktop.cli.source import RECORDING_HELP, SOURCE_HELP, source_argument
+from helios_desktop.cli.source_options import RECORDING_HELP, SOURCE_HELP, source_argument
 from helios_packaging.documents import DESKTOP, commands
 
 HEAD: Final = f"""\

@@ -13,7 +13,7 @@ from typing import Final
 
 import pytest
 
-from helios_desktop.cli import doctor
+from helios_desktop.cli.commands import doctor
 from helios_desktop.cli.diagnostics import QtFacts
 from helios_desktop.core.config.saved_clusters import Profile, Profiles
 from helios_desktop.core.journal.reader import JournalReader

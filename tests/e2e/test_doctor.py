@@ -10,7 +10,7 @@ from tests.e2e.test_without_qt_or_display import WITHOUT_QT, run
 FAILING = """
 import sys
 from helios_desktop import __main__
-from helios_desktop.cli import doctor
+from helios_desktop.cli.commands import doctor
 
 async def fail(machine, **options):
     raise LookupError("hunter2")

@@ -11,7 +11,8 @@ from tests.e2e.conftest import DEADLINE_S
 
 STUCK = """
 import asyncio, sys, threading
-from helios_desktop.cli import info, main, signals
+from helios_desktop.cli.commands import info
+from helios_desktop.cli import main, signals
 from helios_desktop.cli.output import run_job
 
 def work(*_functions):

@@ -136,7 +136,7 @@ SHORT_DEMO = """
 import sys
 from helios_desktop.qt.app import desktop
 from helios_desktop.cli.main import main
-from helios_desktop.cli import window
+from helios_desktop.cli.commands import window
 window.WITHOUT_TERMINAL_S, desktop.PICTURE_INTERVAL_S = float(sys.argv[1]), 1.0
 sys.exit(main(["--demo", "--or-terminal"]))
 """

@@ -51,7 +51,7 @@ CSV_COLUMNS: Final[dict[str, Callable[[_Row], str]]] = {
 """The name of each column, and the function that returns its cell."""
 
 
-def csv_head() -> str:
+def csv_header() -> str:
     """Return the header line of a CSV file."""
     return table_line(CSV_COLUMNS)
 

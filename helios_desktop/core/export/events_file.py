@@ -16,10 +16,10 @@ from typing import Any, Final, TypeVar
 
 import msgspec
 
-from helios_desktop.core.export.csv_columns import BYTE_ORDER_MARK, csv_head, csv_line
+from helios_desktop.core.export.csv_columns import BYTE_ORDER_MARK, csv_header, csv_line
 from helios_desktop.core.export.event_json import event_record
+from helios_desktop.core.export.event_source import EVERYTHING, EventSource, SourceReader
 from helios_desktop.core.export.meta import meta_record, read_meta
-from helios_desktop.core.export.source import EVERYTHING, EventSource, SourceReader
 from helios_desktop.core.journal.recording import RecordingError
 from helios_desktop.core.journal.search import RecordingCounts
 from helios_desktop.core.model.event import Event
@@ -80,13 +80,13 @@ class Format(StrEnum):
         return self in (Format.EVENTS, Format.FRAMES)
 
     @property
-    def is_of_events(self) -> bool:
+    def has_events(self) -> bool:
         """Whether the file has events. Otherwise it has observations."""
         return self is not Format.FRAMES
 
 
 @dataclass(frozen=True)
-class Wanted:
+class ExportRequest:
     """Options of an export.
 
     chosen:         selects the events; for `frames` it selects the observations that caused them
@@ -212,7 +212,7 @@ def meta_path(path: Path) -> Path:
 def write_export(
     path: Path,
     source: EventSource,
-    wanted: Wanted,
+    wanted: ExportRequest,
     *,
     progress: Callable[[float], None],
     is_cancelled: Callable[[], bool],
@@ -228,7 +228,7 @@ def write_export(
             check_not_source(meta_path(path), source.path)
     with reading(source, wanted.chosen) as reader:
         job = _Job(progress, is_cancelled)
-        counts = job.last_count(reader.count_events() if wanted.format.is_of_events else reader.count_observations())
+        counts = job.last_count(reader.count_events() if wanted.format.has_events else reader.count_observations())
         meta = json_line(_meta(reader, wanted, counts))
         try:
             return _write_files(path, reader, wanted, meta, counts.total, job)
@@ -256,14 +256,14 @@ class _Job:
         return counted
 
 
-def _meta(reader: SourceReader, wanted: Wanted, counts: RecordingCounts) -> dict[str, object]:
+def _meta(reader: SourceReader, wanted: ExportRequest, counts: RecordingCounts) -> dict[str, object]:
     meta = read_meta(reader, exported_at_ns=wanted.exported_at_ns, is_complete=wanted.is_complete)
     return meta_record(
         meta,
         counts,
         file_format=wanted.format.value,
         time_zone=zone_name(wanted.zone if wanted.format.has_zone else UTC, counts.first_ns),
-        is_of_events=wanted.format.is_of_events,
+        has_events=wanted.format.has_events,
     )
 
 
@@ -276,7 +276,7 @@ def zone_name(zone: tzinfo | None, first_ns: int | None) -> str:
     return f"{at.tzname()} ({at:%z})"
 
 
-def _write_files(path: Path, reader: SourceReader, wanted: Wanted, meta: str, total: int, job: _Job) -> int:
+def _write_files(path: Path, reader: SourceReader, wanted: ExportRequest, meta: str, total: int, job: _Job) -> int:
     with ExitStack() as stack:
         target = stack.enter_context(AtomicFile(path))
         files = [target]
@@ -295,10 +295,10 @@ def _write_files(path: Path, reader: SourceReader, wanted: Wanted, meta: str, to
     return written
 
 
-def _write_rows(target: AtomicFile, reader: SourceReader, wanted: Wanted, total: int, job: _Job) -> int:
+def _write_rows(target: AtomicFile, reader: SourceReader, wanted: ExportRequest, total: int, job: _Job) -> int:
     if wanted.format is Format.CSV:
-        target.write(BYTE_ORDER_MARK + csv_head())
-    if wanted.format.is_of_events:
+        target.write(BYTE_ORDER_MARK + csv_header())
+    if wanted.format.has_events:
         blocks = ([event_line(event, wanted.format, wanted.zone) for event in block] for block in reader.events())
     else:
         blocks = ([frame_line(observation) for observation in block] for block in reader.observations())

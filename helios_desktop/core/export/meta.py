@@ -8,7 +8,7 @@ from typing import Any, Final
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
-from helios_desktop.core.export.source import EVERYTHING, SourceReader
+from helios_desktop.core.export.event_source import EVERYTHING, SourceReader
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.reader import LAST, JournalReader
 from helios_desktop.core.journal.recording import MissingSpan, read_manifest
@@ -72,7 +72,7 @@ def read_meta(reading: SourceReader, *, exported_at_ns: int, is_complete: bool =
             gap for state in states for gap in state.gaps if _overlaps(chosen, gap.since_ns, gap.until_ns or LAST)
         ),
         quality=merged_quality(states),
-        dropped_events=source.gone,
+        dropped_events=source.dropped,
         is_complete=is_complete,
     )
     return meta if reader is None else _add_recording(meta, reader, chosen)
@@ -122,13 +122,13 @@ def _overlaps(chosen: EventFilter, since_ns: int, until_ns: int) -> bool:
 
 
 def meta_record(
-    meta: ExportMeta, counted: RecordingCounts, *, file_format: str, time_zone: str, is_of_events: bool = True
+    meta: ExportMeta, counted: RecordingCounts, *, file_format: str, time_zone: str, has_events: bool = True
 ) -> dict[str, object]:
     """Return the metadata as a JSON object. Times are RFC 3339 in UTC.
 
-    `is_of_events` is False if observations were counted instead of events.
+    `has_events` is False if observations were counted instead of events.
     """
-    total, parts = ("events", "by_type") if is_of_events else ("observations", "by_kind")
+    total, parts = ("events", "by_type") if has_events else ("observations", "by_kind")
     return {
         "type": "meta",
         "format": file_format,

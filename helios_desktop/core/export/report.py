@@ -60,15 +60,9 @@ from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.reprocess import refold_slices, slice_start
 from helios_desktop.core.recordings.state_at import state_then
-from helios_desktop.core.system.atomic_file import (
-    AtomicFile,
-    ExportCancelled,
-    IsCancelled,
-    Progress,
-    check_not_source,
-    write_error,
-)
+from helios_desktop.core.system.atomic_file import AtomicFile, ExportCancelled, check_not_source, write_error
 from helios_desktop.core.system.terminal import escaped_controls
+from helios_desktop.core.system.threads import IsCancelled, Progress
 from helios_desktop.core.system.version import program_version
 
 MAX_EVENTS: Final = 500

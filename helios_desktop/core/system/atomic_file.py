@@ -1,25 +1,13 @@
-"""Writes a file completely or not at all, and runs such long work in a thread."""
+"""Writes a file completely or not at all."""
 
-import asyncio
 import contextlib
 import errno
 import os
-import time
-from collections.abc import Callable
 from pathlib import Path
-from typing import IO, Final, Self, TypeVar
+from typing import IO, Final, Self
 
-from helios_desktop.core.system import threads
 from helios_desktop.core.system.files import LOCK, PARTS, beside, is_locked
 from helios_desktop.core.system.root import keep_permissions, resolve_output
-
-T = TypeVar("T")
-Progress = Callable[[float], None]
-IsCancelled = Callable[[], bool]
-
-PROGRESS_INTERVAL_S: Final = 0.05
-BREATH_S: Final = 0.002
-"""How long a thread pauses after each step while a window is open, so that the window can use the interpreter."""
 
 _DISK_FULL: Final = frozenset({errno.ENOSPC, errno.EDQUOT, errno.EFBIG})
 _NO_PERMISSION: Final = frozenset({errno.EACCES, errno.EPERM, errno.EROFS})
@@ -137,48 +125,3 @@ def _is_same_file(path: Path, other: Path) -> bool:
 
 def _create_temporary(path: Path) -> IO[bytes]:
     return beside(path, ".part").open("xb")
-
-
-async def in_background(
-    work: Callable[[Progress, IsCancelled], T],
-    *,
-    progress: Progress,
-    is_cancelled: IsCancelled = lambda: False,
-    breath_s: float = 0.0,
-) -> T:
-    """Run `work` in a thread, and return its result.
-
-    `work` receives two functions and should call both many times per second: the first with its progress from 0 to 1,
-    the second to find out whether to stop. `progress` is called in the event loop, about 20 times per second. If this
-    task is cancelled, it waits until `work` has stopped. A cancelled query of a recording raises
-    `sqlite3.OperationalError` in `work`.
-    """
-    loop = asyncio.get_running_loop()
-    is_task_cancelled = False
-    last_report_s = 0.0
-
-    def report_progress(done: float) -> None:
-        nonlocal last_report_s
-        now_s = time.monotonic()
-        if done >= 1.0 or now_s - last_report_s >= PROGRESS_INTERVAL_S:
-            last_report_s = now_s
-            loop.call_soon_threadsafe(progress, done)
-        if breath_s:
-            time.sleep(breath_s)
-
-    def should_stop() -> bool:
-        return is_task_cancelled or is_cancelled()
-
-    def run() -> T:
-        threads.is_cancelled.set(should_stop)  # a context variable, so it is set for this thread only
-        return work(report_progress, should_stop)
-
-    thread = asyncio.create_task(asyncio.to_thread(run))
-    try:
-        return await asyncio.shield(thread)
-    except asyncio.CancelledError:
-        is_task_cancelled = True
-        await asyncio.wait({thread})
-        if not thread.cancelled():
-            thread.exception()  # mark it as retrieved, or asyncio logs it
-        raise

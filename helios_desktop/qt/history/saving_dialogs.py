@@ -26,15 +26,9 @@ from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource, opened_recording
 from helios_desktop.core.recordings.saving import Creator, save
-from helios_desktop.core.system.atomic_file import (
-    BREATH_S,
-    ExportCancelled,
-    ExportError,
-    IsCancelled,
-    Progress,
-    in_background,
-)
+from helios_desktop.core.system.atomic_file import ExportCancelled, ExportError
 from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.core.system.threads import UI_PAUSE_S, IsCancelled, Progress, run_with_progress
 from helios_desktop.core.system.version import program_version
 from helios_desktop.qt.widgets.dialogs import add_row, make_form
 from helios_desktop.qt.widgets.labels import make_label, make_note
@@ -219,7 +213,7 @@ async def _save(source: Path, span: Span, path: Path, progress: Progress, is_can
         return made, path.stat().st_size
 
     try:
-        manifest, size = await in_background(work, progress=progress, is_cancelled=is_cancelled, breath_s=BREATH_S)
+        manifest, size = await run_with_progress(work, progress=progress, should_stop=is_cancelled, pause_s=UI_PAUSE_S)
     except CancelledError:
         raise WritingError("Cancelled; no file was written.", is_cancelled=True) from None
     except RecordingError as error:
@@ -250,7 +244,7 @@ async def _report(
         )
 
     try:
-        await in_background(work, progress=progress, is_cancelled=is_cancelled, breath_s=BREATH_S)
+        await run_with_progress(work, progress=progress, should_stop=is_cancelled, pause_s=UI_PAUSE_S)
     except ExportCancelled as error:
         raise WritingError(str(error), is_cancelled=True) from None
     except (ExportError, RecordingError) as error:

@@ -19,10 +19,11 @@ from PySide6.QtWidgets import (
     QWidget,
 )
 
-from helios_desktop.core.export.csv_columns import CSV_COLUMNS, csv_head
+from helios_desktop.core.export.csv_columns import CSV_COLUMNS, csv_header
+from helios_desktop.core.export.event_source import EventSource, source_of
 from helios_desktop.core.export.events_file import (
+    ExportRequest,
     Format,
-    Wanted,
     count_events,
     event_line,
     first_events,
@@ -30,19 +31,12 @@ from helios_desktop.core.export.events_file import (
     frame_line,
     write_export,
 )
-from helios_desktop.core.export.source import EventSource, source_of
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.formatting import TimeStyle, count_text, size_text
 from helios_desktop.core.monitor.cluster_source import ClusterSource
-from helios_desktop.core.system.atomic_file import (
-    BREATH_S,
-    ExportCancelled,
-    ExportError,
-    IsCancelled,
-    Progress,
-    in_background,
-)
+from helios_desktop.core.system.atomic_file import ExportCancelled, ExportError
 from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.core.system.threads import UI_PAUSE_S, IsCancelled, Progress, run_with_progress
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.dialogs import add_row, make_form
 from helios_desktop.qt.widgets.fields import Segments
@@ -141,8 +135,8 @@ class ExportDialog(WritingDialog):
         source = source_of(self._source)
         for scope, label in zip(self._scopes, self.counts, strict=True):
             try:
-                count = await in_background(
-                    partial(count_events, source, scope.chosen), progress=lambda _done: None, breath_s=BREATH_S
+                count = await run_with_progress(
+                    partial(count_events, source, scope.chosen), progress=lambda _done: None, pause_s=UI_PAUSE_S
                 )
             except ExportError:
                 return  # the preview says why
@@ -181,11 +175,11 @@ class ExportDialog(WritingDialog):
         source = source_of(self._source)
 
         def read(_progress: Progress, is_cancelled: IsCancelled) -> list[str]:
-            if not file_format.is_of_events:
+            if not file_format.has_events:
                 return [frame_line(one) for one in first_observations(source, chosen, most, is_cancelled)]
             return [event_line(event, file_format, zone) for event in first_events(source, chosen, most, is_cancelled)]
 
-        return await in_background(read, progress=lambda _done: None)
+        return await run_with_progress(read, progress=lambda _done: None)
 
     def _show_size(self) -> None:
         """Write how much of the file the preview shows, and how long the file will be."""
@@ -198,7 +192,7 @@ class ExportDialog(WritingDialog):
         note = f"first {shown} of {count_text(count)} rows"
         if self.format is Format.CSV:
             note = f"{note}, {len(_COLUMNS)} of {len(CSV_COLUMNS)} columns"
-        self.preview_note.setText(note if self.format.is_of_events else "")
+        self.preview_note.setText(note if self.format.has_events else "")
         text = (
             f"{count_text(count)} event, about {size_text(round(count * self._row_size))}"
             if count == 1
@@ -217,11 +211,11 @@ class ExportDialog(WritingDialog):
             )
             self.message.setText(sentence)
             return
-        QGuiApplication.clipboard().setText((csv_head() if file_format is Format.CSV else "") + "".join(lines))
+        QGuiApplication.clipboard().setText((csv_header() if file_format is Format.CSV else "") + "".join(lines))
         self.message.setText("Copied.")
 
     def _write_chosen(self) -> Write:
-        wanted = Wanted(self.format, self._source.now_ns(), self.scope.chosen, self.zone)
+        wanted = ExportRequest(self.format, self._source.now_ns(), self.scope.chosen, self.zone)
         return partial(_export, source_of(self._source), wanted)
 
     # Layout
@@ -246,7 +240,7 @@ class ExportDialog(WritingDialog):
         add_row(form, "Format", self.formats)
         add_row(form, "Options", self.is_utc)
         parts: list[QWidget | QLayout] = [row_of(make_label("Preview", kind="dim"), self.preview_note), self.preview]
-        gone = source_of(self._source).gone
+        gone = source_of(self._source).dropped
         if gone:
             sentence = (
                 f"{count_text(gone)} older events were deleted by retention and cannot be exported. "
@@ -262,7 +256,7 @@ class ExportDialog(WritingDialog):
 
 def _as_table(lines: Sequence[str]) -> str:
     """Return the main columns of CSV lines, aligned."""
-    rows = list(csv.DictReader([csv_head(), *lines]))
+    rows = list(csv.DictReader([csv_header(), *lines]))
     names = [name for name in _COLUMNS if rows and name in rows[0]]
     table = [names, *([row[name] for name in names] for row in rows)]
     widths = [max(len(cells[at]) for cells in table) for at in range(len(names))]
@@ -272,16 +266,16 @@ def _as_table(lines: Sequence[str]) -> str:
 
 
 async def _export(
-    source: EventSource, wanted: Wanted, path: Path, progress: Progress, is_cancelled: IsCancelled
+    source: EventSource, wanted: ExportRequest, path: Path, progress: Progress, is_cancelled: IsCancelled
 ) -> str:
     def work(report: Progress, is_unwanted: IsCancelled) -> int:
         return write_export(path, source, wanted, progress=report, is_cancelled=is_unwanted)
 
     try:
-        count = await in_background(work, progress=progress, is_cancelled=is_cancelled, breath_s=BREATH_S)
+        count = await run_with_progress(work, progress=progress, should_stop=is_cancelled, pause_s=UI_PAUSE_S)
     except ExportError as error:
         raise WritingError(str(error), is_cancelled=isinstance(error, ExportCancelled)) from None
-    if wanted.format.is_of_events:
+    if wanted.format.has_events:
         sentence = ("Exported {n} event to {path}") if count == 1 else ("Exported {n} events to {path}")
     else:
         sentence = ("Exported {n} raw message to {path}") if count == 1 else ("Exported {n} raw messages to {path}")

@@ -8,7 +8,7 @@ from PySide6.QtGui import QResizeEvent
 from PySide6.QtWidgets import QMenu, QStackedWidget, QVBoxLayout, QWidget
 
 from helios_desktop.core.cluster.health import Health
-from helios_desktop.core.export.source import EVERYTHING
+from helios_desktop.core.export.event_source import EVERYTHING
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.formatting import count_text, date_time_text
 from helios_desktop.core.system.tasks import Tasks

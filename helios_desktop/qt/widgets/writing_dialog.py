@@ -21,8 +21,8 @@ from PySide6.QtWidgets import (
 
 from helios_desktop.core.model.formatting import TimeStyle, moment
 from helios_desktop.core.monitor.cluster_source import ClusterSource
-from helios_desktop.core.system.atomic_file import IsCancelled, Progress
 from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.core.system.threads import IsCancelled, Progress
 from helios_desktop.qt.style.style_sheet import GAP, PAD
 from helios_desktop.qt.widgets.dialogs import ModalDialog, add_row, stacked
 from helios_desktop.qt.widgets.labels import make_note, show_kind

@@ -12,8 +12,8 @@ from typing import Any
 
 import pytest
 
-from helios_desktop.core.export.events_file import Format, Wanted, meta_path, write_export, zone_name
-from helios_desktop.core.export.source import EVERYTHING, EventSource
+from helios_desktop.core.export.event_source import EVERYTHING, EventSource
+from helios_desktop.core.export.events_file import ExportRequest, Format, meta_path, write_export, zone_name
 from helios_desktop.core.journal.search import BATCH
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
@@ -36,8 +36,8 @@ def write(
     zone: tzinfo | None = UTC,
     chosen: EventFilter = EVERYTHING,
 ) -> int:
-    source = events if isinstance(events, EventSource) else EventSource(None, events, cluster="Demo", gone=3)
-    wanted = Wanted(file_format, EXPORTED_NS, chosen, zone)
+    source = events if isinstance(events, EventSource) else EventSource(None, events, cluster="Demo", dropped=3)
+    wanted = ExportRequest(file_format, EXPORTED_NS, chosen, zone)
     return write_export(path, source, wanted, progress=progress, is_cancelled=is_cancelled)
 
 
@@ -52,7 +52,7 @@ def many(events_of: EventsOf) -> list[Event]:
 
 def test_json_lines_begin_with_the_metadata(tmp_path: Path, many: list[Event]) -> None:
     path = tmp_path / "events.jsonl"
-    source = EventSource(None, many[:250], cluster="Demo", addresses=("http://a:8080", "http://b:8081"), gone=3)
+    source = EventSource(None, many[:250], cluster="Demo", addresses=("http://a:8080", "http://b:8081"), dropped=3)
     chosen = EventFilter(
         text="number", severities=frozenset({Severity.WARNING}), hidden_nodes=frozenset({"node2", "node1"})
     )

@@ -1,9 +1,58 @@
-"""A call in a thread finds out that its task was cancelled."""
+"""Long work in a thread: progress, errors and cancelling."""
 
 import asyncio
 import threading
+from collections.abc import Callable
 
-from helios_desktop.core.system.threads import in_thread, is_cancelled
+import pytest
+
+from helios_desktop.core.system.threads import in_thread, is_cancelled, run_with_progress
+
+
+async def test_progress_is_reported_while_the_event_loop_runs() -> None:
+    reported: list[float] = []
+    is_reported = threading.Event()
+
+    def on_progress(done: float) -> None:
+        reported.append(done)
+        is_reported.set()
+
+    def work(progress: Callable[[float], None], _is_cancelled: Callable[[], bool]) -> int:
+        progress(0.5)
+        assert is_reported.wait(60)  # so the event loop is not blocked
+        progress(1.0)
+        return 7
+
+    assert await run_with_progress(work, progress=on_progress) == 7
+    await asyncio.sleep(0)
+    assert reported == [0.5, 1.0]
+
+
+async def test_error_in_the_thread_is_raised() -> None:
+    def work(_progress: Callable[[float], None], _is_cancelled: Callable[[], bool]) -> int:
+        raise ValueError("no")
+
+    with pytest.raises(ValueError, match="no"):
+        await run_with_progress(work, progress=lambda _done: None)
+
+
+async def test_cancelled_task_waits_for_its_thread() -> None:
+    has_begun = asyncio.Event()
+    loop = asyncio.get_running_loop()
+    ended = threading.Event()
+
+    def work(progress: Callable[[float], None], is_cancelled: Callable[[], bool]) -> None:
+        loop.call_soon_threadsafe(has_begun.set)
+        while not is_cancelled():
+            progress(0.0)
+        ended.set()
+
+    task = asyncio.create_task(run_with_progress(work, progress=lambda _done: None, pause_s=0.001))
+    await has_begun.wait()
+    task.cancel()
+    with pytest.raises(asyncio.CancelledError):
+        await task
+    assert ended.is_set()
 
 
 async def test_cancelled_task_interrupts_its_thread_and_waits_for_it() -> None:

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 import trustme
 
-from helios_desktop.cli.check import CheckCommandOptions, check_all
+from helios_desktop.cli.commands.check import CheckCommandOptions, check_all
 from helios_desktop.cli.exit_codes import ExitCode
 from helios_desktop.core.cluster.health import Health, assess
 from helios_desktop.core.config.cluster_config import CertificateFiles, ClusterConfig, trust

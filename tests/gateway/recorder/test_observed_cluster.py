@@ -15,7 +15,7 @@ from typing import Any
 import aiohttp
 import pytest
 
-from helios_desktop.cli.fetch import FetchOptions, fetch
+from helios_desktop.cli.commands.fetch import FetchOptions, fetch
 from helios_desktop.cli.overview import show_overview
 from helios_desktop.core.cluster import health
 from helios_desktop.core.cluster.health import Health, assess

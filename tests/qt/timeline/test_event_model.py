@@ -10,7 +10,7 @@ from PySide6.QtTest import QAbstractItemModelTester, QSignalSpy
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.cluster.event_log import EventLog
-from helios_desktop.core.export.source import EVERYTHING
+from helios_desktop.core.export.event_source import EVERYTHING
 from helios_desktop.core.journal.events import JournalRow
 from helios_desktop.core.model.event import Event, Fact
 from helios_desktop.core.model.event_filter import EventFilter

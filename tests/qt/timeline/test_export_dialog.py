@@ -14,8 +14,8 @@ from PySide6.QtTest import QSignalSpy
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.export.event_source import EVERYTHING
 from helios_desktop.core.export.events_file import Format
-from helios_desktop.core.export.source import EVERYTHING
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.formatting import TimeStyle

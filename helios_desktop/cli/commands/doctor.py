@@ -8,6 +8,7 @@ import click
 import msgspec
 
 from helios_desktop.cli import options as shared
+from helios_desktop.cli.commands.window import has_display
 from helios_desktop.cli.diagnostics import (
     PROBE_OPTION,
     DiagnosticStep,
@@ -19,10 +20,9 @@ from helios_desktop.cli.diagnostics import (
 )
 from helios_desktop.cli.diagnostics import step_name as diagnostic_name
 from helios_desktop.cli.exit_codes import ExitCode
+from helios_desktop.cli.live_cluster import alert_settings
 from helios_desktop.cli.output import is_utf_8, write_all
-from helios_desktop.cli.steps import step_lines, step_record
-from helios_desktop.cli.watch import alert_settings
-from helios_desktop.cli.window import has_display
+from helios_desktop.cli.step_lines import step_lines, step_record
 from helios_desktop.core.config.saved_clusters import Profiles
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile

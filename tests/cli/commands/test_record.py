@@ -11,10 +11,10 @@ from typing import Any
 
 import pytest
 
-from helios_desktop.cli import record as record_module
+from helios_desktop.cli import live_recording
+from helios_desktop.cli.commands.record import RecordOptions, record
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
-from helios_desktop.cli.record import RecordOptions, record
-from helios_desktop.cli.watch import LiveCluster
+from helios_desktop.cli.live_cluster import LiveCluster
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.recording import MANIFEST, read_manifest
 from helios_desktop.core.journal.writer import Item, RecordingGap, Writer
@@ -128,7 +128,7 @@ async def test_unwritable_path_is_an_error(tmp_path: Path, err: io.StringIO, pla
 
 
 async def test_terminal_shows_recording_progress(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(record_module, "PROGRESS_INTERVAL_S", 0.01)
+    monkeypatch.setattr(live_recording, "PROGRESS_INTERVAL_S", 0.01)
     err = OutputStream(is_terminal=True)
     await run(cluster_of(phase(Phase.LIVE), STATUS), tmp_path / "a.helios", err)
     output = err.getvalue()

@@ -2,8 +2,8 @@
 
 from pathlib import Path
 
+from helios_desktop.core.export.event_source import EVERYTHING
 from helios_desktop.core.export.meta import quality_lines, states_of
-from helios_desktop.core.export.source import EVERYTHING
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.recordings.saving import Creator, save

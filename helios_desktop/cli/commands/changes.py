@@ -10,11 +10,12 @@ from typing import TextIO
 import click
 
 from helios_desktop.cli import options as shared
+from helios_desktop.cli import time_options
 from helios_desktop.cli.event_lines import SEVERITY_SIGNS
 from helios_desktop.cli.exit_codes import ExitCode
-from helios_desktop.cli.options import WHOLE_RECORDING, TimeRange
 from helios_desktop.cli.output import is_utf_8, run_job, write_all
 from helios_desktop.cli.recordings import resolve_range
+from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
 from helios_desktop.core.cluster.diff import difference
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.export.changes import change_lines, change_record, missing_data_warning
@@ -39,8 +40,8 @@ class ChangesOptions:
 
 @shared.command("changes")
 @shared.recording
-@shared.since_until
-@shared.utc("Times in UTC instead of local time.")
+@time_options.since_until
+@time_options.utc("Times in UTC instead of local time.")
 @shared.json_object
 async def command(
     *, recording: Path, since: Instant | None, until: Instant | None, zone: tzinfo | None, as_json: bool

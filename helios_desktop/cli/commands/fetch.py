@@ -13,13 +13,14 @@ from typing import Final, TextIO
 import click
 
 from helios_desktop.cli import options as shared
+from helios_desktop.cli import time_options
 from helios_desktop.cli.exit_codes import CommandError, CommandResult, ExitCode
-from helios_desktop.cli.options import WHOLE_RECORDING, TimeRange
+from helios_desktop.cli.live_cluster import exit_code_for
 from helios_desktop.cli.output import ProgressLine, run_job
 from helios_desktop.cli.recordings import SAVE_ERRORS, check_new_recording, print_saved
 from helios_desktop.cli.signals import caught_signals
-from helios_desktop.cli.source import GivenSource, cluster_argument, open_cluster_config
-from helios_desktop.cli.watch import exit_code_for
+from helios_desktop.cli.source_options import GivenSource, cluster_argument, open_cluster_config
+from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.model.timestamps import NS, format_timestamp
@@ -49,7 +50,7 @@ class FetchOptions:
 def _time_ago(text: str) -> Instant:
     with suppress(InstantError):
         return BeforeEnd(parse_span(text))
-    return shared.instant(text)
+    return time_options.instant(text)
 
 
 @shared.command("fetch")
@@ -62,7 +63,7 @@ def _time_ago(text: str) -> Instant:
     "day before the end).",
 )
 @click.option("--until", metavar="T", type=_time_ago, help="End, written like --since (default: now).")
-@shared.utc("Times of day are in UTC instead of local time.")
+@time_options.utc("Times of day are in UTC instead of local time.")
 @cluster_argument
 async def command(
     *,

@@ -9,16 +9,17 @@ from pathlib import Path
 from typing import TextIO
 
 from helios_desktop.cli import options as shared
+from helios_desktop.cli import time_options
 from helios_desktop.cli.event_lines import line_start, line_stream
 from helios_desktop.cli.exit_codes import ExitCode
-from helios_desktop.cli.options import WHOLE_RECORDING, TimeRange
+from helios_desktop.cli.live_cluster import Listener, open_cluster, print_live
 from helios_desktop.cli.output import Output, has_colours, is_utf_8, print_message, run_job, write_all
 from helios_desktop.cli.recordings import SAVE_ERRORS, resolve_range
-from helios_desktop.cli.source import GivenSource, source_argument
-from helios_desktop.cli.watch import Listener, open_cluster, print_live
+from helios_desktop.cli.source_options import GivenSource, source_argument
+from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
 from helios_desktop.core.cluster.incidents import open_incident_events
+from helios_desktop.core.export.event_source import EventSource
 from helios_desktop.core.export.events_file import json_line
-from helios_desktop.core.export.source import EventSource
 from helios_desktop.core.journal.copying import Within
 from helios_desktop.core.journal.recording import opened
 from helios_desktop.core.model.event import Event, Incident, summary
@@ -32,8 +33,8 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.saving import Creator, needs_rebuild, rebuild
 from helios_desktop.core.recordings.state_at import state_before
 from helios_desktop.core.recordings.time_arguments import Instant
-from helios_desktop.core.system.atomic_file import IsCancelled, Progress
 from helios_desktop.core.system.terminal import escaped
+from helios_desktop.core.system.threads import IsCancelled, Progress
 from helios_desktop.core.system.version import program_version
 
 
@@ -48,8 +49,8 @@ class IncidentsOptions:
 
 @shared.command("incidents")
 @shared.json_lines
-@shared.for_s("With a live cluster: exit after S seconds, or a time like 30m or 1h30m.")
-@shared.since_until
+@time_options.for_s("With a live cluster: exit after S seconds, or a time like 30m or 1h30m.")
+@time_options.since_until
 @source_argument
 async def command(
     *, source: GivenSource, as_json: bool, for_s: float | None, since: Instant | None, until: Instant | None

@@ -13,8 +13,9 @@ from urllib.parse import unquote
 import click
 from click.shell_completion import CompletionItem
 
-from helios_desktop.cli.options import FILE, Callback, Decorator, TimeRange, combined, number
+from helios_desktop.cli.options import FILE, Callback, Decorator, combined, number
 from helios_desktop.cli.prompt import prompt_at
+from helios_desktop.cli.time_options import TimeRange
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.resolve import SourceOptions, resolve_target
 from helios_desktop.core.config.saved_clusters import Profiles

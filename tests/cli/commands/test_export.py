@@ -9,11 +9,11 @@ from pathlib import Path
 
 import pytest
 
+from helios_desktop.cli.commands.export import ExportOptions, export
+from helios_desktop.cli.commands.report import report
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
-from helios_desktop.cli.export import ExportOptions, export
-from helios_desktop.cli.options import TimeRange
-from helios_desktop.cli.report import report
-from helios_desktop.cli.watch import LiveCluster
+from helios_desktop.cli.live_cluster import LiveCluster
+from helios_desktop.cli.time_options import TimeRange
 from helios_desktop.core.export.events_file import Format, meta_path
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, TimeOfDay
@@ -60,7 +60,7 @@ async def test_live_export_contains_the_received_messages(
     assert "node1" in text
     meta = json.loads(text.splitlines()[0] if file_format.has_meta_line else meta_path(path).read_text())
     assert (meta["cluster"], meta["complete"]) == ("Test", True)
-    if file_format.is_of_events:
+    if file_format.has_events:
         assert meta["by_type"]["status"] == 1
         assert f"{meta['events']} events in {path}" in err.getvalue()
     else:

@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from helios_desktop.cli.changes import ChangesOptions, changes
+from helios_desktop.cli.commands.changes import ChangesOptions, changes
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
-from helios_desktop.cli.options import TimeRange
+from helios_desktop.cli.time_options import TimeRange
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, Instant, TimeOfDay
 from tests.core.export.story import NS, START_NS, story, write_journal
 

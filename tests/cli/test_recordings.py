@@ -12,17 +12,17 @@ from typing import Any
 
 import pytest
 
-from helios_desktop.cli.changes import ChangesOptions, changes
+from helios_desktop.cli.commands.changes import ChangesOptions, changes
+from helios_desktop.cli.commands.export import ExportOptions, export
+from helios_desktop.cli.commands.info import InfoOptions, info
+from helios_desktop.cli.commands.report import report
+from helios_desktop.cli.commands.tail import TailOptions, tail_recording
+from helios_desktop.cli.commands.trim import TrimOptions, recover, trim
 from helios_desktop.cli.event_lines import line_formatter
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
-from helios_desktop.cli.export import ExportOptions, export
-from helios_desktop.cli.info import InfoOptions, info
-from helios_desktop.cli.options import TimeRange
 from helios_desktop.cli.output import run_job
 from helios_desktop.cli.recordings import SAVE_ERRORS, extent_of, resolve_range
-from helios_desktop.cli.report import report
-from helios_desktop.cli.tail import TailOptions, tail_recording
-from helios_desktop.cli.trim import TrimOptions, recover, trim
+from helios_desktop.cli.time_options import TimeRange
 from helios_desktop.core.export.events_file import Format
 from helios_desktop.core.journal import database
 from helios_desktop.core.journal.notes import Note

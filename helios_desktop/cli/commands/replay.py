@@ -5,8 +5,8 @@ from pathlib import Path
 from typing import Any
 
 from helios_desktop.cli import options as shared
-from helios_desktop.cli.source import GivenSource
-from helios_desktop.cli.window import open_window, window_options
+from helios_desktop.cli.commands.window import open_window, window_options
+from helios_desktop.cli.source_options import GivenSource
 
 
 @shared.command("replay")

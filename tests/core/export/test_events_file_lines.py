@@ -12,7 +12,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from helios_desktop.core.export.csv_columns import CSV_COLUMNS, csv_head, csv_line
+from helios_desktop.core.export.csv_columns import CSV_COLUMNS, csv_header, csv_line
 from helios_desktop.core.export.events_file import (
     Format,
     event_line,
@@ -89,7 +89,7 @@ def test_csv_preserves_any_text(text: str) -> None:
 
 
 def test_csv_has_a_header_and_crlf_line_endings(events_of: EventsOf) -> None:
-    assert csv_head() == ",".join(CSV_COLUMNS) + "\r\n"
+    assert csv_header() == ",".join(CSV_COLUMNS) + "\r\n"
     (event,) = events_of({"type": "pong"})
     assert event_line(event, Format.CSV, UTC).endswith("\r\n")
 

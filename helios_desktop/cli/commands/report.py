@@ -5,15 +5,15 @@ from pathlib import Path
 from typing import Any, TextIO
 
 from helios_desktop.cli import options as shared
-from helios_desktop.cli.export import ExportOptions, WriteFile, export_options, open_source, write_file
-from helios_desktop.cli.options import TimeRange
+from helios_desktop.cli.commands.export import ExportOptions, WriteFile, export_options, open_source, write_file
+from helios_desktop.cli.live_cluster import LiveCluster
 from helios_desktop.cli.output import print_message
-from helios_desktop.cli.source import GivenSource, source_argument
-from helios_desktop.cli.watch import LiveCluster
+from helios_desktop.cli.source_options import GivenSource, source_argument
+from helios_desktop.cli.time_options import TimeRange
 from helios_desktop.core.export.report import write_report
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.recordings.time_arguments import Instant
-from helios_desktop.core.system.atomic_file import IsCancelled, Progress
+from helios_desktop.core.system.threads import IsCancelled, Progress
 
 
 @shared.command("report")

@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
+from helios_desktop.cli.commands.incidents import IncidentsOptions, incidents_of_recording, print_incidents
 from helios_desktop.cli.exit_codes import ExitCode
-from helios_desktop.cli.incidents import IncidentsOptions, incidents_of_recording, print_incidents
-from helios_desktop.cli.options import TimeRange
+from helios_desktop.cli.time_options import TimeRange
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.recordings.saving import Creator, save
 from helios_desktop.core.recordings.time_arguments import BeforeEnd

@@ -12,9 +12,9 @@ import click
 from helios_desktop.cli import options as shared
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
 from helios_desktop.cli.output import is_utf_8, run_job, write_all
+from helios_desktop.core.export.event_source import EVERYTHING
 from helios_desktop.core.export.events_file import json_line
 from helios_desktop.core.export.meta import notes_record, span_record, states_of
-from helios_desktop.core.export.source import EVERYTHING
 from helios_desktop.core.journal.errors import DamagedError
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.reader import JournalReader, RunRow
@@ -30,9 +30,9 @@ from helios_desktop.core.journal.recording import (
 from helios_desktop.core.journal.search import Search
 from helios_desktop.core.model.event import Gap, timestamp_or_none
 from helios_desktop.core.model.formatting import age_text, log_time_text, size_text
-from helios_desktop.core.system.atomic_file import Progress
 from helios_desktop.core.system.files import size_of
 from helios_desktop.core.system.terminal import printable
+from helios_desktop.core.system.threads import Progress
 
 _MAX_LINES: Final = 20
 """How many sessions, gaps and notes are listed; `--json` has all."""

@@ -9,8 +9,8 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.export.event_source import EVERYTHING, EventSource, source_of
 from helios_desktop.core.export.meta import meta_record, read_meta
-from helios_desktop.core.export.source import EVERYTHING, EventSource, source_of
 from helios_desktop.core.journal.recording import RecordingError
 from helios_desktop.core.journal.search import BATCH, RecordingCounts
 from helios_desktop.core.model.event import Event
@@ -185,7 +185,7 @@ def test_dropped_events_are_counted(events_of: Callable[..., list[Event]]) -> No
     (event,) = events_of({"type": "error", "data": {"error": "x"}})
     log.extend([event] * (log.capacity + 1_000))
     source = source_of(monitor)
-    assert (source.first_unsaved, len(source.unsaved), source.gone) == (log.first, log.capacity, 1_000)
+    assert (source.first_unsaved, len(source.unsaved), source.dropped) == (log.first, log.capacity, 1_000)
 
 
 def test_metadata_contain_no_secrets() -> None:

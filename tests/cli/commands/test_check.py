@@ -10,8 +10,8 @@ from typing import Any
 
 import pytest
 
-from helios_desktop.cli import check as command
-from helios_desktop.cli.check import CheckCommandOptions
+from helios_desktop.cli.commands import check as command
+from helios_desktop.cli.commands.check import CheckCommandOptions
 from helios_desktop.cli.exit_codes import ExitCode
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.observation import Cause

@@ -4,6 +4,7 @@ import sys
 from collections.abc import Callable, Generator, Iterator
 from contextlib import closing
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import Final, TextIO
 
@@ -11,6 +12,7 @@ import click
 from msgspec.structs import replace
 
 from helios_desktop.cli import options as shared
+from helios_desktop.cli import time_options
 from helios_desktop.cli.event_lines import (
     line_formatter,
     line_stream,
@@ -18,13 +20,13 @@ from helios_desktop.cli.event_lines import (
     unknown_types_warning,
 )
 from helios_desktop.cli.exit_codes import CommandError, CommandResult, ExitCode, StopReason
-from helios_desktop.cli.options import WHOLE_RECORDING, TimeRange
+from helios_desktop.cli.live_cluster import Listener, is_message, open_cluster, print_live
 from helios_desktop.cli.output import Output, has_colours
 from helios_desktop.cli.recordings import resolve_range
 from helios_desktop.cli.signals import caught_signals
-from helios_desktop.cli.source import GivenSource, source_argument
-from helios_desktop.cli.watch import Listener, is_message, open_cluster, print_live
-from helios_desktop.core.export.source import EventSource, SourceReader
+from helios_desktop.cli.source_options import GivenSource, source_argument
+from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
+from helios_desktop.core.export.event_source import EventSource, SourceReader
 from helios_desktop.core.journal.recording import RecordingError
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
@@ -32,7 +34,7 @@ from helios_desktop.core.model.event_types import PERIODIC_TYPES, Severity
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.time_arguments import Instant
-from helios_desktop.core.system.atomic_file import IsCancelled, in_background
+from helios_desktop.core.system.threads import in_thread
 
 ALL_EVENTS: Final = EventFilter()
 
@@ -71,9 +73,9 @@ class TailOptions:
     help="Only events of this severity and above.",
 )
 @click.option("--changes-only", is_flag=True, help="No periodic messages, like status and latency.")
-@shared.for_s("Exit after S seconds, or a time like 30m or 1h30m.")
+@time_options.for_s("Exit after S seconds, or a time like 30m or 1h30m.")
 @shared.notify
-@shared.since_until
+@time_options.since_until
 @source_argument
 async def command(
     *,
@@ -166,10 +168,11 @@ async def tail_recording(path: Path, options: TailOptions, *, out: TextIO, err: 
     stopped: list[CommandResult] = []
     output = Output(line_stream(out, as_json=options.as_json, colour=colour, is_raw=options.is_raw), stopped.append)
     blocks = _line_blocks(path, options, out, colour=colour)
+    next_block, is_stopped = partial(next, blocks, None), partial(bool, stopped)
     with caught_signals(stopped.append), closing(blocks):
         try:
             # Each block is read in a thread, so that a signal or a closed pipe stops the command at any time.
-            while not stopped and (block := await _next_block(blocks, lambda: bool(stopped))) is not None:
+            while not stopped and (block := await in_thread(next_block, is_stopped)) is not None:
                 for line in block:
                     output.write(line)
                 output.flush()
@@ -183,12 +186,6 @@ async def tail_recording(path: Path, options: TailOptions, *, out: TextIO, err: 
     if result.reason is StopReason.INTERRUPTED and err.isatty():
         err.write("\n")  # after the ^C that the terminal shows
     return result.code
-
-
-async def _next_block(blocks: Iterator[list[str]], is_cancelled: IsCancelled) -> list[str] | None:
-    return await in_background(
-        lambda _progress, _is_cancelled: next(blocks, None), progress=lambda _done: None, is_cancelled=is_cancelled
-    )
 
 
 def _line_blocks(path: Path, options: TailOptions, out: TextIO, *, colour: bool) -> Generator[list[str]]:

@@ -8,8 +8,8 @@ from collections.abc import Callable
 
 import pytest
 
+from helios_desktop.cli.commands.doctor import doctor, send_test_alert
 from helios_desktop.cli.diagnostics import DiagnosticStep, Machine, QtFacts
-from helios_desktop.cli.doctor import doctor, send_test_alert
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
 from tests.cli.conftest import machine, with_windows
 

@@ -10,9 +10,9 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from helios_desktop.cli import watch
+from helios_desktop.cli import live_cluster
+from helios_desktop.cli.commands.tail import TailOptions, tail
 from helios_desktop.cli.exit_codes import ExitCode
-from helios_desktop.cli.tail import TailOptions, tail
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import PERIODIC_TYPES, Severity
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase, tick
@@ -168,7 +168,7 @@ async def test_tail_without_status_subscription_needs_no_status(out: OutputStrea
 async def test_lost_and_rejected_connections_are_retried(
     out: OutputStream, err: OutputStream, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(watch, "RETRY_INTERVAL_S", 0.001)
+    monkeypatch.setattr(live_cluster, "RETRY_INTERVAL_S", 0.001)
     lost, refused = phase(Phase.BACKOFF, Cause.SERVER_CLOSED), phase(Phase.REJECTED, Cause.NOT_ADMIN)
     monitor = monitor_of(phase(Phase.LIVE), STATUS, lost, refused, PONG)
     assert await run(monitor, out, err) == ExitCode.SUCCESS
@@ -181,7 +181,7 @@ async def test_lost_and_rejected_connections_are_retried(
 async def test_refused_password_stops_tail(
     out: OutputStream, err: OutputStream, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(watch, "RETRY_INTERVAL_S", 0.0)
+    monkeypatch.setattr(live_cluster, "RETRY_INTERVAL_S", 0.0)
     refused = phase(Phase.REJECTED, Cause.BAD_CREDENTIALS, "401 Invalid credentials")
     monitor = monitor_of(phase(Phase.LIVE), STATUS, PONG, refused, refused)
     assert await run(monitor, out, err, for_s=None) == ExitCode.CREDENTIALS_REFUSED

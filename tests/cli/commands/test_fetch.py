@@ -4,8 +4,8 @@ from datetime import UTC, datetime
 
 import pytest
 
-from helios_desktop.cli.fetch import FetchOptions, find_range
-from helios_desktop.cli.options import TimeRange
+from helios_desktop.cli.commands.fetch import FetchOptions, find_range
+from helios_desktop.cli.time_options import TimeRange
 from tests.cli.command_line import parse
 
 NS = 1_000_000_000

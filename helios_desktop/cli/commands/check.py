@@ -12,12 +12,13 @@ from typing import Final, TextIO
 import click
 
 from helios_desktop.cli import options as shared
+from helios_desktop.cli import time_options
 from helios_desktop.cli.exit_codes import CommandResult, ExitCode, StopReason
+from helios_desktop.cli.live_cluster import exit_code_for
 from helios_desktop.cli.output import Output, is_utf_8, print_message
 from helios_desktop.cli.signals import caught_signals
-from helios_desktop.cli.source import GivenSource, cluster_argument, open_cluster_config
-from helios_desktop.cli.steps import step_lines, step_record
-from helios_desktop.cli.watch import exit_code_for
+from helios_desktop.cli.source_options import GivenSource, cluster_argument, open_cluster_config
+from helios_desktop.cli.step_lines import step_lines, step_record
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.export.events_file import json_line
 from helios_desktop.core.model.observation import Observation
@@ -50,7 +51,7 @@ class CheckCommandOptions:
     "--watch",
     "watch_s",
     metavar="S",
-    type=shared.seconds,
+    type=time_options.seconds,
     default=f"{WATCH_S:g}",
     help=f"Count the received messages for S seconds (default: {WATCH_S:g}).",
 )

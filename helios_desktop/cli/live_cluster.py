@@ -12,7 +12,7 @@ from typing import Final, TextIO
 from helios_desktop.cli.exit_codes import CommandError, CommandResult, ExitCode, StopReason
 from helios_desktop.cli.output import Output, print_message
 from helios_desktop.cli.signals import caught_signals
-from helios_desktop.cli.source import GivenSource, open_cluster_config
+from helios_desktop.cli.source_options import GivenSource, open_cluster_config
 from helios_desktop.core.cluster.role_history import leaderless_ns, leads, unknown_ns
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.saved_clusters import Profiles

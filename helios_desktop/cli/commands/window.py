@@ -12,9 +12,10 @@ from typing import TYPE_CHECKING, Any, Final
 import click
 
 from helios_desktop.cli import options as shared
+from helios_desktop.cli import time_options
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
 from helios_desktop.cli.output import has_colours
-from helios_desktop.cli.source import GivenSource, optional_source_argument
+from helios_desktop.cli.source_options import GivenSource, optional_source_argument
 from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.system.system_libraries import install_command, missing_libraries
 from helios_desktop.core.system.version import PROGRAM, print_version
@@ -49,7 +50,11 @@ window_options: Final = shared.combined(
             "--screenshot", metavar="FILE", type=shared.FILE, help="Save a picture of the window (.png) and exit."
         ),
         click.option(
-            "--after", "after_s", metavar="S", type=shared.seconds, help="Seconds until the screenshot (default: 5)."
+            "--after",
+            "after_s",
+            metavar="S",
+            type=time_options.seconds,
+            help="Seconds until the screenshot (default: 5).",
         ),
         click.option("--size", metavar="WxH", type=_size, help="Size of the screenshot (default: 1280x800)."),
     ]
@@ -142,15 +147,15 @@ def _without_display(source: GivenSource) -> Coroutine[Any, Any, int]:
 
 
 async def _show_in_terminal(source: GivenSource) -> int:
+    from helios_desktop.cli.live_cluster import open_cluster  # noqa: PLC0415 - the same
     from helios_desktop.cli.overview import show_overview  # noqa: PLC0415 - it loads numpy, which would delay --help
-    from helios_desktop.cli.watch import open_cluster  # noqa: PLC0415 - the same
 
     async with open_cluster(source) as cluster:
         return await show_overview(cluster.make_monitor(None), out=sys.stdout, err=sys.stderr, colour=has_colours())
 
 
 async def _print_demo_events(monitor: "Monitor") -> int:
-    from helios_desktop.cli.tail import TailOptions, tail  # noqa: PLC0415 - it loads numpy, which would delay --help
+    from helios_desktop.cli.commands.tail import TailOptions, tail  # noqa: PLC0415 - it loads numpy, which would delay --help
 
     options = TailOptions(for_s=None if sys.stdout.isatty() else WITHOUT_TERMINAL_S)
     return await tail(monitor, options, out=sys.stdout, err=sys.stderr, colour=has_colours())

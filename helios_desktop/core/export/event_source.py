@@ -34,7 +34,7 @@ class EventSource:
     first_unsaved: the number of the first of them; the others follow without a gap
     state:     the current state of a live cluster; None if the file has it
     cluster, addresses: name and gateways of the cluster; empty if the file has them
-    gone:      number of older events that were dropped, if they were only in memory
+    dropped:   number of older events that were dropped, if they were only in memory
     """
 
     path: Path | None
@@ -43,7 +43,7 @@ class EventSource:
     state: ClusterState | None = field(default=None, repr=False)
     cluster: str = ""
     addresses: tuple[str, ...] = ()
-    gone: int = 0
+    dropped: int = 0
 
     @contextmanager
     def open(self, chosen: EventFilter) -> Iterator["SourceReader"]:
@@ -123,7 +123,7 @@ def source_of(cluster: ClusterSource) -> EventSource:
     addresses = tuple(str(address) for address in target.addresses)
     if history is None or (recording is not None and not history.exists()):
         events = log.events(log.first)
-        return EventSource(None, events, log.first, cluster.state, target.name, addresses, gone=log.dropped)
+        return EventSource(None, events, log.first, cluster.state, target.name, addresses, dropped=log.dropped)
     if recording is None:
         # A replay shows the state at another time, so the state at the end is read from the file.
         return EventSource(history, cluster=target.name, addresses=addresses)

@@ -13,23 +13,25 @@ from typing import Any, Final, Protocol, TextIO
 import click
 
 from helios_desktop.cli import options as shared
+from helios_desktop.cli import time_options
 from helios_desktop.cli.event_lines import unknown_types_warning
 from helios_desktop.cli.exit_codes import CommandError, ExitCode, StopReason
-from helios_desktop.cli.options import WHOLE_RECORDING, TimeRange
+from helios_desktop.cli.live_cluster import LiveCluster, open_cluster
+from helios_desktop.cli.live_recording import record_live
 from helios_desktop.cli.output import print_message, run_job
-from helios_desktop.cli.record import record_live
 from helios_desktop.cli.recordings import resolve_range
-from helios_desktop.cli.source import GivenSource, source_argument
-from helios_desktop.cli.watch import LiveCluster, open_cluster
-from helios_desktop.core.export.events_file import Format, Wanted, write_export
-from helios_desktop.core.export.source import EventSource
+from helios_desktop.cli.source_options import GivenSource, source_argument
+from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
+from helios_desktop.core.export.event_source import EventSource
+from helios_desktop.core.export.events_file import ExportRequest, Format, write_export
 from helios_desktop.core.journal.recording import RecordingError
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
 from helios_desktop.core.model.formatting import amount_text
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.recordings.time_arguments import Instant
-from helios_desktop.core.system.atomic_file import ExportError, IsCancelled, Progress, check_writable
+from helios_desktop.core.system.atomic_file import ExportError, check_writable
+from helios_desktop.core.system.threads import IsCancelled, Progress
 
 _WRITE_ERRORS: Final = (ExportError, RecordingError, PatternError)
 
@@ -64,10 +66,10 @@ class ExportOptions:
 export_options: Final = shared.combined(
     [
         shared.out("The new file; an existing one is replaced."),
-        shared.for_s("With a live cluster: record for S seconds, or a time like 30m."),
-        shared.utc("Times in UTC instead of local time."),
+        time_options.for_s("With a live cluster: record for S seconds, or a time like 30m."),
+        time_options.utc("Times in UTC instead of local time."),
         shared.types,
-        shared.since_until,
+        time_options.since_until,
     ]
 )
 
@@ -138,7 +140,7 @@ def _events_writer(options: ExportOptions, file_format: Format, now_ns: Callable
         return write_export(
             options.path,
             EventSource(recording),
-            Wanted(file_format, now_ns(), events, options.zone, is_complete=is_complete),
+            ExportRequest(file_format, now_ns(), events, options.zone, is_complete=is_complete),
             progress=progress,
             is_cancelled=is_cancelled,
         )

@@ -11,15 +11,16 @@ from typing import Any, TextIO, TypeVar
 import click
 
 from helios_desktop.cli import options as shared
+from helios_desktop.cli import time_options
 from helios_desktop.cli.exit_codes import ExitCode
-from helios_desktop.cli.options import WHOLE_RECORDING, TimeRange
 from helios_desktop.cli.output import print_message, run_job
 from helios_desktop.cli.recordings import SAVE_ERRORS, check_new_recording, print_saved, resolve_range
+from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
 from helios_desktop.core.journal.recording import Manifest
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.recordings.saving import Creator, Rebuilt, rebuild, save
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, Instant
-from helios_desktop.core.system.atomic_file import IsCancelled, Progress
+from helios_desktop.core.system.threads import IsCancelled, Progress
 from helios_desktop.core.system.version import program_version
 
 T = TypeVar("T")
@@ -39,12 +40,16 @@ class TrimOptions:
 @shared.command("trim")
 @shared.recording
 @shared.new_recording
-@shared.since_until
+@time_options.since_until
 @click.option(
-    "--last", "last_ns", metavar="SPAN", type=shared.span_ns, help="Only the end: seconds, or a time like 30m or 1h30m."
+    "--last",
+    "last_ns",
+    metavar="SPAN",
+    type=time_options.span_ns,
+    help="Only the end: seconds, or a time like 30m or 1h30m.",
 )
 @click.option("--recover", "recovers", is_flag=True, help="Save all that can still be read of a damaged recording.")
-@shared.utc("Times of day are in UTC instead of local time.")
+@time_options.utc("Times of day are in UTC instead of local time.")
 async def command(
     *, since: Instant | None, until: Instant | None, last_ns: int | None, recovers: bool, **values: Any
 ) -> int:

@@ -1,0 +1,137 @@
+"""`helios-desktop record`: records a live cluster in a file."""
+
+import sys
+from collections.abc import Sequence
+from contextlib import closing
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TextIO
+
+from helios_desktop.cli import options as shared
+from helios_desktop.cli import time_options
+from helios_desktop.cli.exit_codes import CommandError, ExitCode
+from helios_desktop.cli.live_cluster import LiveCluster, open_cluster
+from helios_desktop.cli.live_recording import (
+    RecordingResult,
+    record_live,
+)
+from helios_desktop.cli.output import print_message
+from helios_desktop.cli.recordings import check_new_recording, print_saved
+from helios_desktop.cli.source_options import GivenSource, cluster_argument
+from helios_desktop.core.journal.database import open_journal
+from helios_desktop.core.journal.errors import FAILURES, reason_of
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.journal.recording import (
+    BETWEEN_RUNS,
+    DELETED,
+    MANIFEST,
+    Manifest,
+    MissingSpan,
+    encoded,
+    find_manifest,
+    unreadable,
+)
+from helios_desktop.core.journal.writer import Writer
+from helios_desktop.core.model.formatting import amount_text
+from helios_desktop.core.system.files import move_existing, remove, restore_moved
+
+
+@dataclass(frozen=True)
+class RecordOptions:
+    """Options of `record`. If `for_s` is None, it records until it is stopped."""
+
+    path: Path
+    for_s: float | None = None
+    overwrites: bool = False
+
+
+@shared.command("record")
+@shared.new_recording
+@time_options.for_s("Stop after S seconds, or a time like 30m or 1h30m.")
+@shared.notify
+@cluster_argument
+async def command(*, source: GivenSource, path: Path, overwrites: bool, for_s: float | None, notifies: bool) -> int:
+    """Record a cluster in a file, until Ctrl-C or SIGTERM."""
+    async with open_cluster(source, notifies=notifies) as cluster:
+        return await record(cluster, RecordOptions(path, for_s, overwrites), sys.stderr)
+
+
+async def record(cluster: LiveCluster, options: RecordOptions, err: TextIO) -> int:
+    """Record `cluster` in a file until the time is over, Ctrl-C or SIGTERM. All messages go to `err`.
+
+    If this process is killed, the file can be read as it is. If no connection can be made, no file is created, and an
+    existing one stays. Returns the exit code. Raises `CommandError`.
+    """
+    path, for_s = options.path, options.for_s
+    check_new_recording(path, overwrites=options.overwrites)
+    connected = (
+        "connected; recording until Ctrl-C"
+        if for_s is None
+        else f"connected; recording for {amount_text(for_s, 's')}, or until Ctrl-C"
+    )
+    old = move_existing(path)
+    try:
+        recorded = await record_live(
+            cluster,
+            path,
+            for_s=for_s,
+            activity="recording",
+            connected=connected,
+            hint="Choose another file name or folder.",
+            err=err,
+        )
+        err.write(f"{recorded.summary}\n")
+        manifest = _finish_file(path, recorded, err)
+    except CommandError as error:
+        if old is None or restore_moved(old, path):
+            raise
+        backup = f"The previous file is now {old}."
+        raise CommandError(error.code, f"{error} {backup}") from None
+    if old is not None:
+        remove(old)
+    print_saved(path, manifest, err)
+    problems = _missing_data(path, recorded, manifest.gaps)
+    if problems:
+        raise CommandError(ExitCode.FAILURE, " ".join(problems))
+    return recorded.result.code
+
+
+def _finish_file(path: Path, recorded: RecordingResult, err: TextIO) -> Manifest:
+    """Add the manifest, and merge SQLite's extra files into the recording. Both are optional for reading it.
+
+    Raises `CommandError` if the recording cannot be read.
+    """
+    try:
+        with JournalReader(path) as reader:
+            manifest = find_manifest(reader)
+    except FAILURES as error:
+        sentences = (str(unreadable(path, error)), *_missing_data(path, recorded, ()))
+        raise CommandError(ExitCode.FAILURE, " ".join(sentences)) from None
+    try:
+        with closing(open_journal(path)) as connection:
+            Writer(connection).describe({MANIFEST: encoded(manifest)})
+            connection.execute("PRAGMA journal_mode = DELETE")
+    except FAILURES as error:
+        sentence = f"{path} still needs the files next to it ({reason_of(error)}): keep them, and open it again later."
+        print_message(err, sentence)
+    return manifest
+
+
+def _missing_data(path: Path, recorded: RecordingResult, gaps: Sequence[MissingSpan]) -> list[str]:
+    """Return sentences about what is missing in the recording, and how to find it; none if it is complete."""
+    sentences = [] if recorded.is_complete else [recorded.missing_data]
+    if recorded.damaged_file is not None:
+        sentence = (
+            f"The damaged file is now {recorded.damaged_file}; "
+            "“helios-desktop trim --recover” saves what can be read of it."
+        )
+        sentences.append(sentence)
+    missing = sum(gap.reason not in (BETWEEN_RUNS, DELETED) for gap in gaps)
+    if missing and not sentences:
+        sentence = (
+            f"{path} has a gap: “helios-desktop info” shows when and why."
+            if missing == 1
+            else f"{path} has {missing} gaps: “helios-desktop info” shows when and why."
+        )
+        sentences.append(sentence)
+    return sentences
