@@ -13,7 +13,7 @@ from helios_desktop.cli.exit_codes import CommandError, CommandResult, ExitCode,
 from helios_desktop.cli.output import Output, print_message
 from helios_desktop.cli.signals import caught_signals
 from helios_desktop.cli.source_options import GivenSource, open_cluster_config
-from helios_desktop.core.cluster.role_history import leaderless_ns, leads, unknown_ns
+from helios_desktop.core.cluster.role_history import leaderless_ns, leadership_intervals, unknown_ns
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.saved_clusters import Profiles
 from helios_desktop.core.config.settings import AlertSettings
@@ -244,7 +244,7 @@ class EventCounters:
         if dropped:
             parts.append(f"{plural(dropped, 'gap')} in the messages")
         if state.leader is not None:
-            is_current = all(lead.is_known for lead in leads(state)[-1:])
+            is_current = all(lead.is_known for lead in leadership_intervals(state)[-1:])
             words = (
                 f"{state.leader} is leader in term {state.cluster_term}"
                 if is_current

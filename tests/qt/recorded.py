@@ -5,7 +5,7 @@ from pathlib import Path
 
 from helios_desktop.core.cluster.event_log import EventLog
 from helios_desktop.core.cluster.projection import Listener
-from helios_desktop.core.cluster.series import SeriesBook
+from helios_desktop.core.cluster.series import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.database import open_journal
@@ -23,7 +23,7 @@ class Recorded:
         self.target = target
         self.state = ClusterState()
         self.log = log or EventLog(1)
-        self.series = SeriesBook()
+        self.series = SeriesStore()
         self.history = history
         self.recording = None if log is None else RecordingStatus(is_recording=True)
 

@@ -154,7 +154,7 @@ def _raw_listener(output: Output, events: EventFilter, *, is_terminal: bool) -> 
 
 
 def _admits(events: EventFilter, event: Event) -> bool:
-    return events.admits_type(event.type) and events.admits_names(event.node, event.observer)
+    return events.matches_type(event.type) and events.matches_names(event.node, event.observer)
 
 
 async def tail_recording(path: Path, options: TailOptions, *, out: TextIO, err: TextIO, colour: bool) -> int:

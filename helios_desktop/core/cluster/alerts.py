@@ -14,16 +14,8 @@ from helios_desktop.core.cluster.advice import alert_severity
 from helios_desktop.core.cluster.connection_stats import is_reported_down
 from helios_desktop.core.cluster.health import LOST, ClusterHealth, Health, Reachability, assess
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
-from helios_desktop.core.model.event import (
-    PROBLEMS,
-    Alert,
-    AlertKey,
-    AlertKind,
-    Condition,
-    Event,
-    Incident,
-    IncidentCause,
-)
+from helios_desktop.core.model.alert import Alert, AlertKey, AlertKind, Condition
+from helios_desktop.core.model.event import PROBLEMS, Event, Incident, IncidentCause
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.observation import RECEIVING, Phase
 from helios_desktop.core.model.timestamps import NS
@@ -152,7 +144,7 @@ def _lost_observers(missing: list[ObserverState], nodes: Container[str], *, is_b
         yield Condition("observer_lost", observer.name, text, Severity.WARNING, since_ns)
 
 
-MAX_OVER: Final = 200
+MAX_RESOLVED: Final = 200
 """Resolved alerts that are kept."""
 DELAYS_S: Final[Mapping[AlertKind, float]] = MappingProxyType(
     {"incident": 3.0, "observer_lost": 15.0, "not_recording": 10.0}
@@ -169,19 +161,19 @@ _CALM_S: Final = (3, 12, 60)
 class Alerts(Struct, frozen=True, gc=False):
     """The alerts of one cluster, as of the last check.
 
-    lasting: active alerts, in the order in which they began
-    over:    resolved alerts, oldest first
-    waiting: since when there are conditions, or a higher severity, that have not lasted long enough yet
-    gone:    since when the conditions of active alerts are gone
-    last:    the number of the latest alert, 0 before the first
+    active: active alerts, in the order in which they began
+    resolved:    resolved alerts, oldest first
+    pending: since when there are conditions, or a higher severity, that have not lasted long enough yet
+    cleared:    since when the conditions of active alerts are gone
+    last_number:    the number of the latest alert, 0 before the first
     """
 
-    looked_ns: int = 0
-    lasting: Mapping[AlertKey, Alert] = MappingProxyType({})
-    over: tuple[Alert, ...] = ()
-    waiting: Mapping[AlertKey, int] = MappingProxyType({})
-    gone: Mapping[AlertKey, int] = MappingProxyType({})
-    last: int = 0
+    checked_ns: int = 0
+    active: Mapping[AlertKey, Alert] = MappingProxyType({})
+    resolved: tuple[Alert, ...] = ()
+    pending: Mapping[AlertKey, int] = MappingProxyType({})
+    cleared: Mapping[AlertKey, int] = MappingProxyType({})
+    last_number: int = 0
 
 
 def check_alerts(alerts: Alerts, found: ConditionReport, now_ns: int) -> tuple[Alerts, tuple[Alert, ...]]:
@@ -191,56 +183,56 @@ def check_alerts(alerts: Alerts, found: ConditionReport, now_ns: int) -> tuple[A
     not led to an alert yet must last for the whole time again.
     """
     conditions = {condition.key: condition for condition in found.conditions}
-    lasting: dict[AlertKey, Alert] = {}
-    gone: dict[AlertKey, int] = {}
-    waiting: dict[AlertKey, int] = {}
+    active: dict[AlertKey, Alert] = {}
+    cleared: dict[AlertKey, int] = {}
+    pending: dict[AlertKey, int] = {}
     changed: list[Alert] = []
-    is_blind = now_ns - alerts.looked_ns > BLIND_NS
+    was_suspended = now_ns - alerts.checked_ns > BLIND_NS
 
     def seen_ns(key: AlertKey) -> int:
-        return now_ns if is_blind else alerts.waiting.get(key, now_ns)
+        return now_ns if was_suspended else alerts.pending.get(key, now_ns)
 
     def has_lasted(key: AlertKey) -> bool:
         if now_ns - seen_ns(key) >= DELAYS_S[key[0]] * NS:
             return True
-        waiting[key] = seen_ns(key)
+        pending[key] = seen_ns(key)
         return False
 
-    for key, alert in alerts.lasting.items():
+    for key, alert in alerts.active.items():
         condition = conditions.pop(key, None)
         if condition is not None:
-            times = alert.times + (key in alerts.gone)
-            lasting[key] = replace(alert, text=condition.text, after_ns=now_ns, times=times)
+            times = alert.times + (key in alerts.cleared)
+            active[key] = replace(alert, text=condition.text, after_ns=now_ns, times=times)
             if condition.severity > alert.severity and has_lasted(key):
-                lasting[key] = replace(lasting[key], severity=condition.severity)
-                changed.append(lasting[key])
+                active[key] = replace(active[key], severity=condition.severity)
+                changed.append(active[key])
         elif alert.kind in found.unknown:
-            lasting[key] = alert  # the time until it is resolved begins again
+            active[key] = alert  # the time until it is resolved begins again
         else:
             ended = found.ended.get(key, EndedCondition(alert.text, now_ns))
-            gone_ns = alerts.gone.get(key, ended.until_ns)
-            over = replace(alert, text=ended.text, after_ns=min(alert.after_ns, gone_ns))
-            if now_ns - gone_ns < _CALM_S[min(alert.times, len(_CALM_S)) - 1] * NS:
-                lasting[key], gone[key] = over, gone_ns
+            cleared_ns = alerts.cleared.get(key, ended.until_ns)
+            ending = replace(alert, text=ended.text, after_ns=min(alert.after_ns, cleared_ns))
+            if now_ns - cleared_ns < _CALM_S[min(alert.times, len(_CALM_S)) - 1] * NS:
+                active[key], cleared[key] = ending, cleared_ns
             else:
-                changed.append(replace(over, until_ns=gone_ns))
-    over_alerts = [*alerts.over, *(alert for alert in changed if alert.until_ns is not None)]
-    number = alerts.last
+                changed.append(replace(ending, until_ns=cleared_ns))
+    resolved = [*alerts.resolved, *(alert for alert in changed if alert.until_ns is not None)]
+    number = alerts.last_number
     for key, condition in conditions.items():
         if condition.is_ending or not has_lasted(key):
             continue
         number += 1
-        before = _earlier_alert(over_alerts, key, now_ns - REPEAT_NS)
+        before = _earlier_alert(resolved, key, now_ns - REPEAT_NS)
         if before is not None:
-            over_alerts.remove(before)
-        lasting[key] = _new_alert(number, condition, seen_ns(key), now_ns, before)
-        changed.append(lasting[key])
-    return Alerts(now_ns, lasting, tuple(over_alerts[-MAX_OVER:]), waiting, gone, number), tuple(changed)
+            resolved.remove(before)
+        active[key] = _new_alert(number, condition, seen_ns(key), now_ns, before)
+        changed.append(active[key])
+    return Alerts(now_ns, active, tuple(resolved[-MAX_RESOLVED:]), pending, cleared, number), tuple(changed)
 
 
-def _earlier_alert(over: list[Alert], key: AlertKey, since_ns: int) -> Alert | None:
+def _earlier_alert(resolved: list[Alert], key: AlertKey, since_ns: int) -> Alert | None:
     """Return the last alert for the same condition, if it was resolved after `since_ns`."""
-    return next((alert for alert in over if alert.key == key and (alert.until_ns or 0) > since_ns), None)
+    return next((alert for alert in resolved if alert.key == key and (alert.until_ns or 0) > since_ns), None)
 
 
 def _new_alert(number: int, condition: Condition, seen_ns: int, now_ns: int, before: Alert | None) -> Alert:

@@ -216,7 +216,7 @@ def count_response(
     return replace(observer, counters=counters)
 
 
-def count_answer(
+def count_polled_response(
     observer: ObserverState, body: PolledBody | None, observation: Observation, context: str
 ) -> ObserverState:
     """Count a response of a source that is polled. Its statuses count as those of a subscription, with a period."""

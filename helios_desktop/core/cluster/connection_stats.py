@@ -228,7 +228,7 @@ def gaps_after_subscription(
     return gaps, ended
 
 
-WORTH_ASKING_NS = STATUS_PERIOD_NS + NS
+STATUS_OVERDUE_NS = STATUS_PERIOD_NS + NS
 """A status arrives immediately after connecting, so after a period and a second it is time to request one by REST."""
 
 
@@ -237,7 +237,7 @@ def is_reported_down(observer: ObserverState) -> bool:
     return observer.report.has_role(Role.UNREACHABLE)
 
 
-def is_missing_status(observer: ObserverState, now_ns: int, within_ns: int = WORTH_ASKING_NS) -> bool:
+def is_missing_status(observer: ObserverState, now_ns: int, within_ns: int = STATUS_OVERDUE_NS) -> bool:
     """Return whether status messages are subscribed to, and none arrived over the WebSocket for `within_ns`."""
     if observer.phase is not Phase.LIVE or not observer.topics[Topic.STATUS].requested or observer.opened_ns is None:
         return False
@@ -247,7 +247,7 @@ def is_missing_status(observer: ObserverState, now_ns: int, within_ns: int = WOR
     return now_ns - max(observer.opened_ns, last_ns or 0) > within_ns
 
 
-def silence(observer: ObserverState, now_ns: int) -> Cause:
+def missing_status_cause(observer: ObserverState, now_ns: int) -> Cause:
     """Return why there is no status; `Cause.NONE` if there is one, none is subscribed to, or it may still arrive."""
     if observer.raft_disabled is not None and observer.phase is Phase.LIVE and not is_reported_down(observer):
         return Cause.RAFT_NOT_ENABLED

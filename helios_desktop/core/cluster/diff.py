@@ -1,6 +1,6 @@
 """What changed in a cluster between two points in time.
 
-`known` turns a state into facts; stale facts are left out. `difference` compares the facts of two states. A fact
+`known_facts` turns a state into facts; stale facts are left out. `difference` compares the facts of two states. A fact
 that is known at only one of the times is reported as unknown, not as a change. Latency and lag always fluctuate: only a
 difference that is larger than noise counts as a change.
 """
@@ -11,7 +11,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from helios_desktop.core.cluster.health import LAG_WORTH_A_WORD
+from helios_desktop.core.cluster.health import HIGH_LAG
 from helios_desktop.core.cluster.merge import SAME_PERIOD_NS
 from helios_desktop.core.cluster.role_history import leaderless_ns, unknown_ns
 from helios_desktop.core.cluster.state import (
@@ -32,8 +32,8 @@ LATENCY_RATIO: Final = 1.5
 """Percentiles are over the last hundred RPCs, and the lower ones vary by less than this."""
 TAIL_RATIO: Final = 2.0
 """The same for p99, which is the slowest RPC but one. The slowest one alone says nothing."""
-LEAST_LATENCY_MS: Final = 0.1
-LEAST_LAG: Final = 10
+MIN_LATENCY_CHANGE_MS: Final = 0.1
+MIN_LAG_CHANGE: Final = 10
 _RESTART_TOLERANCE_NS: Final = 1_500_000_000
 """Uptimes are rounded to seconds."""
 
@@ -72,7 +72,7 @@ Value = bool | int | float | str | Stats | ProcessRun | None
 class FactKey(Struct, frozen=True, gc=False, order=True):
     """Identifies a fact. `node` is "" for the cluster; `name` distinguishes several facts of one kind."""
 
-    aspect: FactKind
+    kind: FactKind
     node: str = ""
     name: str = ""
 
@@ -84,19 +84,19 @@ class Fact(Struct, frozen=True, gc=False):
     at_ns: int
 
 
-class Known(Struct, frozen=True, gc=False):
+class FactSet(Struct, frozen=True, gc=False):
     """The known facts about a cluster at one point in time. Stale facts are left out.
 
-    whole: kinds and nodes ("" for all) whose facts are complete, so that a missing one does not exist
+    complete: kinds and nodes ("" for all) whose facts are complete, so that a missing one does not exist
     """
 
     facts: Mapping[FactKey, Fact]
-    whole: frozenset[tuple[FactKind, str]]
+    complete: frozenset[tuple[FactKind, str]]
 
     def get(self, key: FactKey) -> Fact | None:
         """Return the fact; None if it is unknown."""
         found = self.facts.get(key)
-        if found is None and ((key.aspect, key.node) in self.whole or (key.aspect, "") in self.whole):
+        if found is None and ((key.kind, key.node) in self.complete or (key.kind, "") in self.complete):
             return _ABSENT
         return found
 
@@ -116,15 +116,15 @@ def has_data(state: ClusterState) -> bool:
     )
 
 
-def known(state: ClusterState) -> Known:
+def known_facts(state: ClusterState) -> FactSet:
     """Return all facts that are known at `state.now_ns`."""
     facts = dict(_connection_facts(state))
-    whole = {(FactKind.CONNECTION, "")}
+    complete = {(FactKind.CONNECTION, "")}
     if has_data(state):
         facts.update(_cluster_facts(state))
-        whole.add((FactKind.DISAGREEMENT, ""))
+        complete.add((FactKind.DISAGREEMENT, ""))
         if state.members:
-            whole.add((FactKind.MEMBER, ""))
+            complete.add((FactKind.MEMBER, ""))
         observers = observers_by_node(state.observers.values())
         for node in state.nodes.values():
             facts.update(_node_facts(node, state.now_ns))
@@ -132,8 +132,8 @@ def known(state: ClusterState) -> Known:
             if observer is not None and not observer.is_stale and node.role is not Role.UNREACHABLE:
                 facts.update(_process_facts(node, observer))
                 if observer.report.metrics is not None and observer.report.metrics.value.is_complete:
-                    whole.add((FactKind.METRIC, node.id))
-    return Known(facts, frozenset(whole))
+                    complete.add((FactKind.METRIC, node.id))
+    return FactSet(facts, frozenset(complete))
 
 
 def _connection_facts(state: ClusterState) -> Iterator[tuple[FactKey, Fact]]:
@@ -165,9 +165,9 @@ def _node_facts(node: NodeState, now_ns: int) -> Iterator[tuple[FactKey, Fact]]:
         yield FactKey(FactKind.ROLE, node.id), Fact(node.role.value, reported_ns)
     if not node.is_own_report_stale and node.role is not Role.UNREACHABLE:
         own_report_ns = node.own_report_ns or now_ns
-        for aspect, index in ((FactKind.COMMIT_INDEX, node.commit_index), (FactKind.APPLIED_INDEX, node.last_applied)):
+        for kind, index in ((FactKind.COMMIT_INDEX, node.commit_index), (FactKind.APPLIED_INDEX, node.last_applied)):
             if index is not None:
-                yield FactKey(aspect, node.id), Fact(index, own_report_ns)
+                yield FactKey(kind, node.id), Fact(index, own_report_ns)
         if node.snapshot is not None:
             yield FactKey(FactKind.SNAPSHOT, node.id), Fact(node.snapshot.value.index, node.snapshot.at_ns)
     if node.lag is not None and node.lag_ns is not None and not is_lost and now_ns - node.lag_ns <= STALE_AFTER_NS:
@@ -204,7 +204,7 @@ _MEASURED: Final = frozenset({FactKind.LAG, FactKind.LATENCY})
 """Only a leader measures these, for its followers."""
 _OF_PROCESS: Final = frozenset({FactKind.RESTART, FactKind.CRASHES})
 """These are reported once per minute or less often."""
-_ORDER: Final = {aspect: position for position, aspect in enumerate(FactKind)}
+_ORDER: Final = {kind: position for position, kind in enumerate(FactKind)}
 
 
 class FactChange(Struct, frozen=True, gc=False):
@@ -222,7 +222,7 @@ class FactChange(Struct, frozen=True, gc=False):
     @property
     def severity(self) -> Severity:
         """How severe the new value is."""
-        match self.key.aspect, self.after.value:
+        match self.key.kind, self.after.value:
             case FactKind.DISAGREEMENT, None:
                 return Severity.NOTICE
             case FactKind.DISAGREEMENT, _:
@@ -238,39 +238,39 @@ class FactChange(Struct, frozen=True, gc=False):
                 return Severity.WARNING
             case FactKind.CONNECTION, Phase.BACKOFF | Phase.REJECTED:
                 return Severity.WARNING
-            case FactKind.LAG, int(lag) if lag >= LAG_WORTH_A_WORD:
+            case FactKind.LAG, int(lag) if lag >= HIGH_LAG:
                 return Severity.WARNING
             case FactKind.LATENCY, Stats() as stats if is_slower(self.before.value, stats):
                 return Severity.WARNING
-            case aspect, _:
-                return Severity.INFO if aspect in _COUNTED else Severity.NOTICE
+            case kind, _:
+                return Severity.INFO if kind in _COUNTED else Severity.NOTICE
 
 
 class UnknownFacts(Struct, frozen=True, gc=False):
     """What is unknown at one of the two points in time.
 
     node:             "" for the cluster
-    aspects:          empty if no gateway was sending a status
+    kinds:          empty if no gateway was sending a status
     is_missing_first: whether it is unknown at the earlier time
     """
 
     node: str
-    aspects: tuple[FactKind, ...]
+    kinds: tuple[FactKind, ...]
     is_missing_first: bool
 
 
 class LeadershipSummary(Struct, frozen=True, gc=False):
     """Statistics about the leaders between the two points in time.
 
-    begun:         how often a leader was elected, including the same node in a later term
+    elections:         how often a leader was elected, including the same node in a later term
     leaderless_ns: how long there was no leader; unheard_ns: how long the leader was unknown
-    is_whole:      False if the state does not reach back to the first point in time, so that these can be too low
+    is_complete:      False if the state does not reach back to the first point in time, so that these can be too low
     """
 
-    begun: int = 0
+    elections: int = 0
     leaderless_ns: int = 0
     unknown_ns: int = 0
-    is_whole: bool = True
+    is_complete: bool = True
 
 
 class Difference(Struct, frozen=True, gc=False):
@@ -281,36 +281,36 @@ class Difference(Struct, frozen=True, gc=False):
     changes: tuple[FactChange, ...] = ()
     unknown: tuple[UnknownFacts, ...] = ()
     same: tuple[FactKind, ...] = ()
-    reigns: LeadershipSummary = LeadershipSummary()
+    leadership: LeadershipSummary = LeadershipSummary()
 
 
 def difference(before: ClusterState, after: ClusterState) -> Difference:
     """Compare a state with a later one of the same cluster."""
-    first, last = known(before), known(after)
-    reigns = _reigns(before, after)
+    first, last = known_facts(before), known_facts(after)
+    leadership = _leadership_summary(before, after)
     keys = _comparable(first, last)
     pairs = [(key, old, new) for key in keys if (old := first.get(key)) and (new := last.get(key))]
-    least_lag = _lag_noise(before, after)
+    min_lag = _lag_noise(before, after)
     changes = [
         FactChange(key, old, new)
         for key, old, new in pairs
-        if _has_changed(key.aspect, old, new, before.now_ns, least_lag)
-        or (key.aspect is FactKind.LEADER and reigns.begun)
+        if _has_changed(key.kind, old, new, before.now_ns, min_lag)
+        or (key.kind is FactKind.LEADER and leadership.elections)
     ]
-    unsettled = {change.key.aspect for change in changes}
+    unsettled = {change.key.kind for change in changes}
     # A node that has just restarted may not have reported its new uptime yet.
-    unsettled |= {key.aspect for key, _old, new in pairs if key.aspect in _OF_PROCESS and is_old(new, after.now_ns)}
+    unsettled |= {key.kind for key, _old, new in pairs if key.kind in _OF_PROCESS and is_old(new, after.now_ns)}
     return Difference(
         before.now_ns,
         after.now_ns,
         tuple(sorted(changes, key=_sort_key)),
         tuple(_unknown_facts(before, after, first, last, keys)),
-        tuple(sorted({key.aspect for key, _old, _new in pairs} - unsettled, key=_ORDER.__getitem__)),
-        reigns,
+        tuple(sorted({key.kind for key, _old, _new in pairs} - unsettled, key=_ORDER.__getitem__)),
+        leadership,
     )
 
 
-def _comparable(first: Known, last: Known) -> list[FactKey]:
+def _comparable(first: FactSet, last: FactSet) -> list[FactKey]:
     """Return the keys of all facts to compare.
 
     For an added or removed node, that is only its membership. Lag and latency of a leader are left out.
@@ -320,25 +320,25 @@ def _comparable(first: Known, last: Known) -> list[FactKey]:
     moved = {
         key.node
         for key in keys
-        if key.aspect is FactKind.MEMBER
+        if key.kind is FactKind.MEMBER
         if (old := first.get(key)) and (new := last.get(key)) and old.value != new.value
     }
     return [
         key
         for key in keys
-        if (key.aspect is FactKind.MEMBER or key.node not in moved)
-        and not (key.aspect in _MEASURED and key.node in leaders)
+        if (key.kind is FactKind.MEMBER or key.node not in moved)
+        and not (key.kind in _MEASURED and key.node in leaders)
     ]
 
 
-def _has_changed(aspect: FactKind, old: Fact, new: Fact, since_ns: int, least_lag: float) -> bool:
+def _has_changed(kind: FactKind, old: Fact, new: Fact, since_ns: int, min_lag: float) -> bool:
     match old.value, new.value:
         case ProcessRun() as run, ProcessRun() as later:
             return _has_restarted(run, later, new.at_ns, since_ns)
         case Stats() as stats, Stats() as later_stats:
             return _is_beyond_noise(stats, later_stats)
-        case int(lag), int(later_lag) if aspect is FactKind.LAG:
-            return abs(later_lag - lag) >= least_lag
+        case int(lag), int(later_lag) if kind is FactKind.LAG:
+            return abs(later_lag - lag) >= min_lag
         case value, other:
             return value != other
 
@@ -368,7 +368,7 @@ def _is_beyond_noise(old: Stats, new: Stats) -> bool:
     )
     known_pairs = [(was, now, ratio) for was, now, ratio in percentiles if was is not None and now is not None]
     return any(
-        abs(now - was) >= LEAST_LATENCY_MS and max(was, now) >= ratio * min(was, now)
+        abs(now - was) >= MIN_LATENCY_CHANGE_MS and max(was, now) >= ratio * min(was, now)
         for was, now, ratio in known_pairs or [(old.avg_value_ms, new.avg_value_ms, LATENCY_RATIO)]
     )
 
@@ -377,37 +377,37 @@ def _lag_noise(before: ClusterState, after: ClusterState) -> float:
     """Return the lag that a healthy follower seems to have, as its status and the leader's are not simultaneous."""
     passed_ns = after.now_ns - before.now_ns
     if before.commit_index is None or after.commit_index is None or passed_ns <= 0:
-        return LEAST_LAG
-    return max(LEAST_LAG, (after.commit_index - before.commit_index) / passed_ns * SAME_PERIOD_NS)
+        return MIN_LAG_CHANGE
+    return max(MIN_LAG_CHANGE, (after.commit_index - before.commit_index) / passed_ns * SAME_PERIOD_NS)
 
 
-def _reigns(before: ClusterState, after: ClusterState) -> LeadershipSummary:
+def _leadership_summary(before: ClusterState, after: ClusterState) -> LeadershipSummary:
     since_ns, until_ns = before.now_ns, after.now_ns
     spans = after.leaderships
     # The first known leader was not necessarily elected at that time.
-    begun = sum(span.leader is not None and since_ns < span.since_ns <= until_ns for span in spans[1:])
+    elections = sum(span.leader is not None and since_ns < span.since_ns <= until_ns for span in spans[1:])
     return LeadershipSummary(
-        begun,
+        elections,
         leaderless_ns(after, since_ns, until_ns),
         unknown_ns(after, since_ns, until_ns),
-        is_whole=not spans or spans[0].since_ns <= since_ns,
+        is_complete=not spans or spans[0].since_ns <= since_ns,
     )
 
 
 def _unknown_facts(
-    before: ClusterState, after: ClusterState, first: Known, last: Known, keys: list[FactKey]
+    before: ClusterState, after: ClusterState, first: FactSet, last: FactSet, keys: list[FactKey]
 ) -> Iterator[UnknownFacts]:
     for one, other, state, is_missing_first in ((first, last, before, True), (last, first, after, False)):
         missing: dict[str, set[FactKind]] = {}
         for key in keys:
             if one.get(key) is None and other.get(key) is not None:
-                missing.setdefault(key.node, set()).add(key.aspect)
+                missing.setdefault(key.node, set()).add(key.kind)
         if missing and not has_data(state):
             missing = {"": set()}
-        for node, aspects in sorted(missing.items()):
-            yield UnknownFacts(node, tuple(sorted(aspects, key=_ORDER.__getitem__)), is_missing_first)
+        for node, kinds in sorted(missing.items()):
+            yield UnknownFacts(node, tuple(sorted(kinds, key=_ORDER.__getitem__)), is_missing_first)
 
 
 def _sort_key(change: FactChange) -> tuple[int, int, FactKey]:
     """Sort key: most severe first, then by kind."""
-    return -change.severity, _ORDER[change.key.aspect], change.key
+    return -change.severity, _ORDER[change.key.kind], change.key

@@ -13,9 +13,8 @@ import numpy.typing as npt
 from msgspec import Struct
 from msgspec.structs import replace
 
+from helios_desktop.core.model.alert import Alert, AlertKind
 from helios_desktop.core.model.event import (
-    Alert,
-    AlertKind,
     CommitProgress,
     Disagreement,
     Event,
@@ -24,7 +23,7 @@ from helios_desktop.core.model.event import (
     NodeReach,
     summary,
 )
-from helios_desktop.core.model.event_filter import EventFilter, Finder, finds_event
+from helios_desktop.core.model.event_filter import EventFilter, TextMatcher, matches_event
 from helios_desktop.core.model.event_types import Severity
 
 Int64s = npt.NDArray[np.int64]
@@ -152,40 +151,37 @@ class EventLog:
         slots = (np.arange(start, stop) - self.start) % self.capacity
         return self._at_ns[slots], self._codes[slots]
 
-    def select(self, filter: EventFilter, since: int, limit_rows: int | None = None) -> list[int]:  # noqa: A002 - the best name for it
-        """Return the numbers of the matching events from `since` on, oldest first.
+    def select(self, event_filter: EventFilter, since: int, until: int | None = None) -> list[int]:
+        """Return the numbers of the matching events in [since, until), oldest first.
 
-        Raises `PatternError` if the filter's pattern is invalid.
-
-        limit_rows: check only so many events. A window that must not freeze calls again from `since + limit_rows` on.
-                    Only a search for text needs it; everything else takes a millisecond
+        Raises `PatternError` if the filter's pattern is invalid. A search for text is slow, so the window calls this
+        with one short range after the other.
         """
-        start = max(since, self.first)
-        stop = self._end if limit_rows is None else min(self._end, since + limit_rows)
+        start, stop = max(since, self.first), self._end if until is None else min(self._end, until)
         if start >= stop:
             return []
         admitted = np.array(
             [
-                filter.admits_type(facet.type) and filter.admits_names(facet.node, facet.observer)
+                event_filter.matches_type(facet.type) and event_filter.matches_names(facet.node, facet.observer)
                 for facet in self._facets
             ],
             dtype=np.bool_,
         )
         at_ns, codes = self.columns(start, stop)
         matches = admitted[codes]
-        if filter.since_ns is not None:
-            matches &= at_ns >= filter.since_ns
-        if filter.until_ns is not None:
-            matches &= at_ns < filter.until_ns
+        if event_filter.since_ns is not None:
+            matches &= at_ns >= event_filter.since_ns
+        if event_filter.until_ns is not None:
+            matches &= at_ns < event_filter.until_ns
         numbers: list[int] = (np.flatnonzero(matches) + start).tolist()
-        finder = Finder(filter)
-        if finder.is_idle and self._has_all_facets:
+        matcher = TextMatcher(event_filter)
+        if matcher.is_empty and self._has_all_facets:
             return numbers
         candidates = ((number, self._events[self._slot(number)]) for number in numbers)
         return [
             number
             for number, event in candidates
-            if filter.admits_names(event.node, event.observer) and finds_event(finder, event)
+            if event_filter.matches_names(event.node, event.observer) and matches_event(matcher, event)
         ]
 
     @property
@@ -233,7 +229,7 @@ class Relation(IntEnum):
     END = 5  # this event ended what the other one began
 
 
-class Neighbour(Struct, frozen=True, gc=False):
+class RelatedEvent(Struct, frozen=True, gc=False):
     """An event near another one, with its number."""
 
     number: int
@@ -241,29 +237,30 @@ class Neighbour(Struct, frozen=True, gc=False):
     relation: Relation
 
 
-def neighbours(event: Event, others: Iterable[tuple[int, Event]]) -> tuple[Neighbour, ...]:
+def most_related(event: Event, others: Iterable[tuple[int, Event]]) -> tuple[RelatedEvent, ...]:
     """Return the `MAX_RELATED` most relevant of `others`, by time: preferably related, then severe, then near ones.
 
     Of events that one gateway repeats, only the nearest is returned.
 
     others: numbers and events, without the event itself
     """
-    found = [Neighbour(number, other, relation(event, other)) for number, other in others]
-    distinct: dict[tuple[str, str, str], Neighbour] = {}
+    found = [RelatedEvent(number, other, relation(event, other)) for number, other in others]
+    distinct: dict[tuple[str, str, str], RelatedEvent] = {}
     for one in sorted(found, key=lambda one: _rank(event, one)):
         distinct.setdefault((one.event.type, one.event.observer, summary(one.event)), one)
     selected = list(distinct.values())[:MAX_RELATED]
     return tuple(sorted(selected, key=lambda one: (one.event.at_ns, one.number)))
 
 
-def near_in(log: EventLog, number: int) -> tuple[Neighbour, ...]:
+def related_events(log: EventLog, number: int) -> tuple[RelatedEvent, ...]:
     """Return the neighbours of an event in the log. Raises IndexError if it is not there."""
     event = log[number]
     within = replace(NOTABLE, since_ns=event.at_ns - AROUND_NS, until_ns=event.at_ns + AROUND_NS)
-    found = log.select(within, max(log.first, number - _MAX_NUMBERS_BACK), 2 * _MAX_NUMBERS_BACK)
+    first = max(log.first, number - _MAX_NUMBERS_BACK)
+    found = log.select(within, first, first + 2 * _MAX_NUMBERS_BACK)
     position = bisect_left(found, number)
     near = found[max(0, position - MAX_EXAMINED) : position] + found[bisect_right(found, number) :][:MAX_EXAMINED]
-    return neighbours(event, [(other, log[other]) for other in near])
+    return most_related(event, [(other, log[other]) for other in near])
 
 
 def relation(event: Event, other: Event) -> Relation:
@@ -279,7 +276,7 @@ def relation(event: Event, other: Event) -> Relation:
     return Relation.CONSEQUENCE if event.observation in other.evidence else Relation.AROUND
 
 
-def _rank(event: Event, one: Neighbour) -> tuple[bool, int, int]:
+def _rank(event: Event, one: RelatedEvent) -> tuple[bool, int, int]:
     return one.relation is Relation.AROUND, -one.event.severity, abs(one.event.at_ns - event.at_ns)
 
 

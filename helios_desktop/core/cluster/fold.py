@@ -25,8 +25,8 @@ from helios_desktop.core.cluster.apply_message import (
     ORDERED,
     PUSHED,
     apply_message,
-    count_answer,
     count_message,
+    count_polled_response,
     count_response,
     identified_members,
     is_stale,
@@ -64,7 +64,7 @@ from helios_desktop.core.cluster.state import (
     Sourced,
 )
 from helios_desktop.core.model.event import ConnectionEvent, Event
-from helios_desktop.core.model.json_codec import UNREADABLE
+from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.model.messages import (
     Body,
     Certificate,
@@ -272,7 +272,7 @@ def _fold_response(state: ClusterState, read: Reader, observation: Observation) 
     # An etcd learner does not report the names of the members, but others do.
     shared = before.context or next((one.context for one in state.observers.values() if one.context), "")
     body, context = read(observation.text, shared)
-    counted = count_answer(before, body, observation, before.context if context == shared else context)
+    counted = count_polled_response(before, body, observation, before.context if context == shared else context)
     if type(body) is Status:
         if _is_of_other_cluster(state, name, body.cluster_id):
             known = before.other_cluster or Sourced(body.cluster_id, observation)
@@ -313,7 +313,7 @@ def _fold_connection(state: ClusterState, observation: Observation) -> Step:
     now_ns, name = observation.received_ns, observation.observer
     try:
         change = connection_change(observation)
-    except UNREADABLE:
+    except DECODE_ERRORS:
         return replace(state, now_ns=now_ns), ()
     before = state.observers.get(name) or ObserverState(name)
     is_new_phase = change.phase is not before.phase

@@ -39,7 +39,7 @@ FLAPPING_ELECTIONS: Final = 3
 """So many changes of the leader within `FLAPPING_NS` are one condition: leadership is unstable."""
 DATA_LOSS_NS: Final = 600 * NS
 """For so long after a cluster came back with older data or none, this is the most important thing to know about it."""
-LAG_WORTH_A_WORD: Final = 1_000
+HIGH_LAG: Final = 1_000
 """A lag of fewer entries is not worth mentioning."""
 MAX_NAMES: Final = 4
 """So many members are named in a sentence."""
@@ -755,7 +755,7 @@ def _cluster_reasons(evidence: Evidence, leadership: _Leadership) -> Iterator[Re
         level = Health.CRITICAL if problem.is_critical else Health.HEALTHY if problem.is_minor else Health.DEGRADED
         yield _reason(evidence, problem.text, level, problem.node, problem.evidence)
     for node in state.nodes.values():
-        if node.lag is not None and node.lag >= LAG_WORTH_A_WORD and not node.is_stale:
+        if node.lag is not None and node.lag >= HIGH_LAG and not node.is_stale:
             text = (
                 f"{node.id} is {node.lag} entry behind."
                 if node.lag == 1

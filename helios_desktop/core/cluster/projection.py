@@ -4,7 +4,7 @@ from collections.abc import Callable
 
 from helios_desktop.core.cluster.event_log import EventLog
 from helios_desktop.core.cluster.fold import fold
-from helios_desktop.core.cluster.series import SeriesBook
+from helios_desktop.core.cluster.series import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import Event, RecordedObservation
 from helios_desktop.core.model.observation import Observation
@@ -20,7 +20,7 @@ class ClusterProjection:
     series: the data of the graphs; they grow
     """
 
-    def __init__(self, state: ClusterState, log: EventLog, series: SeriesBook) -> None:
+    def __init__(self, state: ClusterState, log: EventLog, series: SeriesStore) -> None:
         self.state = state
         self.log = log
         self.series = series
@@ -38,4 +38,4 @@ class ClusterProjection:
 
 def blank_projection(now_ns: int, first_event: int = 0) -> ClusterProjection:
     """Return the projection of a cluster about which nothing is known yet."""
-    return ClusterProjection(ClusterState(now_ns=now_ns), EventLog(start=first_event), SeriesBook())
+    return ClusterProjection(ClusterState(now_ns=now_ns), EventLog(start=first_event), SeriesStore())

@@ -7,7 +7,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.health import LAG_WORTH_A_WORD
+from helios_desktop.core.cluster.health import HIGH_LAG
 from helios_desktop.core.cluster.merge import find_sources, merge_node, rpc_results
 from helios_desktop.core.cluster.state import (
     ClusterState,
@@ -26,8 +26,8 @@ SLOW_MS: Final = 100.0
 class LinkHealth(StrEnum):
     """How well entries are replicated over a link."""
 
-    SUCCESS = "well"
-    LATE = "late"
+    HEALTHY = "healthy"
+    DEGRADED = "degraded"
     BROKEN = "broken"
     UNKNOWN = "unknown"
 
@@ -106,7 +106,7 @@ def commit_latency_ms(state: ClusterState) -> float | None:
     """
     voters = state.voters - {state.leader}
     links = (link for link in find_links(state) if link.source == state.leader and link.target in voters)
-    fit = (LinkHealth.SUCCESS, LinkHealth.LATE)
+    fit = (LinkHealth.HEALTHY, LinkHealth.DEGRADED)
     latencies = sorted(link.latency_ms for link in links if link.health in fit and link.latency_ms is not None)
     needed = len(state.voters) // 2
     return latencies[needed - 1] if 0 < needed <= len(latencies) else None
@@ -130,7 +130,7 @@ def _replication_links(leader: str, state: ClusterState, observers: Mapping[str,
         link = Link(
             leader,
             target,
-            LinkHealth.SUCCESS,
+            LinkHealth.HEALTHY,
             lag=node.lag,
             lag_ns=node.lag_ns,
             latency=node.latency,
@@ -163,11 +163,11 @@ def _with_health(
         return replace(link, health=LinkHealth.UNKNOWN, reason=reason.format(node=link.source))
     if report is not None and report.consecutive_errors:
         reason = _errors_text(report)
-    elif link.lag is not None and link.lag >= LAG_WORTH_A_WORD:
+    elif link.lag is not None and link.lag >= HIGH_LAG:
         reason = "lagging"
     elif link.latency_ms is not None and link.latency_ms >= SLOW_MS:
         reason = "slow"
-    return replace(link, health=LinkHealth.LATE, reason=reason) if reason else link
+    return replace(link, health=LinkHealth.DEGRADED, reason=reason) if reason else link
 
 
 def _vote_links(candidate: str, state: ClusterState, observer: ObserverState) -> Iterator[Link]:
@@ -177,7 +177,7 @@ def _vote_links(candidate: str, state: ClusterState, observer: ObserverState) ->
         if report is None or report.reachable is None or observer.report.peer_latency is None:
             continue  # it is unknown whether the candidate sends RPCs to this node
         link = Link(
-            candidate, target, LinkHealth.SUCCESS, is_vote=True, reachability_ns=observer.report.peer_latency.at_ns
+            candidate, target, LinkHealth.HEALTHY, is_vote=True, reachability_ns=observer.report.peer_latency.at_ns
         )
         if not report.reachable:
             link = replace(link, health=LinkHealth.BROKEN, reason=_errors_text(report))

@@ -21,7 +21,7 @@ MAX_REMOVED: Final = 32
 Spans = tuple[RoleSpan, ...]
 
 
-class RoleStretch(Struct, frozen=True, gc=False):
+class RoleInterval(Struct, frozen=True, gc=False):
     """A node had `role` in `term` from `since_ns` until `until_ns`."""
 
     role: Role
@@ -80,11 +80,11 @@ def present_term(node: NodeState) -> int | None:
     return None if node.is_stale or node.role is Role.UNREACHABLE else node.term
 
 
-def stretches(spans: Spans, now_ns: int) -> tuple[RoleStretch, ...]:
+def role_intervals(spans: Spans, now_ns: int) -> tuple[RoleInterval, ...]:
     """Return the roles of one node until `now_ns`, oldest first, without the times when it was not a member."""
     ends_ns = [*(span.since_ns for span in spans[1:]), now_ns]
     return tuple(
-        RoleStretch(span.role, span.term, span.since_ns, until_ns)
+        RoleInterval(span.role, span.term, span.since_ns, until_ns)
         for span, until_ns in zip(spans, ends_ns, strict=False)
         if span.role is not None and until_ns > span.since_ns
     )
@@ -104,7 +104,7 @@ def member_since_ns(state: ClusterState, node: str) -> int:
     return min((span.since_ns for span in latest), default=0)
 
 
-def leads(state: ClusterState) -> tuple[LeadershipInterval, ...]:
+def leadership_intervals(state: ClusterState) -> tuple[LeadershipInterval, ...]:
     """Return the leaders until `state.now_ns`, oldest first, with the periods in which the leader is unknown.
 
     The next leader may have led for a while before a gateway reported it. That time is unknown, and not leaderless.
@@ -132,12 +132,16 @@ def leaderless_since_ns(state: ClusterState) -> int | None:
 
 def leaderless_ns(state: ClusterState, since_ns: int, until_ns: int) -> int:
     """Return how long there was no leader in that period. Unknown time does not count."""
-    return sum(_overlap_ns(lead, since_ns, until_ns) for lead in leads(state) if lead.is_known and lead.leader is None)
+    return sum(
+        _overlap_ns(lead, since_ns, until_ns)
+        for lead in leadership_intervals(state)
+        if lead.is_known and lead.leader is None
+    )
 
 
 def unknown_ns(state: ClusterState, since_ns: int, until_ns: int) -> int:
     """Return how long the leader was unknown in that period, because no gateway sent a status."""
-    return sum(_overlap_ns(lead, since_ns, until_ns) for lead in leads(state) if not lead.is_known)
+    return sum(_overlap_ns(one, since_ns, until_ns) for one in leadership_intervals(state) if not one.is_known)
 
 
 def _overlap_ns(interval: LeadershipInterval, since_ns: int, until_ns: int) -> int:

@@ -1,6 +1,6 @@
 """The values over time that graphs show.
 
-A `SeriesBook` has all series of one cluster and adds the samples of each step of the fold. Each checkpoint stores the
+A `SeriesStore` has all series of one cluster and adds the samples of each step of the fold. Each checkpoint stores the
 samples since the last one as bytes.
 """
 
@@ -96,7 +96,7 @@ class SeriesTail(Struct, frozen=True, gc=False):
             SeriesTail(times[begin:].tobytes(), values[begin:].tobytes(), later, self.period_s, self.origin),
         )
 
-    def broken_off(self) -> "SeriesTail":
+    def with_leading_gap(self) -> "SeriesTail":
         """Return a copy with a gap before the first sample. Raises ValueError if the bytes are not floats."""
         first_s = float(np.frombuffer(self.times, _STORED)[0])
         breaks = sorted({first_s, *self.breaks_s})
@@ -245,7 +245,7 @@ def _buffer(capacity: int) -> "array[float]":
     return array("d", bytes(2 * capacity * _FLOAT_BYTES))
 
 
-class SeriesBook:
+class SeriesStore:
     """All series of one cluster."""
 
     def __init__(self) -> None:
@@ -456,12 +456,12 @@ class SamplesError(ValueError):
     """The bytes are not samples."""
 
 
-def versions(book: SeriesBook) -> Versions:
+def versions(book: SeriesStore) -> Versions:
     """Return the version of each series, to pass to the next call of `new_samples`."""
     return {key: series.version for key, series in book.items()}
 
 
-def new_samples(book: SeriesBook, since: Versions) -> bytes:
+def new_samples(book: SeriesStore, since: Versions) -> bytes:
     """Return the samples that were added since these versions, as far as they are kept."""
     return _encode(
         [(key, series.tail(since.get(key, 0))) for key, series in book.items() if series.version > since.get(key, 0)]
@@ -496,25 +496,25 @@ def longest_samples(samples: bytes, others: bytes) -> bytes:
     return _encode(sorted(longest.items(), key=lambda item: item[0]))
 
 
-def broken_off(samples: bytes) -> bytes:
+def with_leading_gap(samples: bytes) -> bytes:
     """Return the samples with a gap before the first one, so that no line connects it to earlier samples.
 
     Raises `SamplesError`.
     """
     try:
-        return _encode([(key, tail.broken_off()) for key, tail in _decode(samples)])
+        return _encode([(key, tail.with_leading_gap()) for key, tail in _decode(samples)])
     except (msgspec.MsgspecError, ValueError, IndexError) as error:
         raise SamplesError(str(error)) from None
 
 
-def book_of(samples: Iterable[bytes]) -> SeriesBook:
+def restore_series(samples: Iterable[bytes]) -> SeriesStore:
     """Return the series as they were at the last of several successive checkpoints. Raises `SamplesError`."""
     tails: dict[SeriesKey, list[SeriesTail]] = {}
     try:
         for part in samples:
             for key, tail in _decode(part):
                 tails.setdefault(key, []).append(tail)
-        book = SeriesBook()
+        book = SeriesStore()
         for key, parts in tails.items():
             book.put(key, Series.of_tails(parts))
     except (msgspec.MsgspecError, ValueError, IndexError) as error:

@@ -27,15 +27,14 @@ from helios_desktop.core.model.messages import (
     Uptime,
     UptimeHistory,
 )
-from helios_desktop.core.model.observation import STATUS_PERIOD_NS, STATUS_PERIOD_S, Cause, Observation, Phase
+from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Cause, Observation, Phase
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 
 T = TypeVar("T")
 
-STALE_AFTER_S: Final = 2 * STATUS_PERIOD_S + 1.0
+STALE_AFTER_NS: Final = 2 * STATUS_PERIOD_NS + NS
 """After two missing status messages, and a second for the network, the last one must not look current."""
-STALE_AFTER_NS: Final = round(STALE_AFTER_S * NS)
 MAX_SPANS: Final = 2_000
 MAX_MESSAGE_TYPES: Final = 32
 NOT_CONNECTED: Final = frozenset({Phase.IDLE, Phase.CLOSED})

@@ -65,7 +65,7 @@ def change_rows(found: Difference) -> tuple[ChangeRow, ...]:
     rows = []
     for changes in groups.values():
         first = changes[0]
-        has_both_indices = len({change.key.aspect for change in changes}) > 1
+        has_both_indices = len({change.key.kind for change in changes}) > 1
         subjects = list(dict.fromkeys(_subject(change.key) for change in changes))
         before, after = _value_texts(first)
         rows.append(
@@ -75,7 +75,7 @@ def change_rows(found: Difference) -> tuple[ChangeRow, ...]:
                 names_text(subjects) if len(subjects) < 3 else f"{len(subjects)} nodes",
                 before,
                 after,
-                _difference_text(first, found.reigns),
+                _difference_text(first, found.leadership),
             )
         )
     return tuple(rows)
@@ -84,7 +84,7 @@ def change_rows(found: Difference) -> tuple[ChangeRow, ...]:
 def _group_key(change: FactChange) -> object:
     """Return what the changes in one row have in common."""
     key, values = change.key, (change.before.value, change.after.value)
-    match key.aspect:
+    match key.kind:
         case FactKind.METRIC:
             return key.name, values
         case FactKind.COMMIT_INDEX | FactKind.APPLIED_INDEX:
@@ -94,13 +94,13 @@ def _group_key(change: FactChange) -> object:
 
 
 def _subject(key: FactKey) -> str:
-    if key.aspect is FactKind.DISAGREEMENT and key.name == ConflictKind.SPLIT_BRAIN:
+    if key.kind is FactKind.DISAGREEMENT and key.name == ConflictKind.SPLIT_BRAIN:
         return f"term {key.node}"
-    return key.name if key.aspect is FactKind.CONNECTION else key.node
+    return key.name if key.kind is FactKind.CONNECTION else key.node
 
 
 def _field_title(change: FactChange) -> str:
-    match change.key.aspect:
+    match change.key.kind:
         case FactKind.DISAGREEMENT:
             return {
                 ConflictKind.SPLIT_BRAIN: "Split brain",
@@ -151,7 +151,7 @@ def _value_texts(change: FactChange) -> tuple[str, str]:
             " / ".join(latency_text(old) for _name, old, _new in latencies),
             " / ".join(latency_text(new) for _name, _old, new in latencies),
         )
-    aspect = change.key.aspect
+    aspect = change.key.kind
     return _value_text(aspect, change.before.value), _value_text(aspect, change.after.value)
 
 
@@ -220,7 +220,7 @@ def _phase_text(phase: Value) -> str:
 
 def _difference_text(change: FactChange, leadership: LeadershipSummary) -> str:
     match change.before.value, change.after.value:
-        case _ if change.key.aspect is FactKind.LEADER:
+        case _ if change.key.kind is FactKind.LEADER:
             return _leadership_text(leadership)
         case Stats(), Stats():
             return " / ".join(
@@ -228,7 +228,7 @@ def _difference_text(change: FactChange, leadership: LeadershipSummary) -> str:
             )
         case ProcessRun(session=int(first)), ProcessRun(session=int(last)) if last > first:
             return plural(last - first, "time")
-        case int() | float() as old, int() | float() as new if change.key.aspect in _COUNTS:
+        case int() | float() as old, int() | float() as new if change.key.kind in _COUNTS:
             return _increase_text(new - old, change)
         case _:
             return ""
@@ -236,11 +236,11 @@ def _difference_text(change: FactChange, leadership: LeadershipSummary) -> str:
 
 def _leadership_text(leadership: LeadershipSummary) -> str:
     parts = []
-    if leadership.begun > 1:
+    if leadership.elections > 1:
         parts.append(
-            f"{count_text(leadership.begun)} change"
-            if leadership.begun == 1
-            else f"{count_text(leadership.begun)} changes"
+            f"{count_text(leadership.elections)} change"
+            if leadership.elections == 1
+            else f"{count_text(leadership.elections)} changes"
         )
     if leadership.leaderless_ns:
         parts.append(f"no leader for {duration_text(leadership.leaderless_ns)}")
@@ -251,7 +251,7 @@ def _increase_text(increase: float, change: FactChange) -> str:
     """Return the signed difference, and the rate if it is an index of the log."""
     amount = count_text(abs(increase)) if isinstance(increase, int) else f"{abs(increase):.4g}"
     text = ("+" if increase >= 0 else "\N{MINUS SIGN}") + amount
-    if change.key.aspect not in _INDICES or increase < 0 or change.passed_ns < NS:  # a rate needs at least a second
+    if change.key.kind not in _INDICES or increase < 0 or change.passed_ns < NS:  # a rate needs at least a second
         return text
     return f"{text}, {rate_text(increase / change.passed_ns * NS)}"
 
@@ -263,10 +263,12 @@ def closing_sentences(found: Difference) -> tuple[str, ...]:
         unchanged = names_text([_unchanged_name(aspect) for aspect in found.same])
         sentences.append(f"Unchanged: {unchanged}.")
     sentences += _unknown_sentences(found.unknown)
-    if found.reigns.unknown_ns:
-        no_data = f"No data for {duration_text(found.reigns.unknown_ns)} in between: there may have been more changes."
+    if found.leadership.unknown_ns:
+        no_data = (
+            f"No data for {duration_text(found.leadership.unknown_ns)} in between: there may have been more changes."
+        )
         sentences.append(no_data)
-    elif not found.reigns.is_whole:
+    elif not found.leadership.is_complete:
         sentences.append("Part of the time in between is missing: there may have been more changes.")
     return tuple(sentences)
 
@@ -285,7 +287,7 @@ def _unknown_sentences(unknown: Sequence[UnknownFacts]) -> Iterator[str]:
     """Yield one sentence for all nodes with the same unknown fields."""
     groups: dict[tuple[bool, tuple[FactKind, ...]], list[str]] = {}
     for facts in unknown:
-        groups.setdefault((facts.is_missing_first, facts.aspects), []).append(facts.node)
+        groups.setdefault((facts.is_missing_first, facts.kinds), []).append(facts.node)
     for (is_before, aspects), nodes in groups.items():
         if not aspects:
             yield "Before: no data from any gateway." if is_before else "After: no data from any gateway."
@@ -340,12 +342,12 @@ def change_record(found: Difference, before: ClusterState, after: ClusterState) 
         "after": {"at": timestamp_or_none(found.until_ns), "health": HEALTH_NAMES[assess(after).level]},
         "changes": [
             {
-                "field": change.key.aspect.value,
+                "field": change.key.kind.value,
                 "node": change.key.node or None,
                 "name": change.key.name or None,
                 "severity": change.severity.name.lower(),
-                "before": _json_value(change.key.aspect, change.before.value),
-                "after": _json_value(change.key.aspect, change.after.value),
+                "before": _json_value(change.key.kind, change.before.value),
+                "after": _json_value(change.key.kind, change.after.value),
                 "reported_at": timestamp_or_none(change.after.at_ns or None),
             }
             for change in found.changes
@@ -355,15 +357,15 @@ def change_record(found: Difference, before: ClusterState, after: ClusterState) 
             {
                 "side": "before" if facts.is_missing_first else "after",
                 "node": facts.node or None,
-                "fields": [aspect.value for aspect in facts.aspects],
+                "fields": [aspect.value for aspect in facts.kinds],
             }
             for facts in found.unknown
         ],
         "leadership": {
-            "changes": found.reigns.begun,
-            "leaderless_s": found.reigns.leaderless_ns / NS,
-            "unknown_s": found.reigns.unknown_ns / NS,
-            "complete": found.reigns.is_whole,
+            "changes": found.leadership.elections,
+            "leaderless_s": found.leadership.leaderless_ns / NS,
+            "unknown_s": found.leadership.unknown_ns / NS,
+            "complete": found.leadership.is_complete,
         },
     }
 

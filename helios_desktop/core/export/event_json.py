@@ -11,7 +11,7 @@ import msgspec
 
 from helios_desktop.core.model.event import Event, summary, timestamp_or_none
 from helios_desktop.core.model.formatting import plain_numbers
-from helios_desktop.core.model.json_codec import UNREADABLE
+from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.model.messages import CustomMetrics, StateChange
 from helios_desktop.core.model.observation import Kind, Observation, connection_change
 from helios_desktop.core.model.timestamps import format_timestamp
@@ -79,7 +79,7 @@ def evidence_record(observation: Observation) -> dict[str, object]:
         case Kind.CONNECTION:
             try:
                 record["phase"] = connection_change(observation).phase.value
-            except UNREADABLE:
+            except DECODE_ERRORS:
                 record["phase"] = None
         case Kind.TICK:
             pass
@@ -94,7 +94,7 @@ def _extra(event: Event, data: Any) -> dict[str, Any]:
         return {}
     try:
         message = _decode_json(event.observation.text)
-    except UNREADABLE:
+    except DECODE_ERRORS:
         return {}
     if not isinstance(message, dict):
         return {}

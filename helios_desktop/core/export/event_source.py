@@ -15,7 +15,7 @@ from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.recording import opened
 from helios_desktop.core.journal.search import BATCH, RecordingCounts, Search
 from helios_desktop.core.model.event import Event
-from helios_desktop.core.model.event_filter import EventFilter, Finder, finds_event
+from helios_desktop.core.model.event_filter import EventFilter, TextMatcher, matches_event
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 
@@ -57,7 +57,7 @@ class EventSource:
                 reader = stack.enter_context(opened(self.path))
                 stack.enter_context(reader.snapshot())
                 end = reader.end_event()
-            finder = Finder(chosen)
+            finder = TextMatcher(chosen)
             unsaved = [
                 event for event in self.unsaved[max(0, end - self.first_unsaved) :] if _matches(chosen, finder, event)
             ]
@@ -131,12 +131,12 @@ def source_of(cluster: ClusterSource) -> EventSource:
     return EventSource(history, log.events(first), first, cluster.state, target.name, addresses)
 
 
-def _matches(chosen: EventFilter, finder: Finder, event: Event) -> bool:
+def _matches(chosen: EventFilter, finder: TextMatcher, event: Event) -> bool:
     return (
-        chosen.admits_type(event.type)
-        and chosen.admits_names(event.node, event.observer)
-        and chosen.admits_time(event.at_ns)
-        and finds_event(finder, event)
+        chosen.matches_type(event.type)
+        and chosen.matches_names(event.node, event.observer)
+        and chosen.matches_time(event.at_ns)
+        and matches_event(finder, event)
     )
 
 

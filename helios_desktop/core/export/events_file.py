@@ -24,7 +24,7 @@ from helios_desktop.core.journal.recording import RecordingError
 from helios_desktop.core.journal.search import RecordingCounts
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
-from helios_desktop.core.model.json_codec import UNREADABLE
+from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.timestamps import NS, format_timestamp
 from helios_desktop.core.system.atomic_file import (
@@ -148,7 +148,7 @@ def _logged_message(event: Event) -> object:
     if event.observation.kind is Kind.FRAME and not event.is_derived:
         try:
             message = _decode_as_go(event.observation.text)
-        except UNREADABLE:
+        except DECODE_ERRORS:
             pass
         else:
             if isinstance(message, dict):

@@ -20,7 +20,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, CheckpointError, restore
 from helios_desktop.core.cluster.role_history import MAX_ROLE_SPANS
-from helios_desktop.core.cluster.series import SamplesError, book_of, broken_off
+from helios_desktop.core.cluster.series import SamplesError, restore_series, with_leading_gap
 from helios_desktop.core.cluster.state import ClusterState, RoleSpan
 from helios_desktop.core.export import incident_story
 from helios_desktop.core.export.incident_story import STORY_TYPES, RecordedPart, Story
@@ -323,14 +323,14 @@ def _read_samples(reader: JournalReader, part: TimeSlice, tail: bytes, curves: C
     for first in range(0, len(rows), _CHECKPOINTS_AT_ONCE):
         some = rows[first : first + _CHECKPOINTS_AT_ONCE]
         samples = reader.samples(part.run.id, some[-1][0], len(some))
-        _add_samples(curves, [broken_off(row.samples) if row.is_after_hole else row.samples for row in samples])
+        _add_samples(curves, [with_leading_gap(row.samples) if row.is_after_hole else row.samples for row in samples])
         work.step(0)
     _add_samples(curves, [tail])
 
 
 def _add_samples(curves: Curves, samples: Sequence[bytes]) -> None:
     with suppress(SamplesError):  # of another version; the graph has a gap there
-        curves.add(book_of(one for one in samples if one))
+        curves.add(restore_series(one for one in samples if one))
 
 
 def _read_events(reader: JournalReader, chosen: EventFilter, work: _Work) -> tuple[list[Event], str]:

@@ -12,8 +12,8 @@ from typing import Final, NamedTuple
 import numpy as np
 import numpy.typing as npt
 
-from helios_desktop.core.cluster.role_history import stretches
-from helios_desktop.core.cluster.series import SeriesBook, SeriesKey
+from helios_desktop.core.cluster.role_history import role_intervals
+from helios_desktop.core.cluster.series import SeriesKey, SeriesStore
 from helios_desktop.core.cluster.state import Role
 from helios_desktop.core.export.incident_story import RecordedPart, ReportedIncident
 from helios_desktop.core.model.formatting import Clock, duration_text, split_unit
@@ -85,7 +85,7 @@ def lane(
     """Return the roles of a node, and above them the times in which it took no part in the cluster."""
     bars: list[Bar] = []
     for session in sessions:
-        for role in stretches(tuple(session.roles.get(node, ())), session.until_ns):
+        for role in role_intervals(tuple(session.roles.get(node, ())), session.until_ns):
             kind = "unknown" if role.role is Role.UNREACHABLE else role.role.value
             since_ns = max(role.since_ns, session.since_ns)
             if role.until_ns > since_ns:
@@ -196,7 +196,7 @@ class Curves:
         self._times_s = times_s
         self._curves: dict[SeriesKey, Curve] = {}
 
-    def add(self, book: SeriesBook) -> None:
+    def add(self, book: SeriesStore) -> None:
         """Add the samples of these series."""
         for key, series in book.items():
             if key.kind not in ("rpc", "peer", "commit_rate") or key.stat not in ("p50", "p99", "value") or key.rpc:

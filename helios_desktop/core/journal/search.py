@@ -22,7 +22,14 @@ from helios_desktop.core.journal.database import check_types
 from helios_desktop.core.journal.events import PERIODIC_TYPES, StoredEvent, periodic_events
 from helios_desktop.core.journal.reader import LAST, JournalReader
 from helios_desktop.core.model.event import Event
-from helios_desktop.core.model.event_filter import EventFilter, Finder, may_begin, phrases, seen_text, with_synonyms
+from helios_desktop.core.model.event_filter import (
+    EventFilter,
+    TextMatcher,
+    matches_as_prefix,
+    phrases,
+    visible_text,
+    with_synonyms,
+)
 from helios_desktop.core.model.event_types import severity_of
 from helios_desktop.core.model.observation import Observation
 
@@ -79,7 +86,7 @@ class Search:
     def __init__(self, reader: JournalReader, event_filter: EventFilter) -> None:
         self._reader = reader
         self._filter = event_filter
-        self._finder = Finder(event_filter)
+        self._finder = TextMatcher(event_filter)
         self._end = reader.end_event()
         self._since_ns = -LAST if event_filter.since_ns is None else max(-LAST, min(event_filter.since_ns, LAST))
         self._until_ns = LAST if event_filter.until_ns is None else max(-LAST, min(event_filter.until_ns, LAST))
@@ -109,7 +116,7 @@ class Search:
             for count, stored in enumerate(candidates, 1):
                 if self._has_text(stored):
                     found.append(stored)
-                if len(found) >= limit or (count >= _EVENTS_PER_PAGE and not self._finder.is_idle):
+                if len(found) >= limit or (count >= _EVENTS_PER_PAGE and not self._finder.is_empty):
                     return found, stored
         return found, None
 
@@ -123,7 +130,7 @@ class Search:
     def count(self) -> Iterator[RecordingCounts]:
         """Yield growing counts of what `events` returns. The last one is the total."""
         by_type: Counter[str] = Counter()
-        if self._finder.is_idle and self._filter.nodes is None and not self._filter.hidden_nodes:
+        if self._finder.is_empty and self._filter.nodes is None and not self._filter.hidden_nodes:
             by_type.update(stored.type for stored in self._notable(0, self._end, is_backwards=False))
             for chunk in self._chunks(0, self._end):
                 by_type.update(self._count_periodic(chunk))
@@ -149,7 +156,7 @@ class Search:
                 yield from _batches(
                     line.observation()
                     for line in reader.lines(chunk)
-                    if chosen.admits_time(line.received_ns) and chosen.admits_names("", line.observer)
+                    if chosen.matches_time(line.received_ns) and chosen.matches_names("", line.observer)
                 )
             return
         # An event that was completed later has a later observation than the events after it, so sort the numbers.
@@ -199,12 +206,12 @@ class Search:
         if chosen.types is not None or chosen.severities is not None:
             types = check_types(list[tuple[str]], self._reader.select("SELECT DISTINCT type FROM event"))
             where += " AND id IN (SELECT id FROM event WHERE type IN (SELECT value FROM json_each(?)))"
-            values.append(json.dumps([name for (name,) in types if chosen.admits_type(name)]))
+            values.append(json.dumps([name for (name,) in types if chosen.matches_type(name)]))
         if query := _full_text_query(chosen.text):
             where += " AND id IN (SELECT rowid FROM event_text(?))"
             values.append(query)
         for stored in self._reader.notable_events(where, *values, is_backwards=is_backwards):
-            if chosen.admits_type(stored.type) and chosen.admits_names(stored.node, stored.observer):
+            if chosen.matches_type(stored.type) and chosen.matches_names(stored.node, stored.observer):
                 yield stored
 
     def _periodic(self, first: int, end: int, *, is_backwards: bool) -> Iterator[StoredEvent]:
@@ -215,7 +222,7 @@ class Search:
 
     def _chunks(self, first: int, end: int) -> list[ChunkHeader]:
         """Return the chunks that can have matching periodic messages with numbers in [first, end)."""
-        if not any(map(self._filter.admits_type, PERIODIC_TYPES)):
+        if not any(map(self._filter.matches_type, PERIODIC_TYPES)):
             return []
         # Without the plus sign, SQLite would use the index, and sort afterwards.
         where = "periodic != '{}' AND end_event > ? AND +first_event < ? AND last_ns >= ? AND first_ns < ?"
@@ -228,9 +235,9 @@ class Search:
         return [
             stored
             for stored in periodic_events(self._reader.lines(chunk), chunk)
-            if chosen.admits_type(stored.type)
-            and chosen.admits_names(stored.node, stored.observer)
-            and chosen.admits_time(stored.at_ns)
+            if chosen.matches_type(stored.type)
+            and chosen.matches_names(stored.node, stored.observer)
+            and chosen.matches_time(stored.at_ns)
         ]
 
     def _admitted_counts(self, chunk: ChunkHeader) -> Counter[str]:
@@ -238,15 +245,15 @@ class Search:
         chosen, counts = self._filter, Counter[str]()
         for observer, by_type in self._reader.periodic_counts(chunk).items():
             if observer not in chosen.hidden_observers and (chosen.observers is None or observer in chosen.observers):
-                counts.update({name: count for name, count in by_type.items() if chosen.admits_type(name)})
+                counts.update({name: count for name, count in by_type.items() if chosen.matches_type(name)})
         return counts
 
     def _has_text(self, stored: StoredEvent) -> bool:
         """Return whether an event has the text and the pattern of the filter."""
-        if self._finder.is_idle:
+        if self._finder.is_empty:
             return True
-        return self._finder.finds(
-            seen_text(stored.row().summary, stored.type, stored.node, stored.observer), stored.raw
+        return self._finder.matches(
+            visible_text(stored.row().summary, stored.type, stored.node, stored.observer), stored.raw
         )
 
 
@@ -254,7 +261,7 @@ def _full_text_query(text: str) -> str:
     """Return the FTS5 query for the words of a filter, "" if it has none. Tokens never contain quotes."""
 
     def quoted(phrase: Sequence[str]) -> str:
-        return f'"{" ".join(phrase)}"{"*" if may_begin(phrase[-1]) else ""}'
+        return f'"{" ".join(phrase)}"{"*" if matches_as_prefix(phrase[-1]) else ""}'
 
     return " AND ".join(f"({' OR '.join(map(quoted, with_synonyms(phrase)))})" for phrase in phrases(text))
 

@@ -6,7 +6,7 @@
 import re
 from collections.abc import Sequence
 from enum import StrEnum
-from typing import Any, Final, Literal, get_args
+from typing import Any, Final, get_args
 
 import msgspec
 from msgspec import Struct
@@ -602,61 +602,6 @@ def restore_fact(stored: StoredFact) -> Fact:
         raise msgspec.ValidationError(f"unknown type of event body: {stored.type!r}")
     fact: Fact = msgspec.json.decode(stored.body, type=known)
     return fact
-
-
-AlertKind = Literal["incident", "observer_lost", "not_recording"]
-
-AlertKey = tuple[AlertKind, str]
-"""Kind and subject."""
-
-
-class Condition(Struct, frozen=True, gc=False):
-    """Something that is wrong at one point in time.
-
-    subject:  distinguishes it from others of its kind: a node, a gateway or a graph; "" if there can be only one
-    text:     one or two sentences
-    since_ns: since when it has been so, if that is known
-    is_ending: it seems to be over, so that an alert continues, but none begins
-    """
-
-    kind: AlertKind
-    subject: str
-    text: str
-    severity: Severity
-    since_ns: int | None = None
-    is_ending: bool = False
-
-    @property
-    def key(self) -> AlertKey:
-        """The key that identifies the condition."""
-        return self.kind, self.subject
-
-
-class Alert(Struct, frozen=True, gc=False):
-    """A condition that lasted long enough to be reported. A cluster has one active alert per key at most.
-
-    number:   rises with each alert of the cluster
-    severity: the highest one that the condition has had for long enough
-    since_ns: since when the condition has been true, which is earlier than the alert
-    until_ns: when it was resolved; None while it is active
-    after_ns: it was resolved after this time and until `until_ns`
-    times:    how often the condition was true, if it came back soon
-    """
-
-    number: int
-    kind: AlertKind
-    subject: str
-    text: str
-    severity: Severity
-    since_ns: int
-    after_ns: int
-    until_ns: int | None = None
-    times: int = 1
-
-    @property
-    def key(self) -> AlertKey:
-        """The key that identifies the condition behind it."""
-        return self.kind, self.subject
 
 
 MAX_CHARACTERS: Final = 300

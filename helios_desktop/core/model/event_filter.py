@@ -20,9 +20,9 @@ _FOLDED: Final = str.maketrans("µſςϐϑϕϖϰϱϵẛι", "μsσβθφπκρε
 """Lower-case letters that `str.lower` does not change, but Unicode's simple case folding does."""
 SEPARATOR: Final = "\n"
 """Separates the columns of a row, so that `^` and `$` in a pattern match the beginning and the end of a column."""
-LONGEST_MATCH_S: Final = 0.05
+MATCH_TIMEOUT_S: Final = 0.05
 """Time limit for matching a pattern, per row."""
-SHORTEST_BEGINNING: Final = 3
+MIN_PREFIX_LENGTH: Final = 3
 """Shorter words, and numbers, must match a whole word, because too many words begin with them."""
 
 Phrases = tuple[tuple[str, ...], ...]
@@ -54,7 +54,7 @@ class EventFilter(Struct, frozen=True):
     since_ns: int | None = None
     until_ns: int | None = None
 
-    def admits_names(self, node: str, observer: str) -> bool:
+    def matches_names(self, node: str, observer: str) -> bool:
         """Return whether an event about this node, reported by this gateway, matches the conditions for these two."""
         return (
             (self.nodes is None or node in self.nodes)
@@ -63,7 +63,7 @@ class EventFilter(Struct, frozen=True):
             and observer not in self.hidden_observers
         )
 
-    def admits_type(self, event_type: str) -> bool:
+    def matches_type(self, event_type: str) -> bool:
         """Return whether an event of this type matches the conditions for types and severities."""
         return (
             (self.types is None or event_type in self.types)
@@ -76,7 +76,7 @@ class EventFilter(Struct, frozen=True):
         """Whether there is a time range."""
         return self.since_ns is not None or self.until_ns is not None
 
-    def admits_time(self, at_ns: int) -> bool:
+    def matches_time(self, at_ns: int) -> bool:
         """Return whether this time is in the time range."""
         return (self.since_ns is None or at_ns >= self.since_ns) and (self.until_ns is None or at_ns < self.until_ns)
 
@@ -96,16 +96,16 @@ def phrases(text: str) -> Phrases:
     return tuple(found for word in text.split() if (found := tuple(tokens(word))))
 
 
-def may_begin(token: str) -> bool:
+def matches_as_prefix(token: str) -> bool:
     """Return whether the last token of a phrase may be the beginning of a longer one."""
-    return len(token) >= SHORTEST_BEGINNING and not token.isdigit()
+    return len(token) >= MIN_PREFIX_LENGTH and not token.isdigit()
 
 
 def with_synonyms(phrase: tuple[str, ...]) -> Phrases:
     """Return the phrase, and the names of the event types that have it as a synonym: `quorum` finds `leader_lost`."""
     if len(phrase) > 1:
         return (phrase,)
-    types = types_by_synonym(phrase[0], is_beginning=may_begin(phrase[0]))
+    types = types_by_synonym(phrase[0], is_beginning=matches_as_prefix(phrase[0]))
     return (phrase, *(tuple(tokens(name)) for name in types))
 
 
@@ -116,7 +116,7 @@ def has_phrases(wanted: tuple[Phrases, ...], *texts: list[str]) -> bool:
 
 def _has(phrase: tuple[str, ...], text: list[str]) -> bool:
     *whole, last = phrase
-    begins = may_begin(last)
+    begins = matches_as_prefix(last)
     if not whole:
         return last in text or (begins and any(token.startswith(last) for token in text))
     first, length = whole[0], len(whole)
@@ -131,7 +131,7 @@ class PatternError(Exception):
     """The pattern is invalid or too slow. The message is a sentence for the user."""
 
 
-class Finder:
+class TextMatcher:
     """Searches for the text and the pattern of a filter. Raises `PatternError` if the pattern is invalid."""
 
     def __init__(self, condition: EventFilter) -> None:
@@ -139,7 +139,7 @@ class Finder:
         self._pattern = _compile(condition.pattern) if condition.pattern else None
 
     @property
-    def is_idle(self) -> bool:
+    def is_empty(self) -> bool:
         """Whether there is neither a text nor a pattern."""
         return not self._phrases and self._pattern is None
 
@@ -150,8 +150,8 @@ class Finder:
         lower = text.lower()
         return all(any(all(token in lower for token in phrase) for phrase in phrases) for phrases in self._phrases)
 
-    def finds(self, row: str, raw: str) -> bool:
-        """Return whether a row matches. `row` is its visible text (`seen_text`); only words are searched in `raw`.
+    def matches(self, row: str, raw: str) -> bool:
+        """Return whether a row matches. `row` is its visible text (`visible_text`); only words are searched in `raw`.
 
         Raises `PatternError` if the pattern takes too long: some never end.
         """
@@ -162,7 +162,7 @@ class Finder:
         if self._pattern is None:
             return True
         try:
-            return self._pattern.search(plain_numbers(row), timeout=LONGEST_MATCH_S, concurrent=True) is not None
+            return self._pattern.search(plain_numbers(row), timeout=MATCH_TIMEOUT_S, concurrent=True) is not None
         except TimeoutError:
             sentence = f"“{self._pattern.pattern}” takes too long. Simplify it: avoid nested repeats such as (a+)+."
             raise PatternError(sentence) from None
@@ -178,13 +178,13 @@ def _compile(pattern: str) -> "regex.Pattern[str]":
         raise PatternError(f"“{pattern}” is not a valid regular expression: {error}.") from None
 
 
-def seen_text(summary: str, event_type: str, node: str, observer: str) -> str:
+def visible_text(summary: str, event_type: str, node: str, observer: str) -> str:
     """Return the visible text of a row without its time."""
     return SEPARATOR.join((summary, event_type, node, observer))
 
 
-def finds_event(finder: Finder, event: Event) -> bool:
+def matches_event(matcher: TextMatcher, event: Event) -> bool:
     """Return whether an event in memory matches."""
-    return finder.is_idle or finder.finds(
-        seen_text(summary(event), event.type, event.node, event.observer), event.observation.text
+    return matcher.is_empty or matcher.matches(
+        visible_text(summary(event), event.type, event.node, event.observer), event.observation.text
     )

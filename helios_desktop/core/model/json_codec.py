@@ -6,7 +6,7 @@ import msgspec
 
 from helios_desktop.core.model.messages import Malformed
 
-UNREADABLE: Final = (msgspec.MsgspecError, RecursionError, UnicodeError)
+DECODE_ERRORS: Final = (msgspec.MsgspecError, RecursionError, UnicodeError)
 """Everything that msgspec raises for bad input. 100 000 nested brackets are a RecursionError."""
 
 T = TypeVar("T")
@@ -16,7 +16,7 @@ def decode_as(kind: type[T], raw: str | bytes) -> T | Malformed:
     """Decode a response of a known type, such as that to a login. Return `Malformed` if it does not match."""
     try:
         return msgspec.json.decode(raw, type=kind)
-    except UNREADABLE as error:
+    except DECODE_ERRORS as error:
         return malformed(raw, error)
 
 

@@ -20,9 +20,9 @@ from helios_desktop.core.model.formatting import latency_text, size_text
 from helios_desktop.core.model.timestamps import format_duration, parse_duration, parse_timestamp, parse_unix
 
 _NS_PER_MS: Final = 1_000_000
-LARGEST_WHOLE: Final = 2**63 - 1
+MAX_INT64: Final = 2**63 - 1
 """The largest int64. Terms and indices are uint64, but a larger value is an underflow (0 - 1) in the gateway."""
-Whole = Annotated[int, Meta(ge=-LARGEST_WHOLE, le=LARGEST_WHOLE)]
+BoundedInt = Annotated[int, Meta(ge=-MAX_INT64, le=MAX_INT64)]
 LAST_TIME_S: Final = 253_402_300_799
 """The end of the year 9999, which RFC 5280 uses for a certificate that never expires."""
 
@@ -47,12 +47,12 @@ class UptimeEvent(Struct, frozen=True, gc=False, omit_defaults=True):
 
     type: Text = ""
     timestamp: Text = ""
-    timestamp_unix: Whole | None = None
+    timestamp_unix: BoundedInt | None = None
     reason: Text | None = None
-    duration_ms: Whole | None = None
+    duration_ms: BoundedInt | None = None
     duration_str: Text | None = None
     state: Text | None = None
-    term: Whole | None = None
+    term: BoundedInt | None = None
     leader_id: Text | None = None
 
     @property
@@ -66,26 +66,26 @@ class UptimeSession(Struct, frozen=True, gc=False, omit_defaults=True):
     """One run of the node's process, which may still be running."""
 
     start_time: Text = ""
-    start_time_unix: Whole | None = None
+    start_time_unix: BoundedInt | None = None
     end_time: Text | None = None
-    end_time_unix: Whole | None = None
-    duration_ms: Whole | None = None
+    end_time_unix: BoundedInt | None = None
+    duration_ms: BoundedInt | None = None
     duration_str: Text | None = None
     end_reason: Text | None = None
-    leader_time_ms: Whole | None = None
+    leader_time_ms: BoundedInt | None = None
     leader_time_str: Text | None = None
-    follower_time_ms: Whole | None = None
+    follower_time_ms: BoundedInt | None = None
     follower_time_str: Text | None = None
-    candidate_time_ms: Whole | None = None
+    candidate_time_ms: BoundedInt | None = None
     candidate_time_str: Text | None = None
-    elections: Whole | None = None
-    terms_served: Whole | None = None
+    elections: BoundedInt | None = None
+    terms_served: BoundedInt | None = None
 
 
 class Stats(Struct, frozen=True, gc=False, omit_defaults=True):
     """Latency of one RPC kind. Percentiles are over the last 100 samples (wire.md §3.1)."""
 
-    count: Whole
+    count: BoundedInt
     avg_value_ms: float
     min_value_ms: float
     max_value_ms: float
@@ -94,8 +94,8 @@ class Stats(Struct, frozen=True, gc=False, omit_defaults=True):
     p99_value_ms: float | None = None
     last_value_ms: float | None = None
     std_dev_ms: float | None = None
-    error_count: Whole | None = None
-    last_error_unix: Whole | None = None
+    error_count: BoundedInt | None = None
+    last_error_unix: BoundedInt | None = None
 
     def summary(self) -> str:
         """Return average, 99th percentile and maximum as text."""
@@ -115,9 +115,9 @@ class PeerLatency(Struct, frozen=True, gc=False, omit_defaults=True):
     install_snapshot: Stats | None = None
     aggregated: Stats | None = None
     last_contact: Text | None = None
-    last_contact_unix: Whole | None = None
+    last_contact_unix: BoundedInt | None = None
     reachable: bool | None = None
-    consecutive_errors: Whole | None = None
+    consecutive_errors: BoundedInt | None = None
     connection_healthy: bool | None = None
 
 
@@ -131,13 +131,13 @@ class StatusPeerLatency(Struct, frozen=True, gc=False):
     p90_latency_ms: float | None = None
     p99_latency_ms: float | None = None
     last_latency_ms: float | None = None
-    sample_count: Whole | None = None
-    error_count: Whole | None = None
+    sample_count: BoundedInt | None = None
+    error_count: BoundedInt | None = None
     error_rate: float | None = None
-    last_contact_unix: Whole | None = None
+    last_contact_unix: BoundedInt | None = None
     reachable: bool | None = None
     connection_healthy: bool | None = None
-    consecutive_errors: Whole | None = None
+    consecutive_errors: BoundedInt | None = None
 
 
 class StatusPeer(Struct, frozen=True, gc=False, omit_defaults=True):
@@ -149,8 +149,8 @@ class StatusPeer(Struct, frozen=True, gc=False, omit_defaults=True):
 
     id: Text
     address: Text = ""
-    match_index: Whole | None = None
-    next_index: Whole | None = None
+    match_index: BoundedInt | None = None
+    next_index: BoundedInt | None = None
     latency: StatusPeerLatency | None = None
     is_learner: bool = False
     member_id: Text = ""
@@ -162,7 +162,7 @@ class StatusNode(Struct, frozen=True, gc=False):
 
     id: Text
     state: Text | None = None
-    term: Whole | None = None
+    term: BoundedInt | None = None
 
 
 class StatusLeader(Struct, frozen=True, gc=False):
@@ -176,18 +176,18 @@ class StatusLeader(Struct, frozen=True, gc=False):
 class StatusIndices(Struct, frozen=True, gc=False):
     """The Go gateway's `indices` part."""
 
-    last_log: Whole | None = None
-    last_log_term: Whole | None = None
-    commit_index: Whole | None = None
-    applied_index: Whole | None = None
+    last_log: BoundedInt | None = None
+    last_log_term: BoundedInt | None = None
+    commit_index: BoundedInt | None = None
+    applied_index: BoundedInt | None = None
 
 
 class StatusClusterHealth(Struct, frozen=True, gc=False):
     """How many peers are healthy according to the Go gateway. Removed peers are still counted."""
 
-    healthy_peers: Whole | None = None
-    unhealthy_peers: Whole | None = None
-    total_peers: Whole | None = None
+    healthy_peers: BoundedInt | None = None
+    unhealthy_peers: BoundedInt | None = None
+    total_peers: BoundedInt | None = None
     avg_cluster_latency_ms: float | None = None
     max_cluster_latency_ms: float | None = None
     cluster_error_rate: float | None = None
@@ -196,38 +196,38 @@ class StatusClusterHealth(Struct, frozen=True, gc=False):
 class UptimeStatistics(Struct, frozen=True, gc=False, omit_defaults=True):
     """The Go gateway's uptime statistics (wire.md §3.5). Its status has only some of them."""
 
-    current_uptime_ms: Whole
+    current_uptime_ms: BoundedInt
     current_session_start: Text | None = None
     current_uptime_str: Text | None = None
-    total_sessions: Whole | None = None
-    total_uptime_ms: Whole | None = None
+    total_sessions: BoundedInt | None = None
+    total_uptime_ms: BoundedInt | None = None
     total_uptime_str: Text | None = None
-    total_downtime_ms: Whole | None = None
+    total_downtime_ms: BoundedInt | None = None
     total_downtime_str: Text | None = None
-    longest_session_ms: Whole | None = None
+    longest_session_ms: BoundedInt | None = None
     longest_session_str: Text | None = None
-    shortest_session_ms: Whole | None = None
+    shortest_session_ms: BoundedInt | None = None
     shortest_session_str: Text | None = None
-    average_session_ms: Whole | None = None
+    average_session_ms: BoundedInt | None = None
     average_session_str: Text | None = None
     uptime_percentage_24h: float | None = None
     uptime_percentage_7d: float | None = None
     uptime_percentage_30d: float | None = None
     uptime_percentage_all: float | None = None
-    total_leader_time_ms: Whole | None = None
+    total_leader_time_ms: BoundedInt | None = None
     total_leader_time_str: Text | None = None
-    total_follower_time_ms: Whole | None = None
+    total_follower_time_ms: BoundedInt | None = None
     total_follower_time_str: Text | None = None
-    total_candidate_time_ms: Whole | None = None
+    total_candidate_time_ms: BoundedInt | None = None
     total_candidate_time_str: Text | None = None
     leadership_ratio: float | None = None
-    total_elections: Whole | None = None
-    total_terms_as_leader: Whole | None = None
-    total_restarts: Whole | None = None
-    total_crashes: Whole | None = None
+    total_elections: BoundedInt | None = None
+    total_terms_as_leader: BoundedInt | None = None
+    total_restarts: BoundedInt | None = None
+    total_crashes: BoundedInt | None = None
     last_restart: Text | None = None
     last_crash: Text | None = None
-    mtbf_ms: Whole | None = None
+    mtbf_ms: BoundedInt | None = None
     mtbf_str: Text | None = None
     first_tracked_time: Text | None = None
 
@@ -246,7 +246,7 @@ class Uptime(Struct, frozen=True, gc=False, omit_defaults=True):
     """Uptime of one node (guide, "Uptime Update")."""
 
     current_uptime: Text
-    total_sessions: Whole | None = None
+    total_sessions: BoundedInt | None = None
     total_uptime: Text | None = None
     statistics: UptimeStatistics | None = None
 
@@ -290,35 +290,35 @@ class SnapshotStatistics(Struct, frozen=True, gc=False, omit_defaults=True):
 
     has_snapshot: bool
     latest_snapshot_id: Text | None = None
-    latest_snapshot_index: Whole | None = None
-    latest_snapshot_term: Whole | None = None
-    latest_snapshot_size: Whole | None = None
+    latest_snapshot_index: BoundedInt | None = None
+    latest_snapshot_term: BoundedInt | None = None
+    latest_snapshot_size: BoundedInt | None = None
     latest_snapshot_time: Text | None = None
-    latest_snapshot_time_unix: Whole | None = None
-    latest_snapshot_age_ms: Whole | None = None
+    latest_snapshot_time_unix: BoundedInt | None = None
+    latest_snapshot_age_ms: BoundedInt | None = None
     latest_snapshot_age: Text | None = None
-    total_snapshots: Whole | None = None
-    total_snapshots_created: Whole | None = None
-    total_snapshots_received: Whole | None = None
-    total_restores: Whole | None = None
-    total_bytes_written: Whole | None = None
-    total_entries_compacted: Whole | None = None
-    failed_creations: Whole | None = None
-    failed_restores: Whole | None = None
-    avg_snapshot_size: Whole | float | None = None
-    largest_snapshot_size: Whole | None = None
-    avg_creation_time_ms: Whole | float | None = None
-    max_creation_time_ms: Whole | float | None = None
-    last_creation_time_ms: Whole | float | None = None
-    avg_restore_time_ms: Whole | float | None = None
-    last_restore_time_ms: Whole | float | None = None
-    snapshot_interval_ms: Whole | None = None
+    total_snapshots: BoundedInt | None = None
+    total_snapshots_created: BoundedInt | None = None
+    total_snapshots_received: BoundedInt | None = None
+    total_restores: BoundedInt | None = None
+    total_bytes_written: BoundedInt | None = None
+    total_entries_compacted: BoundedInt | None = None
+    failed_creations: BoundedInt | None = None
+    failed_restores: BoundedInt | None = None
+    avg_snapshot_size: BoundedInt | float | None = None
+    largest_snapshot_size: BoundedInt | None = None
+    avg_creation_time_ms: BoundedInt | float | None = None
+    max_creation_time_ms: BoundedInt | float | None = None
+    last_creation_time_ms: BoundedInt | float | None = None
+    avg_restore_time_ms: BoundedInt | float | None = None
+    last_restore_time_ms: BoundedInt | float | None = None
+    snapshot_interval_ms: BoundedInt | None = None
     snapshot_interval: Text | None = None
-    snapshot_threshold: Whole | None = None
-    retention_count: Whole | None = None
-    time_since_last_snapshot_ms: Whole | None = None
+    snapshot_threshold: BoundedInt | None = None
+    retention_count: BoundedInt | None = None
+    time_since_last_snapshot_ms: BoundedInt | None = None
     time_since_last_snapshot: Text | None = None
-    snapshots_on_disk: Whole | None = None
+    snapshots_on_disk: BoundedInt | None = None
 
     def latest(self) -> "Snapshot":
         """Return the documented form of the latest snapshot; its index is None if there is none yet."""
@@ -336,10 +336,10 @@ class SnapshotStatistics(Struct, frozen=True, gc=False, omit_defaults=True):
 class Snapshot(Struct, frozen=True, gc=False, omit_defaults=True):
     """A snapshot of the log up to `index` (guide, "Snapshot Update"). `index` is None if there is no snapshot yet."""
 
-    index: Whole | None
-    term: Whole | None = None
-    size_bytes: Whole | None = None
-    duration_ms: Whole | float | None = None
+    index: BoundedInt | None
+    term: BoundedInt | None = None
+    size_bytes: BoundedInt | None = None
+    duration_ms: BoundedInt | float | None = None
     statistics: SnapshotStatistics | None = None
 
     def summary(self, _event_type: str) -> str:
@@ -367,7 +367,7 @@ class Metric(Struct, frozen=True, gc=False, omit_defaults=True):
     """One custom metric. `type` is counter, gauge, histogram, or any other text that the server sends."""
 
     type: Text
-    value: Whole | float
+    value: BoundedInt | float
     help: Text = ""
     name: Text | None = None
     labels: Annotated[dict[str, Text], Meta(max_length=MAX_LABELS)] | None = None
@@ -381,10 +381,10 @@ class MetricsTable(Struct, frozen=True, gc=False, omit_defaults=True):
     """All custom metrics, as the Go gateway sends them (wire.md §3.3)."""
 
     metrics: Annotated[dict[str, Metric], Meta(max_length=MAX_METRICS)]
-    total_metrics: Whole
-    counter_metrics: Whole | None = None
-    gauge_metrics: Whole | None = None
-    histogram_metrics: Whole | None = None
+    total_metrics: BoundedInt
+    counter_metrics: BoundedInt | None = None
+    gauge_metrics: BoundedInt | None = None
+    histogram_metrics: BoundedInt | None = None
 
 
 class Alarm(Struct, frozen=True, gc=False):
@@ -407,12 +407,12 @@ class Status(Struct, frozen=True, gc=False, omit_defaults=True):
 
     node_id: Text = ""
     state: Text | None = None
-    term: Whole | None = None
-    commit_index: Whole | None = None
-    last_applied: Whole | None = None
+    term: BoundedInt | None = None
+    commit_index: BoundedInt | None = None
+    last_applied: BoundedInt | None = None
     leader: Text | StatusLeader | None = None
     peers: Annotated[tuple[Text | StatusPeer, ...], Meta(max_length=MAX_MEMBERS - 1)] | None = None
-    snapshot_last: Whole | None = None
+    snapshot_last: BoundedInt | None = None
     node: StatusNode | None = None
     indices: StatusIndices | None = None
     uptime: Text | None = None
@@ -422,7 +422,7 @@ class Status(Struct, frozen=True, gc=False, omit_defaults=True):
     custom_metrics: MetricsTable | None = None
     alarms: tuple[Alarm, ...] = ()
     cluster_id: Text = ""
-    revision: Whole | None = None
+    revision: BoundedInt | None = None
 
     def flattened(self) -> "Status":
         """Return the status with the documented flat fields filled from the Go gateway's nested ones (wire.md §4)."""
@@ -498,7 +498,7 @@ class StateChange(Struct, frozen=True, gc=False, omit_defaults=True):
 
     old_state: Text
     new_state: Text
-    term: Whole
+    term: BoundedInt
 
     def summary(self, _event_type: str) -> str:
         term = f", term {self.term}" if self.term else ""
@@ -528,9 +528,9 @@ class PeerChange(Struct, frozen=True, gc=False, omit_defaults=True):
 class HealthSummary(Struct, frozen=True, gc=False):
     """How many peers respond, in the REST response for latency (wire.md §5)."""
 
-    healthy: Whole
-    unhealthy: Whole
-    total: Whole
+    healthy: BoundedInt
+    unhealthy: BoundedInt
+    total: BoundedInt
 
 
 class Latency(Struct, frozen=True, gc=False, omit_defaults=True):
@@ -588,7 +588,7 @@ class ServerError(Struct, frozen=True, gc=False, omit_defaults=True):
 
     error: Text = ""
     message: Text | None = None
-    lost: Whole | None = None
+    lost: BoundedInt | None = None
 
     def summary(self, _event_type: str) -> str:
         return self.error or "error without a text"
@@ -646,7 +646,7 @@ class DiskWrites(Struct, frozen=True, gc=False):
 
     name: Text
     stats: Stats
-    slow: Whole
+    slow: BoundedInt
     recommended_ms: float
 
 
@@ -661,10 +661,10 @@ class StorageReport(Struct, frozen=True, gc=False, omit_defaults=True):
     """
 
     writes: tuple[DiskWrites, ...] = ()
-    late_heartbeats: Whole = 0
-    size_bytes: Whole | None = None
-    used_bytes: Whole | None = None
-    quota_bytes: Whole | None = None
+    late_heartbeats: BoundedInt = 0
+    size_bytes: BoundedInt | None = None
+    used_bytes: BoundedInt | None = None
+    quota_bytes: BoundedInt | None = None
     is_defragmenting: bool = False
     silent_peers: tuple[Text, ...] = ()
 
@@ -686,9 +686,9 @@ class DataHash(Struct, frozen=True, gc=False):
     """
 
     hash: Text
-    revision: Whole
+    revision: BoundedInt
     compact_revision: Text
-    comparison: Whole
+    comparison: BoundedInt
 
 
 Body = (
@@ -743,8 +743,8 @@ class DecodedFrame(Struct, frozen=True, gc=False):
     timestamp: str
     body: Body
     boot: str | None = None
-    seq: Whole | None = None
-    prev: Whole | None = None
+    seq: BoundedInt | None = None
+    prev: BoundedInt | None = None
     unread: tuple[str, ...] = ()
     simulated: bool = False
     inferred: bool = False

@@ -80,7 +80,7 @@ class Cause(StrEnum):
     TIMEOUT = "timeout"  # no response in time
     TLS = "tls"  # an untrusted certificate, or a port without TLS
     PROXY = "proxy"  # the configured proxy is unreachable, or refuses the connection
-    PLAIN_TEXT = "plain_numbers"  # a secret would be sent unencrypted, which is not allowed
+    PLAIN_TEXT = "plain_text"  # a secret would be sent unencrypted, which is not allowed
     BAD_CREDENTIALS = "bad_credentials"  # 401, after one fresh login
     NOT_ADMIN = "not_admin"  # 403
     NOT_FOUND = "not_found"  # 404: a wrong address, or a node that the gateway does not know

@@ -9,7 +9,8 @@ from msgspec.structs import replace
 from helios_desktop.core.cluster.alerts import Alerts, check_alerts, find_conditions
 from helios_desktop.core.cluster.health import DATA_LOSS_NS
 from helios_desktop.core.config.settings import AlertSettings
-from helios_desktop.core.model.event import Alert, Condition, Event, Incident, IncidentCause
+from helios_desktop.core.model.alert import Alert, Condition
+from helios_desktop.core.model.event import Event, Incident, IncidentCause
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.observation import ClockChange, Kind, Observation
 from helios_desktop.core.monitor.clock import shifted
@@ -45,7 +46,7 @@ class ClusterAlerting:
         self._on_change = on_change
         self._now = now
         # So a number does not return when the program is started again, or the cluster opened again.
-        self._alerts = Alerts(last=int(now().timestamp()))
+        self._alerts = Alerts(last_number=int(now().timestamp()))
         self._data_losses: tuple[Incident, ...] = ()
         self._waiting: dict[int, Alert] = {}
         self._notified: set[int] = set()
@@ -56,7 +57,9 @@ class ClusterAlerting:
     @property
     def all(self) -> tuple[Alert, ...]:
         """The active and the resolved alerts that the user wants to know about."""
-        return tuple(alert for alert in (*self._alerts.lasting.values(), *self._alerts.over) if self._is_wanted(alert))
+        return tuple(
+            alert for alert in (*self._alerts.active.values(), *self._alerts.resolved) if self._is_wanted(alert)
+        )
 
     def follow(self, source: ClusterSource | None) -> None:
         """Check this source from now on. The alerts continue."""
@@ -116,7 +119,7 @@ class ClusterAlerting:
 
 
 def _texts(alerts: Alerts) -> list[str]:
-    return [alert.text for alert in alerts.lasting.values()]
+    return [alert.text for alert in alerts.active.values()]
 
 
 def _not_recording(source: ClusterSource) -> tuple[Condition, ...]:

@@ -6,7 +6,7 @@ from typing import Protocol
 
 from helios_desktop.core.cluster.event_log import EventLog
 from helios_desktop.core.cluster.projection import Listener
-from helios_desktop.core.cluster.series import SeriesBook
+from helios_desktop.core.cluster.series import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.writer_thread import RecordingStatus
@@ -33,7 +33,7 @@ class ClusterSource(Protocol):
         """Return the latest events. Their numbers are those of the journal."""
 
     @property
-    def series(self) -> SeriesBook:
+    def series(self) -> SeriesStore:
         """Return the data of the graphs."""
 
     @property

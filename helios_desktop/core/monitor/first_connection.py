@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from enum import IntEnum, auto
 from typing import Final
 
-from helios_desktop.core.cluster.connection_stats import silence
+from helios_desktop.core.cluster.connection_stats import missing_status_cause
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.messages import Malformed, ServerError
@@ -124,7 +124,7 @@ class FirstConnection:
             return _no_connection()
         last_error = printable(self._last_errors.get(name, ""))
         observer = self._state.observers[name]
-        cause = silence(observer, self._state.now_ns)
+        cause = missing_status_cause(observer, self._state.now_ns)
         if cause is not Cause.NONE:
             return ConnectionFailure(failure_kind(cause), str(explain(cause, last_error, observer.server)))
         sentence = (

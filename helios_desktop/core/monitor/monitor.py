@@ -28,7 +28,7 @@ from msgspec.structs import replace
 from helios_desktop.core.cluster.checkpoint import CheckpointError, restore
 from helios_desktop.core.cluster.event_log import EventLog
 from helios_desktop.core.cluster.projection import ClusterProjection, Listener, blank_projection
-from helios_desktop.core.cluster.series import SamplesError, SeriesBook, book_of
+from helios_desktop.core.cluster.series import SamplesError, SeriesStore, restore_series
 from helios_desktop.core.cluster.state import ClusterState, ObserverState, observers_by_node
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.errors import FAILURES
@@ -168,7 +168,7 @@ class Monitor:
         return self._projection.log
 
     @property
-    def series(self) -> SeriesBook:
+    def series(self) -> SeriesStore:
         """Return the data of the graphs."""
         return self._projection.series
 
@@ -450,7 +450,7 @@ class Monitor:
     def continue_from(self, checkpoint: Checkpoint) -> bool:
         """Adopt the state of another process. Return False if it is invalid."""
         try:
-            state, series = restore(checkpoint.state), book_of((checkpoint.samples,))
+            state, series = restore(checkpoint.state), restore_series((checkpoint.samples,))
         except (CheckpointError, SamplesError) as error:
             _log.error("the gateway's checkpoint is invalid: %s", error)
             return False
@@ -490,7 +490,7 @@ class Monitor:
         if observation.kind is Kind.FRAME:
             # It now serves something else.
             self._is_relayed = self._is_cut_off = False
-            self._replace_projection(ClusterState(now_ns=observation.received_ns), SeriesBook(), self.state.now_ns)
+            self._replace_projection(ClusterState(now_ns=observation.received_ns), SeriesStore(), self.state.now_ns)
             self._on_observation(observation)
         elif observation.kind is Kind.CONNECTION and (change := connection_change(observation)).phase not in RECEIVING:
             self._is_cut_off = True
@@ -504,7 +504,7 @@ class Monitor:
     def _replace_projection(
         self,
         state: ClusterState,
-        series: SeriesBook,
+        series: SeriesStore,
         ended_ns: int,
         history_since_ns: int | None = None,
     ) -> None:

@@ -12,7 +12,7 @@ from msgspec import Struct
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.journal.writer import Checkpoint
-from helios_desktop.core.model.json_codec import UNREADABLE
+from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.model.observation import Observation
 
 PROTOCOL: Final = f"helios-observations-{FOLD_VERSION}"
@@ -34,5 +34,5 @@ def read_relayed(text: str) -> Checkpoint | Sequence[Observation]:
     """Return what is in a message: nothing in one of another type, such as a pong."""
     try:
         return _decode(text).data
-    except UNREADABLE:
+    except DECODE_ERRORS:
         return ()

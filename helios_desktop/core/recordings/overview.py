@@ -12,7 +12,7 @@ from typing import Final
 import numpy as np
 import numpy.typing as npt
 
-from helios_desktop.core.cluster.role_history import LeadershipInterval, leads
+from helios_desktop.core.cluster.role_history import LeadershipInterval, leadership_intervals
 from helios_desktop.core.cluster.state import MAX_SPANS, ClusterState
 from helios_desktop.core.journal.chunk import ChunkHeader
 from helios_desktop.core.journal.database import select_integers
@@ -118,7 +118,7 @@ class OverviewReader:
             raise EmptyError
         first_ns, last_ns = span_ns[0], max(span_ns)
         self._read_finished_runs(runs[:-1], [run.first_seq - 1 for run in runs[1:]])
-        latest = leads(state) if state is not None else self._leads_of_active_run(runs[-1])
+        latest = leadership_intervals(state) if state is not None else self._leads_of_active_run(runs[-1])
         known = [self._over[run.id] for run in runs[:-1] if run.id in self._over]
         intervals = [lead for run in known for lead in run.leads] + list(latest)
         since_ns, until_ns = (first_ns, last_ns + 1) if view is None else view
@@ -168,14 +168,14 @@ class OverviewReader:
 
     def _all_leads(self, run: RunRow, state: ClusterState) -> tuple[LeadershipInterval, ...]:
         """Return the leaders of a whole run. A state has only the latest `MAX_SPANS`, so read earlier states, too."""
-        intervals = leads(state)
+        intervals = leadership_intervals(state)
         while len(state.leaderships) >= MAX_SPANS:
             first_ns = state.leaderships[0].since_ns
             seq = self._reader.seq_at(first_ns)
             if seq < run.first_seq:
                 break
             state = state_at(self._reader, run, seq)
-            earlier = tuple(lead for lead in leads(state) if lead.since_ns < first_ns)
+            earlier = tuple(lead for lead in leadership_intervals(state) if lead.since_ns < first_ns)
             if not earlier:
                 break
             intervals = earlier + intervals

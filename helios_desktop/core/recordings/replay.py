@@ -11,7 +11,7 @@ from typing import Final, TypeVar
 
 from helios_desktop.core.cluster.event_log import EventLog
 from helios_desktop.core.cluster.projection import Listener
-from helios_desktop.core.cluster.series import SeriesBook
+from helios_desktop.core.cluster.series import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.errors import FAILURES, Failure
@@ -101,7 +101,7 @@ class Replay:
         return self._position.picture.log
 
     @property
-    def series(self) -> SeriesBook:
+    def series(self) -> SeriesStore:
         """Return the data of the graphs."""
         return self._position.picture.series
 

@@ -10,7 +10,7 @@ from typing import Final
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, CheckpointError, restore, store
 from helios_desktop.core.cluster.event_log import EventLog
 from helios_desktop.core.cluster.projection import ClusterProjection, blank_projection
-from helios_desktop.core.cluster.series import SeriesBook, Versions, new_samples, versions
+from helios_desktop.core.cluster.series import SeriesStore, Versions, new_samples, versions
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.copying import TimeSlice, Within, gaps_within, notes_within, split_at_holes
 from helios_desktop.core.journal.notes import PutNote
@@ -38,7 +38,7 @@ class SliceStart:
 
     def projection(self) -> ClusterProjection:
         """Return a projection that continues from this state, with empty graphs."""
-        return ClusterProjection(self.state, EventLog(start=self.next_event), SeriesBook())
+        return ClusterProjection(self.state, EventLog(start=self.next_event), SeriesStore())
 
 
 def slice_start(reader: JournalReader, time_slice: TimeSlice, step: Step) -> SliceStart:
@@ -53,7 +53,7 @@ def slice_start(reader: JournalReader, time_slice: TimeSlice, step: Step) -> Sli
             pass  # fold the observations instead
         else:
             projection, at = (
-                ClusterProjection(state, EventLog(start=checkpoint.next_event), SeriesBook()),
+                ClusterProjection(state, EventLog(start=checkpoint.next_event), SeriesStore()),
                 checkpoint.seq,
             )
             if at == before:

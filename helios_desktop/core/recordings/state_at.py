@@ -12,10 +12,10 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, CheckpointError, restore
 from helios_desktop.core.cluster.diff import Difference, FactChange, FactKind, difference
-from helios_desktop.core.cluster.event_log import AROUND_NS, MAX_EXAMINED, NOTABLE, EventLog, Neighbour, neighbours
+from helios_desktop.core.cluster.event_log import AROUND_NS, MAX_EXAMINED, NOTABLE, EventLog, RelatedEvent, most_related
 from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.projection import ClusterProjection, blank_projection
-from helios_desktop.core.cluster.series import SamplesError, SeriesBook, book_of, broken_off
+from helios_desktop.core.cluster.series import SamplesError, SeriesStore, restore_series, with_leading_gap
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.reader import CheckpointRow, JournalReader, RunRow
 from helios_desktop.core.journal.search import Search, first_led_ns, latest_events
@@ -153,12 +153,12 @@ def _restore_checkpoint(reader: JournalReader, run: RunRow, seq: int) -> tuple[C
         return None  # the observations are still there
 
 
-def _restore_series(reader: JournalReader, checkpoint: CheckpointRow) -> SeriesBook:
+def _restore_series(reader: JournalReader, checkpoint: CheckpointRow) -> SeriesStore:
     try:
         rows = reader.samples(checkpoint.run, checkpoint.seq, SAMPLED_CHECKPOINTS)
-        return book_of(broken_off(row.samples) if row.is_after_hole else row.samples for row in rows)
+        return restore_series(with_leading_gap(row.samples) if row.is_after_hole else row.samples for row in rows)
     except SamplesError:
-        return SeriesBook()
+        return SeriesStore()
 
 
 # The context of an event
@@ -173,7 +173,7 @@ class EventContext:
     """
 
     changed: Difference
-    neighbours: tuple[Neighbour, ...]
+    neighbours: tuple[RelatedEvent, ...]
 
 
 def event_context(reader: JournalReader, number: int) -> EventContext | None:
@@ -184,7 +184,7 @@ def event_context(reader: JournalReader, number: int) -> EventContext | None:
         return None
     before = state_at(reader, run_of(reader.runs(), row.seq), row.seq - 1)
     after, _events = fold(before, event.observation)
-    return EventContext(difference(before, after), neighbours(event, _nearby_events(reader, number, event)))
+    return EventContext(difference(before, after), most_related(event, _nearby_events(reader, number, event)))
 
 
 def _nearby_events(reader: JournalReader, number: int, event: Event) -> list[tuple[int, Event]]:
@@ -247,9 +247,9 @@ def reporting_event(reader: JournalReader, change: FactChange, found: Difference
     """Return the number of the last event between the two times that reported a change; None if there is none."""
     key = change.key
     reported = EventFilter(
-        types=_EVENT_TYPES.get(key.aspect, _STATUS),
-        nodes=frozenset({key.node}) if key.node and key.aspect in _HAS_NODE else None,
-        observers=frozenset({key.name}) if key.aspect is FactKind.CONNECTION else None,
+        types=_EVENT_TYPES.get(key.kind, _STATUS),
+        nodes=frozenset({key.node}) if key.node and key.kind in _HAS_NODE else None,
+        observers=frozenset({key.name}) if key.kind is FactKind.CONNECTION else None,
         since_ns=found.since_ns,
         until_ns=found.until_ns + 1,
     )

@@ -7,7 +7,7 @@ from msgspec import Struct
 from PySide6.QtCore import QObject, Signal
 
 from helios_desktop.core.cluster.event_log import event_of_alert
-from helios_desktop.core.model.event import Alert
+from helios_desktop.core.model.alert import Alert
 from helios_desktop.core.monitor.alerting import ClusterAlerting, local_time
 from helios_desktop.core.monitor.fleet import Fleet, OpenCluster
 from helios_desktop.qt.live_settings import LiveSettings

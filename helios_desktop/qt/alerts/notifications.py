@@ -9,7 +9,7 @@ from PySide6.QtCore import QObject, Signal
 
 from helios_desktop.core.cluster.alerts import BLIND_NS
 from helios_desktop.core.cluster.health import Health
-from helios_desktop.core.model.event import Alert, AlertKind
+from helios_desktop.core.model.alert import Alert, AlertKind
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import TimeStyle, age_text, time_text
 from helios_desktop.core.model.sentences import plural

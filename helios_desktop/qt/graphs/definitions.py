@@ -11,9 +11,9 @@ from msgspec import Struct
 from helios_desktop.core.cluster.problems import IN_FLIGHT_LAG, NEARLY_FULL
 from helios_desktop.core.cluster.series import (
     Sampled,
-    SeriesBook,
     SeriesKey,
     SeriesKind,
+    SeriesStore,
     Stat,
     catch_up_s,
 )
@@ -146,12 +146,12 @@ def latency_sources(keys: Iterable[SeriesKey]) -> list[LatencySource]:
     return sorted(found, key=lambda one: (one.observer, one.kind != "rpc", bool(one.rpc), one.name, one.rpc))
 
 
-def fresh_sources(book: SeriesBook, now_s: float) -> list[LatencySource]:
+def fresh_sources(book: SeriesStore, now_s: float) -> list[LatencySource]:
     """Return the sources with a current value."""
     return [one for one in latency_sources(book.keys()) if now_s - _last_s(book, one.key("p99")) <= FRESH_S]
 
 
-def _last_s(book: SeriesBook, key: SeriesKey) -> float:
+def _last_s(book: SeriesStore, key: SeriesKey) -> float:
     series = book.get(key)
     return -math.inf if series is None else series.last_s
 
@@ -163,7 +163,7 @@ class LatencySelection:
         self.selected: LatencySource | None = None
         self._shown: LatencySource | None = None
 
-    def update(self, book: SeriesBook, now_s: float) -> None:
+    def update(self, book: SeriesStore, now_s: float) -> None:
         """Follow the leader: another one measures the latency to other peers."""
         fresh = fresh_sources(book, now_s)
         if any(not one.observer for one in latency_sources(book.keys())):

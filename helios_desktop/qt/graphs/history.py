@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Final, NamedTuple, Protocol
 
 from helios_desktop.core.cluster.event_log import EventLog
-from helios_desktop.core.cluster.series import CAPACITY, Sampled, SeriesBook, SeriesKey
+from helios_desktop.core.cluster.series import CAPACITY, Sampled, SeriesKey, SeriesStore
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import latest_events
@@ -33,7 +33,7 @@ _INCIDENTS: Final = EventFilter(types=frozenset({"incident", "outage", "incident
 
 
 class SeriesSource(Protocol):
-    """A `SeriesBook`, or a copy of its samples."""
+    """A `SeriesStore`, or a copy of its samples."""
 
     def keys(self) -> Collection[SeriesKey]:
         """Return the keys of all series."""
@@ -99,7 +99,7 @@ def incidents_in(log: EventLog) -> tuple[IncidentMark, ...]:
     return incidents_of((number, log[number]) for number in log.select(_INCIDENTS, log.first))
 
 
-def start_of(series: SeriesBook, otherwise_ns: int) -> int:
+def start_of(series: SeriesStore, otherwise_ns: int) -> int:
     """Return since when these series are complete. They keep only their latest samples."""
     found = [one for _key, one in series.items() if len(one)]
     full = [float(one.times_s[0]) for one in found if len(one) >= CAPACITY]

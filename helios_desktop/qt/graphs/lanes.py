@@ -12,7 +12,12 @@ from PySide6.QtGui import QPainter
 
 from helios_desktop.core.cluster.event_log import EventLog
 from helios_desktop.core.cluster.health import LOST, ClusterHealth
-from helios_desktop.core.cluster.role_history import LeadershipInterval, RoleStretch, leads, stretches
+from helios_desktop.core.cluster.role_history import (
+    LeadershipInterval,
+    RoleInterval,
+    leadership_intervals,
+    role_intervals,
+)
 from helios_desktop.core.cluster.state import ClusterState, Role
 from helios_desktop.core.model.event import LOSSES
 from helios_desktop.core.model.formatting import TimeStyle, count_text, date_time_text, duration_text
@@ -39,8 +44,8 @@ class Lane(NamedTuple):
 
     node: str
     role: Role
-    roles: Sequence[RoleStretch]
-    lost: Sequence[RoleStretch]
+    roles: Sequence[RoleInterval]
+    lost: Sequence[RoleInterval]
 
 
 class Box(NamedTuple):
@@ -48,7 +53,7 @@ class Box(NamedTuple):
 
     left: float
     right: float
-    stretch: RoleStretch
+    stretch: RoleInterval
 
 
 class Lanes:
@@ -192,7 +197,7 @@ class Lanes:
                 if one.since_ns < self._scale.until_ns and one.until_ns > self._scale.since_ns:
                     yield one.since_ns / 1e9, lane.node, _with_term(role_word(one.role), one.term)
 
-    def _stretch_at(self, node: str, at_ns: int) -> RoleStretch | None:
+    def _stretch_at(self, node: str, at_ns: int) -> RoleInterval | None:
         lane = next((lane for lane in self.lanes if lane.node == node), None)
         known = () if lane is None else (*lane.lost, *lane.roles)
         return next((one for one in known if one.since_ns <= at_ns < one.until_ns), None)
@@ -216,7 +221,7 @@ def event_at(log: EventLog, at_ns: int, node: str | None) -> int | None:
     return max(found, key=lambda number: (log[number].severity, -number), default=None)
 
 
-def boxes(roles: Sequence[RoleStretch], scale: TimeScale) -> list[Box]:
+def boxes(roles: Sequence[RoleInterval], scale: TimeScale) -> list[Box]:
     """Return the visible roles, side by side and at least one pixel wide each.
 
     If several roles share one pixel, the most severe one has it.
@@ -245,18 +250,18 @@ def _nodes_of(period: Period, scale: TimeScale) -> Iterator[str]:
 
 
 def _lane(name: str, periods: Sequence[Period], health: ClusterHealth) -> Lane:
-    roles: list[RoleStretch] = []
-    lost: list[RoleStretch] = []
+    roles: list[RoleInterval] = []
+    lost: list[RoleInterval] = []
     for period in periods:
         own = period.state.role_spans.get(name, ())
-        for one in stretches(own, period.until_ns):
+        for one in role_intervals(own, period.until_ns):
             since_ns, until_ns = max(one.since_ns, period.since_ns), min(one.until_ns, period.until_ns)
             if until_ns > since_ns:
                 roles.append(replace(one, since_ns=since_ns, until_ns=until_ns))
         for incident, _number in period.incidents:
             if incident.node == name and incident.cause in LOSSES:
                 until_ns = period.until_ns if incident.until_ns is None else incident.until_ns
-                lost.append(RoleStretch(Role.UNREACHABLE, None, incident.since_ns, until_ns))
+                lost.append(RoleInterval(Role.UNREACHABLE, None, incident.since_ns, until_ns))
     member = health.members.get(name)
     role = Role.UNKNOWN if member is None else Role.UNREACHABLE if member.reachability in LOST else member.role
     return Lane(name, role, roles, sorted(lost, key=lambda one: one.since_ns))
@@ -267,7 +272,7 @@ def _leads_of(period: Period, scale: TimeScale) -> Iterator[LeadershipInterval]:
     # There can be very many, so only those in the time range are examined.
     led = tuple(one for one in state.leaderships if one.until_ns is None or one.until_ns > since_ns)
     blind = tuple(one for one in state.blind_spans if one.until_ns is None or one.until_ns > since_ns)
-    for lead in leads(replace(state, leaderships=led, blind_spans=blind, now_ns=period.until_ns)):
+    for lead in leadership_intervals(replace(state, leaderships=led, blind_spans=blind, now_ns=period.until_ns)):
         if lead.until_ns > since_ns and lead.since_ns < period.until_ns:
             yield replace(
                 lead, since_ns=max(lead.since_ns, period.since_ns), until_ns=min(lead.until_ns, period.until_ns)

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from helios_desktop.core.cluster.advice import ADVICE
-from helios_desktop.core.cluster.health import LAG_WORTH_A_WORD, LOST, ClusterHealth, Health, side_text
+from helios_desktop.core.cluster.health import HIGH_LAG, LOST, ClusterHealth, Health, side_text
 from helios_desktop.core.cluster.state import ClusterState, ObserverState, observers_by_node
 from helios_desktop.core.model.event import Incident, IncidentCause
 from helios_desktop.core.model.event_types import explanation
@@ -85,7 +85,7 @@ def _connection_steps(state: ClusterState, health: ClusterHealth) -> Iterator[St
 
 
 def _lag_steps(state: ClusterState, node: str) -> Iterator[Step]:
-    if (state.nodes[node].lag or 0) >= LAG_WORTH_A_WORD:
+    if (state.nodes[node].lag or 0) >= HIGH_LAG:
         what = f"Check the disk of {node} and its network to the leader."
         yield what, "It is behind, and does not count towards committing new entries until it has caught up."
 

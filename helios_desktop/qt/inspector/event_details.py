@@ -9,7 +9,7 @@ from typing import Final
 import msgspec
 from PySide6.QtCore import Signal
 
-from helios_desktop.core.cluster.event_log import AROUND_NS, Neighbour, Relation, near_in
+from helios_desktop.core.cluster.event_log import AROUND_NS, RelatedEvent, Relation, related_events
 from helios_desktop.core.export.changes import change_rows
 from helios_desktop.core.export.event_json import event_record
 from helios_desktop.core.journal.errors import FAILURES
@@ -178,11 +178,11 @@ class EventDetails(DetailsPage):
         return (found or paragraph("", "No change to the state of the cluster.")) + link
 
     def _related(self, event: Event) -> str:
-        found: Sequence[Neighbour] = () if self._context is None else self._context.neighbours
+        found: Sequence[RelatedEvent] = () if self._context is None else self._context.neighbours
         source = self._view.source
         is_recent = source is not None and source.now_ns() - event.at_ns <= AROUND_NS
         if self._number is not None and self._kept() is not None and source is not None and not self._view.is_replay:
-            found = near_in(source.log, self._number) if is_recent or not found else found
+            found = related_events(source.log, self._number) if is_recent or not found else found
         if not found:
             return paragraph("", "No other notable events within 10\N{NO-BREAK SPACE}s.")
         return lines([_related_line(event, one) for one in found], 64)
@@ -232,7 +232,7 @@ def _read_context(path: Path, number: int) -> EventContext | None:
         return None
 
 
-def _related_line(event: Event, one: Neighbour) -> DetailLine:
+def _related_line(event: Event, one: RelatedEvent) -> DetailLine:
     """Return a line with the distance in time, such as `+2.1 s`."""
     other = one.event
     offset_ns = other.at_ns - event.at_ns

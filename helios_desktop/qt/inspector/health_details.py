@@ -133,7 +133,7 @@ def _draw_link(painter: QPainter, link: Link, start: QPointF, end: QPointF, them
         pen.setDashPattern([4.0, 4.0])
     painter.setPen(pen)
     painter.drawLine(start, end)
-    if link.health in (LinkHealth.SUCCESS, LinkHealth.LATE) and link.latency_ms is not None:
+    if link.health in (LinkHealth.HEALTHY, LinkHealth.DEGRADED) and link.latency_ms is not None:
         _draw_text(painter, latency_text(link.latency_ms), (start + end) / 2, theme.text_secondary, theme.surface)
 
 

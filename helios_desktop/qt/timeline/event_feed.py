@@ -14,7 +14,7 @@ from helios_desktop.core.cluster.event_log import EventLog
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import Search, SearchPage
 from helios_desktop.core.model.event import summary
-from helios_desktop.core.model.event_filter import EventFilter, Finder, PatternError, phrases
+from helios_desktop.core.model.event_filter import EventFilter, PatternError, TextMatcher, phrases
 from helios_desktop.core.model.event_types import severity_of
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.qt.event_rows import EventRowCache, JournalWorker, OpenFile, Priority, at_once
@@ -171,7 +171,7 @@ class Feed(QObject):
         with self._moving():
             self._model.show(cache, np.empty(0, dtype=np.int64), np.empty(0, dtype=np.bool_))
             try:
-                Finder(chosen)
+                TextMatcher(chosen)
                 if self.floor < end:
                     self._look_in_memory()
             except PatternError as error:
@@ -460,7 +460,7 @@ class _OlderPages:
 def page_of_memory(log: EventLog, chosen: EventFilter, since: int, until: int) -> SearchPage:
     """Return the matching events in memory with numbers in [since, until). Raises `PatternError`."""
     since = max(since, log.first)
-    found = log.select(chosen, since, until - since) if since < until else []
+    found = log.select(chosen, since, until)
     numbers = np.array(found, dtype=np.int64)
     at_ns, codes = log.columns(since, until)
     chosen_at, chosen_codes = at_ns[numbers - since], codes[numbers - since]

@@ -106,7 +106,7 @@ class Jumps:
         first, end = max(feed.log.first, feed.floor), feed.log.end if feed.held_end is None else feed.held_end
         first, end = (max(first, number + 1), end) if step > 0 else (first, min(end, number))
         try:
-            found = feed.log.select(wanted, first, end - first) if first < end else []
+            found = feed.log.select(wanted, first, end)
         except PatternError:
             return None  # the feed reports it
         return None if not found else found[0 if step > 0 else -1]

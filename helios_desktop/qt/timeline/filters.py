@@ -11,7 +11,7 @@ from msgspec import Struct
 from PySide6.QtWidgets import QHBoxLayout, QMenu, QWidget
 
 from helios_desktop.core.cluster.state import ObserverState, Sourced
-from helios_desktop.core.model.event_filter import EventFilter, Finder
+from helios_desktop.core.model.event_filter import EventFilter, TextMatcher
 from helios_desktop.core.model.event_types import EVENT_TYPES, Severity
 from helios_desktop.core.model.formatting import age_text, rate_text
 from helios_desktop.core.model.observation import Phase
@@ -79,7 +79,7 @@ def parse_filter(text: str) -> EventFilter:
         since_ns=times.get("since"),
         until_ns=times.get("until"),
     )
-    Finder(chosen)
+    TextMatcher(chosen)
     return chosen
 
 

@@ -11,7 +11,7 @@ from PySide6.QtGui import QColor
 from helios_desktop.core.cluster.event_log import EventLog
 from helios_desktop.core.journal.events import JournalRow
 from helios_desktop.core.model.event import Event
-from helios_desktop.core.model.event_filter import EventFilter, Finder
+from helios_desktop.core.model.event_filter import EventFilter, TextMatcher
 from helios_desktop.core.model.formatting import count_text, duration_text, row_time_text, signed_text
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource
@@ -80,7 +80,7 @@ class IncidentModel(QAbstractItemModel):
 
     def show_filter(self, chosen: EventFilter) -> None:
         """Show only incidents that match. Raises `PatternError`."""
-        Finder(chosen)
+        TextMatcher(chosen)
         self._filter = chosen
         self._show_entries()
 

@@ -11,7 +11,7 @@ from helios_desktop.core.journal.events import JournalRow
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import Search
 from helios_desktop.core.model.event import PROBLEMS, Event, Incident, IncidentCause, MonitorSuspended
-from helios_desktop.core.model.event_filter import EventFilter, Finder, PatternError, finds_event
+from helios_desktop.core.model.event_filter import EventFilter, PatternError, TextMatcher, matches_event
 from helios_desktop.core.model.event_types import PERIODIC_TYPES, Severity
 from helios_desktop.core.model.formatting import age_text, count_text, duration_text, row_time_text
 from helios_desktop.core.model.incident_list import INCIDENT_TYPES, IncidentRow, incident_rows
@@ -221,7 +221,7 @@ def admits(chosen: EventFilter, entry: Entry) -> bool:
     if chosen.types is not None and entry.event.type not in chosen.types:
         return False
     try:
-        return finds_event(Finder(chosen), entry.event)
+        return matches_event(TextMatcher(chosen), entry.event)
     except PatternError:
         return False
 

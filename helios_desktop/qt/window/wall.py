@@ -8,7 +8,7 @@ from PySide6.QtGui import QKeyEvent, QMouseEvent, QPainter, QPaintEvent, QPen
 from PySide6.QtWidgets import QMainWindow, QWidget
 
 from helios_desktop.core.cluster.health import Health
-from helios_desktop.core.cluster.role_history import leads
+from helios_desktop.core.cluster.role_history import leadership_intervals
 from helios_desktop.core.model.formatting import (
     TimeStyle,
     age_text,
@@ -210,7 +210,7 @@ class WallDisplay(QWidget):
         for y, text in ((room.top(), f"{top:g}"), (room.bottom(), "0")):
             painter.fillRect(QRectF(room.left(), y, room.width(), 1.5), theme.hairline)
             draw_text_before(painter, QPointF(room.left() - 12, y), text, theme.text_tertiary, _AXIS)
-        for one in leads(view.state):
+        for one in leadership_intervals(view.state):
             if one.leader is None and one.is_known and one.until_ns / NS > since:
                 left = room.left() + max(0.0, one.since_ns / NS - since) * wide
                 right = room.left() + min(until - since, one.until_ns / NS - since) * wide

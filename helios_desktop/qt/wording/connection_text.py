@@ -6,9 +6,9 @@ from typing import Final
 
 from msgspec import Struct
 
-from helios_desktop.core.cluster.connection_stats import is_reported_down, silence
+from helios_desktop.core.cluster.connection_stats import is_reported_down, missing_status_cause
 from helios_desktop.core.cluster.health import Health
-from helios_desktop.core.cluster.state import STALE_AFTER_S, ClusterState, NodeState, ObserverState, Role
+from helios_desktop.core.cluster.state import STALE_AFTER_NS, ClusterState, NodeState, ObserverState, Role
 from helios_desktop.core.config.saved_clusters import Profile
 from helios_desktop.core.model.formatting import age_text, size_text
 from helios_desktop.core.model.observation import Cause, Phase
@@ -50,7 +50,6 @@ def gateways_text(profile: Profile) -> str:
         return f"{first} + {len(others)}"
 
 
-STALE_AFTER_NS: Final = round(STALE_AFTER_S * NS)
 _NEED_SIGN_IN: Final = frozenset(
     {Cause.BAD_CREDENTIALS, Cause.NOT_ADMIN, Cause.LOGIN_EXPIRED, Cause.REVOKED, Cause.REST_REFUSED}
 )
@@ -125,7 +124,7 @@ def cause_of(observer: ObserverState, now_ns: int) -> Cause:
             # That it answers pings is said only where something comes at all.
             if _is_mute(observer, now_ns):
                 return Cause.NONE
-            cause = silence(observer, now_ns)
+            cause = missing_status_cause(observer, now_ns)
             return observer.cause if cause is Cause.NONE else cause
         case _:
             return Cause.NONE

@@ -13,7 +13,7 @@ from typing import Any, Final, TypeVar
 import msgspec
 from aiohttp import hdrs, web
 
-from helios_desktop.core.model.json_codec import UNREADABLE, decode_as
+from helios_desktop.core.model.json_codec import DECODE_ERRORS, decode_as
 from helios_desktop.core.model.messages import Malformed
 from helios_desktop.core.sources.helios.rest import (
     LOGIN_PATHS,
@@ -186,7 +186,7 @@ class FaultRoutes:
         raw = await read_body(request, self._body_s)
         try:
             fault: Any = _decode(raw)
-        except UNREADABLE as error:
+        except DECODE_ERRORS as error:
             return _fault_error(*_field_and_reason(str(error)))
         try:
             await self._cluster.apply(fault)

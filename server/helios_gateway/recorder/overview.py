@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from typing import Any, Final
 
 from helios_desktop.core.cluster.fold import fold
-from helios_desktop.core.cluster.health import LAG_WORTH_A_WORD, LOST, assess, health_since_ns
+from helios_desktop.core.cluster.health import HIGH_LAG, LOST, assess, health_since_ns
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import Event, Incident, timestamp_or_none
 from helios_desktop.core.model.formatting import age_text
@@ -64,7 +64,7 @@ class Overview:
                     "role": member.role.value.lower(),
                     "reachability": member.reachability.value,
                     "term": None if (node := state.nodes.get(member.id)) is None else node.term,
-                    "lag": None if node is None or (node.lag or 0) < LAG_WORTH_A_WORD else node.lag,
+                    "lag": None if node is None or (node.lag or 0) < HIGH_LAG else node.lag,
                 }
                 for member in members
             ],

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from helios_desktop.core.cluster.fold import fold
-from helios_desktop.core.cluster.series import SeriesBook
+from helios_desktop.core.cluster.series import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState, NodeState, ObserverState
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import (
@@ -73,7 +73,7 @@ class Scene:
 
     def __init__(self) -> None:
         self.state = ClusterState()
-        self.series = SeriesBook()
+        self.series = SeriesStore()
         self.events: list[Event] = []
         self.observations: list[Observation] = []
         self.now_ns = START_S * NS

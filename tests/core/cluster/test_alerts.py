@@ -4,7 +4,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from helios_desktop.core.cluster.alerts import Alerts, ConditionReport, check_alerts, find_conditions
-from helios_desktop.core.model.event import Alert, AlertKey, AlertKind, Condition
+from helios_desktop.core.model.alert import Alert, AlertKey, AlertKind, Condition
 from helios_desktop.core.model.event_types import Severity
 from tests.core.cluster.scene import NS, STOPPED, three_live
 from tests.examples import examples
@@ -78,8 +78,8 @@ def test_resolved_alert_has_its_duration() -> None:
     assert begun.until_ns is None
     (over,) = story.go(30)
     assert (over.number, passed_s(over)) == (begun.number, 20)
-    assert story.alerts.lasting == {}
-    assert story.alerts.over == (over,)
+    assert story.alerts.active == {}
+    assert story.alerts.resolved == (over,)
 
 
 def test_flapping_condition_is_one_alert() -> None:
@@ -89,7 +89,7 @@ def test_flapping_condition_is_one_alert() -> None:
         story.go(2)
         story.go(2, "incident")
     assert len(story.news) == 1
-    (alert,) = story.alerts.lasting.values()
+    (alert,) = story.alerts.active.values()
     assert alert.times == 5
     assert story.go(60) == []
     assert [one.times for one in story.go(1)] == [5]
@@ -101,11 +101,11 @@ def test_recurring_alert_within_ten_minutes_continues_the_old_one() -> None:
     story.go(60)
     (again,) = story.go(5, "incident")
     assert (again.times, again.number) == (2, 2)
-    assert story.alerts.over == ()
+    assert story.alerts.resolved == ()
     story.go(700)
     (again,) = story.go(5, "incident")
     assert again.times == 1
-    assert len(story.alerts.over) == 1
+    assert len(story.alerts.resolved) == 1
 
 
 def test_unknown_condition_neither_begins_nor_ends_an_alert() -> None:
@@ -203,7 +203,7 @@ def test_repeated_elections_are_one_alert_with_a_rising_count() -> None:
         cluster.scene.frame(leader, "state_change", {"old_state": "Candidate", "new_state": "Leader", "term": term})
         cluster.scene.now_ns -= NS // 2
         cluster.wait(5, leader, term)
-        texts += [alert.text for alert in cluster.alerts.lasting.values()]
+        texts += [alert.text for alert in cluster.alerts.active.values()]
     (alert,) = cluster.changed
     assert alert.text.startswith("Leadership is unstable: 3 elections.")
     assert texts[-1].startswith("Leadership is unstable: 10 elections.")
@@ -253,7 +253,7 @@ def test_each_alert_begins_and_ends_once(
                     assert begun.number == one.number
                     assert one.since_ns <= one.after_ns <= one.until_ns <= now_ns
             assert {key: one.number for key, one in lasting.items()} == {
-                key: one.number for key, one in alerts.lasting.items()
+                key: one.number for key, one in alerts.active.items()
             }
-            recent = [one.key for one in alerts.over if (one.until_ns or 0) > now_ns - 600 * NS]
+            recent = [one.key for one in alerts.resolved if (one.until_ns or 0) > now_ns - 600 * NS]
             assert len(recent) == len(set(recent))

@@ -164,7 +164,7 @@ def test_state_is_correct_a_minute_after_the_last_fault(seed: int, is_go_gateway
     assert {name: node.role for name, node in state.nodes.items()} == {
         name: Role.LEADER if name == cluster.leader else Role.FOLLOWER for name in THREE
     }
-    assert (dict(state.unreachable), state.disagreements, dict(cluster.alerts.lasting)) == ({}, (), {})
+    assert (dict(state.unreachable), state.disagreements, dict(cluster.alerts.active)) == ({}, (), {})
     assert [gap for gap in state.gaps if gap.until_ns is None] == []
 
 
@@ -179,5 +179,5 @@ def test_nodes_without_a_gateway_have_no_false_changes(
     assert state.leader in {None, cluster.leader}
     assert (dict(state.unreachable), state.disagreements) == ({}, ())
     # If only another gateway could report that a node is back, the alert says so.
-    for alert in cluster.alerts.lasting.values():
+    for alert in cluster.alerts.active.values():
         assert "Its present state is unknown." in alert.text

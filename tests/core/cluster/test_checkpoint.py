@@ -15,13 +15,13 @@ from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.series import (
     SamplesError,
     Series,
-    SeriesBook,
     SeriesKey,
+    SeriesStore,
     Versions,
-    book_of,
-    broken_off,
     new_samples,
+    restore_series,
     versions,
+    with_leading_gap,
 )
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import Event
@@ -79,7 +79,7 @@ def test_restored_checkpoint_continues_as_before(capture: Path) -> None:
 
 @pytest.mark.parametrize("capture", CAPTURES, ids=lambda path: path.stem)
 def test_series_are_restored_from_many_checkpoints(capture: Path) -> None:
-    state, book = ClusterState(now_ns=BEGIN_NS), SeriesBook()
+    state, book = ClusterState(now_ns=BEGIN_NS), SeriesStore()
     parts, kept = [], versions(book)
     for number, observation in enumerate(seen(capture)):
         before = state
@@ -89,7 +89,7 @@ def test_series_are_restored_from_many_checkpoints(capture: Path) -> None:
             parts.append(new_samples(book, kept))
             kept = versions(book)
     parts.append(new_samples(book, kept))
-    again = book_of(parts)
+    again = restore_series(parts)
     assert list(again.keys()) == list(book.keys())
     for key, series in book.items():
         restored = again.get(key)
@@ -106,7 +106,7 @@ def test_series_are_restored_from_many_checkpoints(capture: Path) -> None:
 )
 def test_series_restored_from_tails_continues_unchanged(steps: list[tuple[float, bool, str]], cuts: list[int]) -> None:
     key = SeriesKey("rpc", "append_entries", "p50")
-    whole, part = Series(), SeriesBook()
+    whole, part = Series(), SeriesStore()
     parts: list[bytes] = []
     kept: Versions = {}
     part.put(key, Series())
@@ -119,7 +119,7 @@ def test_series_restored_from_tails_continues_unchanged(steps: list[tuple[float,
             series.append(time_s, passed_s, origin=origin, is_after_gap=is_after_gap)
         if number in cuts:
             parts.append(new_samples(part, kept))
-            part = book_of(parts)
+            part = restore_series(parts)
             kept = versions(part)
     grown = part.get(key)
     assert grown is not None
@@ -128,7 +128,7 @@ def test_series_restored_from_tails_continues_unchanged(steps: list[tuple[float,
 
 
 def test_broken_off_samples_begin_a_new_segment() -> None:
-    book, key = SeriesBook(), SeriesKey("rpc", "append_entries", "p50")
+    book, key = SeriesStore(), SeriesKey("rpc", "append_entries", "p50")
     series = Series()
     book.put(key, series)
     parts, kept = [], versions(book)
@@ -137,12 +137,12 @@ def test_broken_off_samples_begin_a_new_segment() -> None:
         if time_s % 4 == 3:
             parts.append(new_samples(book, kept))
             kept = versions(book)
-    again = book_of([broken_off(parts[0]), parts[1], broken_off(parts[2])]).get(key)
+    again = restore_series([with_leading_gap(parts[0]), parts[1], with_leading_gap(parts[2])]).get(key)
     assert again is not None
     assert again.times_s.tolist() == series.times_s.tolist()
     assert again.breaks_s.tolist() == [1_008, 1_010]
     with pytest.raises(SamplesError):
-        broken_off(b"nonsense")
+        with_leading_gap(b"nonsense")
 
 
 @pytest.mark.parametrize(
@@ -166,4 +166,4 @@ def test_invalid_checkpoint_is_rejected(broken: bytes) -> None:
 @pytest.mark.parametrize("broken", [b"", b"nonsense", b"\x91\x92\xc0\xc0"])
 def test_invalid_samples_are_rejected(broken: bytes) -> None:
     with pytest.raises(SamplesError):
-        book_of([broken])
+        restore_series([broken])

@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.fold import fold
-from helios_desktop.core.cluster.series import SeriesBook
+from helios_desktop.core.cluster.series import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.observation import ClockChange, tick
 from helios_desktop.core.monitor.clock import shifted
@@ -15,9 +15,9 @@ from tests.core.cluster.test_checkpoint import BEGIN_NS, CAPTURES, NS, seen
 HOURS_NS = 8 * 3_600 * NS
 
 
-def fold_capture(capture: Path, by_ns: int) -> tuple[ClusterState, SeriesBook]:
+def fold_capture(capture: Path, by_ns: int) -> tuple[ClusterState, SeriesStore]:
     """Fold the scenario as seen by a machine whose clock differs by this much."""
-    state, book = ClusterState(now_ns=BEGIN_NS + by_ns), SeriesBook()
+    state, book = ClusterState(now_ns=BEGIN_NS + by_ns), SeriesStore()
     for observation in seen(capture):
         before = state
         dated = replace(observation, received_ns=observation.received_ns + by_ns)

@@ -2,7 +2,8 @@
 
 from helios_desktop.core.cluster.alerts import find_conditions
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.model.event import Condition, Incident, IncidentCause
+from helios_desktop.core.model.alert import Condition
+from helios_desktop.core.model.event import Incident, IncidentCause
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.observation import Cause, Kind, Phase
 from helios_desktop.core.model.topics import Topic

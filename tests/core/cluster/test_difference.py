@@ -80,7 +80,7 @@ def states(draw: st.DrawFn, now_ns: int = THEN_NS) -> ClusterState:
 @examples(25)
 def test_difference_of_a_state_with_itself_is_empty(state: ClusterState) -> None:
     found = difference(state, state)
-    assert (found.changes, found.unknown, found.reigns) == ((), (), LeadershipSummary())
+    assert (found.changes, found.unknown, found.leadership) == ((), (), LeadershipSummary())
 
 
 def known_indices(state: ClusterState) -> dict[tuple[str, FactKind], int]:
@@ -88,10 +88,10 @@ def known_indices(state: ClusterState) -> dict[tuple[str, FactKind], int]:
     if state.blind_spans:
         return {}
     return {
-        (node.id, aspect): index
+        (node.id, kind): index
         for node in state.nodes.values()
         if not node.is_own_report_stale and node.role is not Role.UNREACHABLE
-        for aspect, index in ((FactKind.COMMIT_INDEX, node.commit_index), (FactKind.APPLIED_INDEX, node.last_applied))
+        for kind, index in ((FactKind.COMMIT_INDEX, node.commit_index), (FactKind.APPLIED_INDEX, node.last_applied))
         if index is not None
     }
 
@@ -103,25 +103,23 @@ def test_each_change_is_one_event_and_unknown_is_never_zero(before: ClusterState
     keys = [change.key for change in found.changes]
     assert len(keys) == len(set(map(str, keys)))
     first, last = known_indices(before), known_indices(after)
-    expected = {
-        (node, aspect): (first[node, aspect], last[node, aspect]) for node, aspect in first.keys() & last.keys()
-    }
+    expected = {(node, kind): (first[node, kind], last[node, kind]) for node, kind in first.keys() & last.keys()}
     reported = {
-        (change.key.node, change.key.aspect): (change.before.value, change.after.value)
+        (change.key.node, change.key.kind): (change.before.value, change.after.value)
         for change in found.changes
-        if change.key.aspect in (FactKind.COMMIT_INDEX, FactKind.APPLIED_INDEX)
+        if change.key.kind in (FactKind.COMMIT_INDEX, FactKind.APPLIED_INDEX)
     }
     assert reported == {key: (old, new) for key, (old, new) in expected.items() if old != new}
     both = bool(before.members and after.members and not before.blind_spans and not after.blind_spans)
-    moved = {change.key.node for change in found.changes if change.key.aspect is FactKind.MEMBER}
+    moved = {change.key.node for change in found.changes if change.key.kind is FactKind.MEMBER}
     assert moved == (before.members ^ after.members if both else set())
-    assert not {change.key.aspect for change in found.changes} & set(found.same)
+    assert not {change.key.kind for change in found.changes} & set(found.same)
     weights = [change.severity for change in found.changes]
     assert weights == sorted(weights, reverse=True)
 
 
-def of(found: Difference, aspect: FactKind, node: str = "") -> FactChange:
-    (change,) = (change for change in found.changes if (change.key.aspect, change.key.node) == (aspect, node))
+def of(found: Difference, kind: FactKind, node: str = "") -> FactChange:
+    (change,) = (change for change in found.changes if (change.key.kind, change.key.node) == (kind, node))
     return change
 
 
@@ -142,7 +140,7 @@ def test_difference_has_leader_changes_and_leaderless_time() -> None:
     found = difference(before, scene.state)
     leader = of(found, FactKind.LEADER)
     assert values(leader) == ("node1", "node3")
-    assert found.reigns == LeadershipSummary(1, 0, 3 * NS, is_whole=True)  # it may have led since its last status
+    assert found.leadership == LeadershipSummary(1, 0, 3 * NS, is_complete=True)  # it may have led earlier
     assert values(of(found, FactKind.TERM)) == (1, 2)
     lost = of(found, FactKind.ROLE, "node1")
     assert values(lost) == ("leader", "unreachable")
@@ -153,7 +151,7 @@ def test_difference_has_leader_changes_and_leaderless_time() -> None:
     assert FactKind.MEMBER in found.same
     (missing,) = (one for one in found.unknown if one.node == "node1")
     assert not missing.is_missing_first
-    assert set(missing.aspects) == {FactKind.COMMIT_INDEX, FactKind.APPLIED_INDEX}
+    assert set(missing.kinds) == {FactKind.COMMIT_INDEX, FactKind.APPLIED_INDEX}
 
 
 def test_returning_leader_is_a_change() -> None:
@@ -165,7 +163,7 @@ def test_returning_leader_is_a_change() -> None:
     scene.beat("node1", 3)
     found = difference(before, scene.state)
     assert values(of(found, FactKind.LEADER)) == ("node1", "node1")
-    assert found.reigns.begun == 2
+    assert found.leadership.elections == 2
 
 
 def test_added_member_has_no_other_changes() -> None:
@@ -181,7 +179,7 @@ def test_added_member_has_no_other_changes() -> None:
 
 def test_unknown_facts_without_any_report_are_one_entry() -> None:
     found = difference(ClusterState(now_ns=THEN_NS), three_live().state)
-    assert {change.key.aspect for change in found.changes} == {FactKind.CONNECTION}
+    assert {change.key.kind for change in found.changes} == {FactKind.CONNECTION}
     assert found.unknown == (UnknownFacts("", (), is_missing_first=True),)
 
 
@@ -227,7 +225,7 @@ def test_restart_is_detected_by_session_or_uptime() -> None:
     uptime(scene, "node2", "6m0s")  # higher than before, but by less than the time that passed
     uptime(scene, "node3", "15m0s")
     found = difference(before, scene.state)
-    restarted = [change for change in found.changes if change.key.aspect is FactKind.RESTART]
+    restarted = [change for change in found.changes if change.key.kind is FactKind.RESTART]
     assert [change.key.node for change in restarted] == ["node1", "node2"]
     assert {change.severity for change in restarted} == {Severity.WARNING}
 
@@ -251,4 +249,4 @@ def test_lag_below_the_write_rate_is_noise() -> None:
     scene.status("node2", commit=9_700)
     scene.status("node3", commit=5_000)
     found = difference(before, scene.state)
-    assert [change.key.node for change in found.changes if change.key.aspect is FactKind.LAG] == ["node3"]
+    assert [change.key.node for change in found.changes if change.key.kind is FactKind.LAG] == ["node3"]

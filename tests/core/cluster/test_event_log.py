@@ -139,7 +139,7 @@ def test_search_in_slices_finds_the_same_events() -> None:
         since = 0
         while since < log.end:
             rows = rng.randrange(1, 90)
-            found += log.select(wanted, since, limit_rows=rows)
+            found += log.select(wanted, since, since + rows)
             since += rows
         assert found == log.select(wanted, 0) != []
 

@@ -12,8 +12,8 @@ from helios_desktop.core.cluster.checkpoint import restore, store
 from helios_desktop.core.cluster.event_log import EventLog
 from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.health import assess
-from helios_desktop.core.cluster.role_history import present_role, present_term, stretches
-from helios_desktop.core.cluster.series import SeriesBook
+from helios_desktop.core.cluster.role_history import present_role, present_term, role_intervals
+from helios_desktop.core.cluster.series import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState, Role
 from helios_desktop.core.model.event import MAX_CHARACTERS, Event, summary
 from helios_desktop.core.model.observation import (
@@ -142,7 +142,7 @@ def recordings(draw: st.DrawFn) -> list[Observation]:
 
 
 def play(recording: list[Observation]) -> tuple[ClusterState, list[Event]]:
-    state, book = ClusterState(), SeriesBook()
+    state, book = ClusterState(), SeriesStore()
     events: list[Event] = []
     for observation in recording:
         before = state
@@ -185,7 +185,7 @@ def compare_roles(recording: list[Observation]) -> None:
         state, _ = fold(state, observation)
         expected[state.now_ns] = {name: (present_role(node), present_term(node)) for name, node in state.nodes.items()}
     # One more nanosecond, so that the last span is not empty.
-    history = {name: stretches(spans, state.now_ns + 1) for name, spans in state.role_spans.items()}
+    history = {name: role_intervals(spans, state.now_ns + 1) for name, spans in state.role_spans.items()}
     assert {name for roles in expected.values() for name in roles} == set(history)
     for spans in history.values():
         assert all(one.until_ns <= other.since_ns for one, other in pairwise(spans))

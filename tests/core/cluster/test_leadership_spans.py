@@ -1,6 +1,6 @@
 """Past leaders, with leaderless and unknown periods."""
 
-from helios_desktop.core.cluster.role_history import leaderless_ns, leads, unknown_ns
+from helios_desktop.core.cluster.role_history import leaderless_ns, leadership_intervals, unknown_ns
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.observation import Cause, Phase
 from tests.core.cluster.scene import NS, START_S, THREE, Scene, three_live
@@ -12,7 +12,7 @@ def story(scene: Scene) -> list[tuple[str | None, bool, int, int]]:
     """Return leader, whether it is known, first and last second of each period."""
     return [
         (lead.leader, lead.is_known, (lead.since_ns - START_NS) // NS, (lead.until_ns - START_NS) // NS)
-        for lead in leads(scene.state)
+        for lead in leadership_intervals(scene.state)
     ]
 
 
@@ -34,7 +34,7 @@ def test_election_is_a_leaderless_span() -> None:
     scene = election()
     # The new leader was a candidate at 10 s. When it won within the next 5 s is unknown.
     assert story(scene) == [("node1", True, 0, 10), (None, False, 10, 15), ("node2", True, 15, 20)]
-    assert [lead.term for lead in leads(scene.state)] == [1, 2, 2]
+    assert [lead.term for lead in leadership_intervals(scene.state)] == [1, 2, 2]
     assert leaderless_ns(scene.state, 0, scene.now_ns) == 0
     assert unknown_ns(scene.state, START_NS + 12 * NS, START_NS + 13 * NS) == NS
 
@@ -68,11 +68,11 @@ def test_blind_spans_split_leaderships() -> None:
     assert story(scene) == [
         (leader, leader is not None, 5 * number, 5 * number + 5) for number, leader in enumerate(leaders)
     ]
-    assert [lead.term for lead in leads(scene.state)] == [1, None, 1, None, 2, None, 2, None]
+    assert [lead.term for lead in leadership_intervals(scene.state)] == [1, None, 1, None, 2, None, 2, None]
 
 
 def test_nothing_is_known_before_the_first_status() -> None:
-    assert leads(ClusterState(now_ns=5)) == ()
+    assert leadership_intervals(ClusterState(now_ns=5)) == ()
 
 
 def test_election_of_an_unknown_leader_is_no_leaderless_span() -> None:

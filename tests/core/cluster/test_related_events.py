@@ -2,7 +2,7 @@
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.event_log import MAX_RELATED, EventLog, Relation, near_in, relation
+from helios_desktop.core.cluster.event_log import MAX_RELATED, EventLog, Relation, related_events, relation
 from helios_desktop.core.model.event import Event
 from tests.core.cluster.scene import STOPPED, Scene, three_live
 
@@ -47,7 +47,7 @@ def test_related_events_are_sorted_and_distinct() -> None:
     log = EventLog(start=100)
     log.extend(scene.events)
     number = 100 + scene.events.index(only(scene, "leader_lost"))
-    found = near_in(log, number)
+    found = related_events(log, number)
     assert 0 < len(found) <= MAX_RELATED
     assert [one.event.at_ns for one in found] == sorted(one.event.at_ns for one in found)
     assert number not in [one.number for one in found]
@@ -64,6 +64,6 @@ def test_related_events_are_found_in_a_flood() -> None:
     others = [replace(only(scene, "term_change"), node=f"node{number}", observer=f"{number}") for number in range(30)]
     log = EventLog()
     log.extend([*scene.events[: lost + 1], *others, *scene.events[lost + 1 :]])
-    types = [one.event.type for one in near_in(log, lost)]
+    types = [one.event.type for one in related_events(log, lost)]
     assert len(types) == MAX_RELATED
     assert {"leader_change", "node_unreachable"} <= set(types)

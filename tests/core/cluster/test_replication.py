@@ -26,7 +26,7 @@ def played(path: Path, until_s: float) -> Scene:
 def test_leader_has_a_link_to_each_member() -> None:
     scene = three_live()
     scene.frame("node1", "latency", latency(peer("node2", p50=0.8), peer("node3", p50=1.1)))
-    assert health(scene) == {("node1", "node2"): (LinkHealth.SUCCESS, ""), ("node1", "node3"): (LinkHealth.SUCCESS, "")}
+    assert health(scene) == {("node1", "node2"): (LinkHealth.HEALTHY, ""), ("node1", "node3"): (LinkHealth.HEALTHY, "")}
     first, _second = find_links(scene.state)
     assert (first.lag, first.latency_ms, first.index) == (0, 0.8, 100)
 
@@ -39,11 +39,11 @@ def test_lagging_or_slow_link_has_a_reason() -> None:
     scene.status("node3", commit=5_000)
     scene.frame("node1", "latency", latency(peer("node2"), peer("node3", p50=180)))
     assert health(scene) == {
-        ("node1", "node2"): (LinkHealth.LATE, "lagging"),
-        ("node1", "node3"): (LinkHealth.LATE, "slow"),
+        ("node1", "node2"): (LinkHealth.DEGRADED, "lagging"),
+        ("node1", "node3"): (LinkHealth.DEGRADED, "slow"),
     }
     scene.frame("node1", "latency", latency(peer("node2", errors=1), peer("node3")))
-    assert health(scene)["node1", "node2"] == (LinkHealth.LATE, "1 RPC failed")
+    assert health(scene)["node1", "node2"] == (LinkHealth.DEGRADED, "1 RPC failed")
 
 
 def test_link_without_response_is_broken() -> None:
@@ -88,15 +88,15 @@ def test_isolated_old_leader_still_has_its_broken_links() -> None:
     scene.frame("node1", "latency", latency(peer("node2", reachable=False), peer("node3", reachable=False, errors=3)))
     reported = health(scene)
     assert reported["node1", "node3"] == (LinkHealth.BROKEN, "3 RPCs failed")
-    assert reported["node2", "node3"][0] is LinkHealth.SUCCESS
+    assert reported["node2", "node3"][0] is LinkHealth.HEALTHY
 
 
 def test_match_index_from_a_go_gateway_is_the_index_of_the_link(captures: Path) -> None:
     scene = played(captures / "steady_leader_60s_query.jsonl", 30)
     links = find_links(scene.state)
     assert [(link.source, link.target, link.health) for link in links] == [
-        ("node-3", "node-1", LinkHealth.SUCCESS),
-        ("node-3", "node-2", LinkHealth.SUCCESS),
+        ("node-3", "node-1", LinkHealth.HEALTHY),
+        ("node-3", "node-2", LinkHealth.HEALTHY),
     ]
     assert all(link.index is not None and link.latency_ms is not None for link in links)
 

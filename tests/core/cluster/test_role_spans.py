@@ -9,7 +9,7 @@ from helios_desktop.core.cluster.role_history import (
     MAX_REMOVED,
     MAX_ROLE_SPANS,
     known_since_ns,
-    stretches,
+    role_intervals,
     update_role_spans,
 )
 from helios_desktop.core.cluster.state import ClusterState, NodeState, Role, RoleSpan
@@ -24,7 +24,7 @@ def story(scene: Scene, node: str) -> Story:
     """Return role, term, first and last second of each span."""
     return [
         (one.role.value, one.term, (one.since_ns - START_NS) // NS, (one.until_ns - START_NS) // NS)
-        for one in stretches(scene.state.role_spans[node], scene.now_ns)
+        for one in role_intervals(scene.state.role_spans[node], scene.now_ns)
     ]
 
 

@@ -10,10 +10,10 @@ from helios_desktop.core.cluster.series import (
     CAPACITY,
     MAX_METRICS,
     Series,
-    SeriesBook,
     SeriesKey,
-    book_of,
+    SeriesStore,
     new_samples,
+    restore_series,
     split_samples,
 )
 from helios_desktop.core.model.observation import Cause, Kind, Phase
@@ -45,7 +45,7 @@ def breaks(series: Series | None) -> list[float]:
 def test_samples_are_split_at_any_nanosecond() -> None:
     rng, began_ns = random.Random(5), 1_800_000_000 * NS
     times_ns = sorted(rng.randrange(began_ns, began_ns + 60 * NS) for _sample in range(500))
-    book, key = SeriesBook(), SeriesKey("lag", "node1", "value")
+    book, key = SeriesStore(), SeriesKey("lag", "node1", "value")
     book.put(key, series := Series())
     for at_ns in times_ns:
         series.append(at_ns / NS, 1.0, origin="node1", is_after_gap=False)
@@ -53,7 +53,7 @@ def test_samples_are_split_at_any_nanosecond() -> None:
     for count, at_ns in enumerate(times_ns, 1):
         known, _after = split_samples(samples, at_ns + 1_000)
         parts = split_samples(samples, at_ns, known)
-        lengths = [len(half) for part in parts if (half := book_of([part]).get(key)) is not None]
+        lengths = [len(half) for part in parts if (half := restore_series([part]).get(key)) is not None]
         assert lengths == [length for length in (count, len(times_ns) - count) if length]
 
 
@@ -240,7 +240,7 @@ def test_values_of_a_follower_without_a_leader_have_their_own_series() -> None:
 
 
 def test_key_without_samples_has_no_series() -> None:
-    assert SeriesBook().get(RATE) is None
+    assert SeriesStore().get(RATE) is None
 
 
 def values(scene: Scene, key: SeriesKey) -> list[float]:

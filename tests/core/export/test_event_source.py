@@ -14,7 +14,7 @@ from helios_desktop.core.export.meta import meta_record, read_meta
 from helios_desktop.core.journal.recording import RecordingError
 from helios_desktop.core.journal.search import BATCH, RecordingCounts
 from helios_desktop.core.model.event import Event
-from helios_desktop.core.model.event_filter import EventFilter, Finder, finds_event
+from helios_desktop.core.model.event_filter import EventFilter, TextMatcher, matches_event
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.observation import (
     Cause,
@@ -58,10 +58,10 @@ def counted(source: EventSource, chosen: EventFilter = EVERYTHING) -> RecordingC
 
 def passes(chosen: EventFilter, event: Event) -> bool:
     return (
-        chosen.admits_type(event.type)
-        and chosen.admits_names(event.node, event.observer)
-        and chosen.admits_time(event.at_ns)
-        and finds_event(Finder(chosen), event)
+        chosen.matches_type(event.type)
+        and chosen.matches_names(event.node, event.observer)
+        and chosen.matches_time(event.at_ns)
+        and matches_event(TextMatcher(chosen), event)
     )
 
 
@@ -145,7 +145,7 @@ def test_filter_selects_the_observations_behind_the_events(
     selected = {event.observation for event in events if event.type == "leader_change"}
     assert observations_in(EventSource(path), chosen) == [one for one in seen if one in selected]
     within = EventFilter(since_ns=START_NS + 10 * NS, until_ns=START_NS + 20 * NS)
-    assert observations_in(EventSource(path), within) == [one for one in seen if within.admits_time(one.received_ns)]
+    assert observations_in(EventSource(path), within) == [one for one in seen if within.matches_time(one.received_ns)]
 
 
 def test_unsaved_events_follow_without_duplicates(

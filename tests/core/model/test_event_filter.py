@@ -5,9 +5,9 @@ import unicodedata
 
 import pytest
 
-from helios_desktop.core.model.event_filter import EventFilter, Finder, PatternError, phrases, seen_text, tokens
+from helios_desktop.core.model.event_filter import EventFilter, PatternError, TextMatcher, phrases, tokens, visible_text
 
-SEEN = seen_text("node2 leads, term 7", "leader_change", "node2", "gw1.example:8443")
+SEEN = visible_text("node2 leads, term 7", "leader_change", "node2", "gw1.example:8443")
 RAW = '{"type":"status","data":{"leader_id":"node2","note":"größer"}}'
 
 
@@ -34,7 +34,7 @@ RAW = '{"type":"status","data":{"leader_id":"node2","note":"größer"}}'
     ],
 )
 def test_search_words_match_the_beginning_of_words(text: str, is_found: bool) -> None:
-    assert Finder(EventFilter(text=text)).finds(SEEN, RAW) is is_found
+    assert TextMatcher(EventFilter(text=text)).matches(SEEN, RAW) is is_found
 
 
 @pytest.mark.parametrize(
@@ -50,34 +50,34 @@ def test_search_words_match_the_beginning_of_words(text: str, is_found: bool) ->
     ],
 )
 def test_synonyms_find_event_types(text: str, event_type: str) -> None:
-    assert Finder(EventFilter(text=text)).finds(seen_text("", event_type, "node2", "gw1:80"), "")
-    assert not Finder(EventFilter(text=text)).finds(seen_text("", "uptime", "node2", "gw1:80"), "")
+    assert TextMatcher(EventFilter(text=text)).matches(visible_text("", event_type, "node2", "gw1:80"), "")
+    assert not TextMatcher(EventFilter(text=text)).matches(visible_text("", "uptime", "node2", "gw1:80"), "")
 
 
 def test_pattern_is_searched_only_in_the_visible_text() -> None:
-    assert Finder(EventFilter(pattern=r"TERM \d")).finds(SEEN, RAW)
-    assert not Finder(EventFilter(pattern="größer")).finds(SEEN, RAW)
+    assert TextMatcher(EventFilter(pattern=r"TERM \d")).matches(SEEN, RAW)
+    assert not TextMatcher(EventFilter(pattern="größer")).matches(SEEN, RAW)
 
 
 @pytest.mark.parametrize("typed", ["2.0 s", "2.0\xa0s"])
 def test_number_with_a_unit_is_found_with_either_space(typed: str) -> None:
     for condition in (EventFilter(pattern=typed), EventFilter(text=typed)):
-        assert Finder(condition).finds("no leader for 2.0\xa0s", "")
+        assert TextMatcher(condition).matches("no leader for 2.0\xa0s", "")
 
 
 def test_pattern_anchors_match_each_column() -> None:
     for pattern, is_found in ((r"term \d$", True), ("^leader_change$", True), ("^leads", False), ("7.leader", False)):
-        assert Finder(EventFilter(pattern=pattern)).finds(SEEN, RAW) is is_found, pattern
+        assert TextMatcher(EventFilter(pattern=pattern)).matches(SEEN, RAW) is is_found, pattern
 
 
 def test_invalid_pattern_has_an_error_message() -> None:
     with pytest.raises(PatternError, match=r"“\(a” is not a valid regular expression: missing \)"):
-        Finder(EventFilter(pattern="(a"))
+        TextMatcher(EventFilter(pattern="(a"))
 
 
 def test_slow_pattern_is_aborted() -> None:
     with pytest.raises(PatternError, match="takes too long"):
-        Finder(EventFilter(pattern="(a|aa)+$")).finds("a" * 60 + "!", "")
+        TextMatcher(EventFilter(pattern="(a|aa)+$")).matches("a" * 60 + "!", "")
 
 
 def test_search_words_with_several_tokens_are_phrases() -> None:

@@ -6,7 +6,8 @@ from datetime import datetime
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.settings import AlertSettings
-from helios_desktop.core.model.event import Alert, Event
+from helios_desktop.core.model.alert import Alert
+from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import ClockChange, Observation, tick
 from helios_desktop.core.monitor.alerting import ClusterAlerting
 from helios_desktop.core.monitor.monitor import Monitor

@@ -2,7 +2,7 @@
 
 import pytest
 
-from helios_desktop.core.cluster.connection_stats import silence
+from helios_desktop.core.cluster.connection_stats import missing_status_cause
 from helios_desktop.core.model.messages import (
     CustomMetrics,
     Latency,
@@ -34,7 +34,7 @@ def opened() -> Scene:
 
 
 def why(scene: Scene) -> Cause:
-    return silence(scene.observer(GATEWAY), scene.now_ns)
+    return missing_status_cause(scene.observer(GATEWAY), scene.now_ns)
 
 
 def wanted(scene: Scene) -> frozenset[type[PolledBody]]:

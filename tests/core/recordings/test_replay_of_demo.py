@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.cluster.fold import fold
-from helios_desktop.core.cluster.series import SeriesBook
+from helios_desktop.core.cluster.series import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.reader import JournalReader
@@ -116,7 +116,7 @@ async def test_replay_of_random_faults_gives_the_same_result(tmp_path: Path, mon
     recording = await recorded(tmp_path / "demo.journal")
     monitor, events = recording.monitor, recording.events
     state = first_state(tmp_path / "demo.journal")
-    book = SeriesBook()
+    book = SeriesStore()
     again: list[Event] = []
     for observation in recording.observations:
         before = state

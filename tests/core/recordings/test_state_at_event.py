@@ -27,7 +27,7 @@ async def test_event_context_has_changes_and_neighbours(recorded: Path) -> None:
     with JournalReader(recorded) as reader:
         around = event_context(reader, elected)
     assert around is not None
-    changes = {change.key.aspect: (change.before.value, change.after.value) for change in around.changed.changes}
+    changes = {change.key.kind: (change.before.value, change.after.value) for change in around.changed.changes}
     assert changes[FactKind.LEADER] == (None, "node2")
     assert lost in [one.number for one in around.neighbours]
 
@@ -37,7 +37,7 @@ async def test_first_event_has_an_empty_state_before_it(recorded: Path) -> None:
         first = latest_events(reader, EventFilter(), 10_000)[-1]
         around = event_context(reader, first)
         assert around is not None
-        assert {change.key.aspect for change in around.changed.changes} <= {FactKind.CONNECTION}
+        assert {change.key.kind for change in around.changed.changes} <= {FactKind.CONNECTION}
         assert event_context(reader, first - 1) is None
 
 

@@ -14,7 +14,7 @@ from helios_desktop.core.cluster import checkpoint
 from helios_desktop.core.cluster.checkpoint import restore, store
 from helios_desktop.core.cluster.health import assess
 from helios_desktop.core.cluster.projection import blank_projection
-from helios_desktop.core.cluster.series import book_of, new_samples
+from helios_desktop.core.cluster.series import new_samples, restore_series
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import summary
 from helios_desktop.core.model.messages import LAST_TIME_S, Certificate
@@ -98,7 +98,7 @@ def check(observations: Iterable[Observation]) -> ClusterState:
     state = projection.state
     json.dumps(overview.describe(state, state.now_ns), allow_nan=False)
     assert restore(store(state)) == without_completed(state)
-    book_of([new_samples(projection.series, {})])
+    restore_series([new_samples(projection.series, {})])
     return state
 
 

@@ -10,7 +10,7 @@ from PySide6.QtWidgets import QApplication
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.cluster.health import Health
-from helios_desktop.core.model.event import Alert, AlertKind
+from helios_desktop.core.model.alert import Alert, AlertKind
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.qt.alerts.alerting import ClusterAlert

@@ -14,7 +14,7 @@ from PySide6.QtWidgets import QApplication
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.cluster.health import Health, assess
-from helios_desktop.core.cluster.series import SeriesBook
+from helios_desktop.core.cluster.series import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.observation import Phase
@@ -309,7 +309,7 @@ def test_leader_is_named_in_the_lane_although_its_first_time_was_too_short(
     spans = tuple(LeadershipSpan(leader, 1, since * NS, until * NS, since * NS) for leader, since, until in times)
     state = ClusterState(leaderships=spans, now_ns=100 * NS)
     lanes, scale = Lanes(), TimeScale(0, 100 * NS, 1_000)
-    lanes.update([Period(0, 100 * NS, state, SeriesBook(), ())], assess(state), scale)
+    lanes.update([Period(0, 100 * NS, state, SeriesStore(), ())], assess(state), scale)
     picture = QImage(1_000, 40, QImage.Format.Format_RGB32)
     painter = QPainter(picture)
     lanes.paint_leader(painter, view.theme, measures_for(1_000), is_past=False)
@@ -513,7 +513,7 @@ def test_empty_reading_without_a_cluster(panel: GraphsPanel) -> None:
 def test_time_that_is_being_loaded_does_not_look_like_time_without_data(live: Story) -> None:
     history, now_ns = History(lambda: None), live.now_ns
     history.first_ns = now_ns - 3_600 * NS
-    replayed = Period(history.first_ns, history.first_ns + NS, ClusterState(), SeriesBook(), ())
+    replayed = Period(history.first_ns, history.first_ns + NS, ClusterState(), SeriesStore(), ())
     history.periods = (replayed,)
     scale = TimeScale(now_ns - 300 * NS, now_ns, 1_000)
     assert replayed not in history.known(view_of(live), live.monitor, scale)

@@ -7,7 +7,7 @@ import numpy as np
 from hypothesis import given
 from hypothesis import strategies as st
 
-from helios_desktop.core.cluster.series import Series, SeriesBook, SeriesKey
+from helios_desktop.core.cluster.series import Series, SeriesKey, SeriesStore
 from helios_desktop.core.model.formatting import (
     TimeStyle,
     latency_text,
@@ -188,7 +188,7 @@ def test_values_at_one_time_share_a_row() -> None:
 def test_series_start_no_later_than_the_observation_of_their_first_sample() -> None:
     # Otherwise the graphs ask for the same session again instead of the one before it.
     for at_ns in range(1_700_000_000 * NS, 1_700_000_000 * NS + 1_000, 50):
-        book, series = SeriesBook(), Series()
+        book, series = SeriesStore(), Series()
         series.append(at_ns / NS, 1.0, origin="", is_after_gap=False)
         book.put(SeriesKey("term", "", "value"), series)
         assert at_ns - 1_000 < start_of(book, 0) <= at_ns

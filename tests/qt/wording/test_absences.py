@@ -5,8 +5,9 @@ import json
 import pytest
 
 from helios_desktop.core.cluster.health import Health
-from helios_desktop.core.cluster.state import STALE_AFTER_S
+from helios_desktop.core.cluster.state import STALE_AFTER_NS
 from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.helios.rest import RestCall
 from helios_desktop.qt.wording.absences import commit_absence, latency_absence
 from helios_desktop.qt.wording.connection_text import connection_summary
@@ -69,7 +70,7 @@ def test_a_status_that_only_rest_brings_is_live_and_says_so(silent: Story) -> No
 
 
 def test_without_even_a_pong_it_is_stale_and_nothing_is_claimed_of_pings(silent: Story) -> None:
-    silent.now_s += STALE_AFTER_S + 1
+    silent.now_s += STALE_AFTER_NS / NS + 1
     assert words(silent) == (Health.DEGRADED, "Stale")
 
 

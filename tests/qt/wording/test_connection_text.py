@@ -3,7 +3,7 @@
 import pytest
 
 from helios_desktop.core.cluster.health import Health
-from helios_desktop.core.cluster.state import STALE_AFTER_S
+from helios_desktop.core.cluster.state import STALE_AFTER_NS
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.qt.wording.connection_text import active_observers, connection_summary, needs_sign_in
@@ -74,7 +74,7 @@ def test_what_needs_the_user_says_so(live: Story, cause: Cause, text: str, asks:
 
 
 def test_a_silent_connection_turns_stale_without_any_input(live: Story) -> None:
-    live.now_s += STALE_AFTER_S
+    live.now_s += STALE_AFTER_NS / NS
     assert connection_summary(live.monitor.state, live.now_ns).text == "Live"
     live.now_s += 1
     stands = connection_summary(live.monitor.state, live.now_ns)

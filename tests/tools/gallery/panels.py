@@ -9,7 +9,7 @@ from typing import Final, NamedTuple
 from PySide6.QtWidgets import QWidget
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.model.event import Alert, AlertKind
+from helios_desktop.core.model.alert import Alert, AlertKind
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.monitor.monitor import Monitor

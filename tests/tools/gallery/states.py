@@ -6,7 +6,7 @@ from typing import Final, NamedTuple
 from PySide6.QtGui import QFont, QTextLayout
 
 from helios_desktop.core.journal.recorder import Recorder
-from helios_desktop.core.model.messages import LARGEST_WHOLE
+from helios_desktop.core.model.messages import MAX_INT64
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.qt.style.theme import ui_font
 from helios_gateway.simulation.engine.faults import Stop
@@ -62,7 +62,7 @@ async def _long(recorder: Recorder) -> GalleryCluster:
 
 
 async def _large(recorder: Recorder) -> GalleryCluster:
-    return await elected(*FIFTY, recorder=recorder, adds=LARGEST_WHOLE - 10**12)
+    return await elected(*FIFTY, recorder=recorder, adds=MAX_INT64 - 10**12)
 
 
 async def _eleven(recorder: Recorder) -> GalleryCluster:

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from helios_desktop.core.cluster.health import ClusterHealth, assess
-from helios_desktop.core.cluster.role_history import leads
+from helios_desktop.core.cluster.role_history import leadership_intervals
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import IncidentCause
 from helios_desktop.core.model.messages import PeerChange, StateChange
@@ -252,7 +252,7 @@ class Run:
         tally = result.tallies["leaderless"]
         stated = [
             ((span.since_ns - wall_ns(0.0)) / NS, (span.until_ns - wall_ns(0.0)) / NS)
-            for span in leads(monitor.state)
+            for span in leadership_intervals(monitor.state)
             if span.leader is None and span.is_known and span.until_ns < monitor.state.now_ns
         ]
         for since_s, until_s in stated:

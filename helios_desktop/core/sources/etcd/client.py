@@ -15,7 +15,7 @@ from typing import Annotated, Final
 import msgspec
 
 from helios_desktop.core.model.formatting import size_text
-from helios_desktop.core.model.json_codec import UNREADABLE
+from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.credentials import Credentials
@@ -133,7 +133,7 @@ class EtcdClient:
             raise CallError(Failure(cause, _failure(status, text, self._redactor).detail))
         try:
             self._token = msgspec.json.decode(text, type=_Token).token
-        except UNREADABLE:
+        except DECODE_ERRORS:
             raise CallError(Failure(Cause.NOT_FOUND, "the response to the login has no valid token")) from None
 
     async def _send(self, request: Request, timeout_s: float, body: bytes = b"") -> tuple[int, str]:
@@ -162,7 +162,7 @@ def _needs_login(status: int, text: str) -> bool:
 
 
 def _failure(status: int, text: str, redactor: Redactor) -> Failure:
-    with contextlib.suppress(*UNREADABLE):
+    with contextlib.suppress(*DECODE_ERRORS):
         text = msgspec.json.decode(text, type=_Error).message or text
     if _needs_login(status, text):
         return Failure(Cause.BAD_CREDENTIALS, redactor.detail(f"{status} {text}"))

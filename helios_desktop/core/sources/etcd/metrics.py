@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from itertools import pairwise
 from typing import Final, NamedTuple
 
-from helios_desktop.core.model.messages import LARGEST_WHOLE, DiskWrites, Stats, StorageReport
+from helios_desktop.core.model.messages import MAX_INT64, DiskWrites, Stats, StorageReport
 
 
 class _Histogram(NamedTuple):
@@ -53,7 +53,7 @@ Metrics = Mapping[str, float]
 def read_metrics(text: str) -> Metrics:
     """Return the metrics that are used. Raises `ValueError` if a value is not a count or size, or if there are none."""
     found = {name: float(value) for name, value in _USED_LINE.findall(text)}
-    are_counts = all(value.is_integer() and 0 <= value <= LARGEST_WHOLE for value in found.values())
+    are_counts = all(value.is_integer() and 0 <= value <= MAX_INT64 for value in found.values())
     if not are_counts or not 0 < len(found) <= _MAX_USED:
         raise ValueError("no metrics of etcd")
     return found

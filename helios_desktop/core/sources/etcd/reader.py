@@ -13,13 +13,14 @@ import msgspec
 from msgspec import Meta, Struct
 from msgspec.structs import replace
 
-from helios_desktop.core.model.json_codec import UNREADABLE
+from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.model.messages import (
-    LARGEST_WHOLE,
     LAST_TIME_S,
+    MAX_INT64,
     MAX_MEMBERS,
     MAX_TEXT,
     Alarm,
+    BoundedInt,
     Certificate,
     DataHash,
     Malformed,
@@ -28,7 +29,6 @@ from helios_desktop.core.model.messages import (
     StatusIndices,
     StatusPeer,
     Text,
-    Whole,
 )
 from helios_desktop.core.sources.etcd.metrics import read_metrics, silent_members, storage_of
 from helios_desktop.core.sources.reader import Reader
@@ -150,7 +150,7 @@ class MemberStatus(Struct, frozen=True, gc=False, rename="camel"):
 class DataHashResult(Struct, frozen=True, gc=False):
     """The response to `DATA_HASH`."""
 
-    hash: Whole
+    hash: BoundedInt
     compact_revision: Text = "0"
     header: ResponseHeader = ResponseHeader()
 
@@ -158,16 +158,16 @@ class DataHashResult(Struct, frozen=True, gc=False):
 class DataHashResponse(Struct, frozen=True, gc=False):
     """The response with the revision that was asked for, which it does not repeat; 0 for the one in its header."""
 
-    revision: Whole
+    revision: BoundedInt
     response: DataHashResult
-    comparison: Whole = 0
+    comparison: BoundedInt = 0
 
 
 def parse(kind: type[T], text: str) -> T | None:
     """Return the response, or None if the text is something else."""
     try:
         return msgspec.json.decode(text, type=kind)
-    except UNREADABLE:
+    except DECODE_ERRORS:
         return None
 
 
@@ -181,7 +181,7 @@ def split_url(url: str) -> tuple[str, str]:
 
 
 def _is_count(text: str) -> bool:
-    return _COUNT.fullmatch(text) is not None and int(text) <= LARGEST_WHOLE
+    return _COUNT.fullmatch(text) is not None and int(text) <= MAX_INT64
 
 
 def _hexadecimal(member_id: str) -> str:

@@ -14,11 +14,12 @@ import msgspec
 from msgspec import Meta, Struct, field
 from msgspec.structs import replace
 
-from helios_desktop.core.model.json_codec import UNREADABLE, as_text, malformed
+from helios_desktop.core.model.json_codec import DECODE_ERRORS, as_text, malformed
 from helios_desktop.core.model.messages import (
     MAX_METRICS,
     MAX_TEXT,
     Body,
+    BoundedInt,
     CustomMetrics,
     DecodedFrame,
     Latency,
@@ -32,7 +33,6 @@ from helios_desktop.core.model.messages import (
     Status,
     Unknown,
     Uptime,
-    Whole,
 )
 from helios_desktop.core.sources.helios import dialects
 from helios_desktop.core.sources.helios.dialects import PartialDecoder, Shape, UnreadableError
@@ -43,8 +43,8 @@ class Envelope(Struct, frozen=True, gc=False, kw_only=True, tag_field="type"):
 
     timestamp: str = ""
     boot: str | None = None
-    seq: Whole | None = None
-    prev: Whole | None = None
+    seq: BoundedInt | None = None
+    prev: BoundedInt | None = None
     simulated: bool = False
     inferred: bool = False
     unread: ClassVar[tuple[str, ...]] = ()
@@ -177,7 +177,7 @@ def decode(frame: str | bytes) -> Message:
     """Decode a text frame. If it is not a message, type and timestamp are ""."""
     try:
         message = _guide_message(frame)
-    except UNREADABLE:
+    except DECODE_ERRORS:
         return _decode_other(frame)
     # A message of the Go gateway also matches the documented types, but with their fields missing.
     finish = _FINISH.get(message.__class__)
@@ -223,7 +223,7 @@ def _decode_other(frame: str | bytes) -> DecodedFrame:
     """Decode a frame that does not match a documented type, as far as possible."""
     try:
         message = _json(frame)
-    except UNREADABLE as error:
+    except DECODE_ERRORS as error:
         return DecodedFrame("", "", malformed(frame, error))
     message_type = message.get("type") if isinstance(message, dict) else None
     if not isinstance(message_type, str) or len(message_type) > MAX_TEXT:
@@ -261,5 +261,5 @@ def decode_body(message_type: str, raw: bytes | str, decoder: PartialDecoder | N
     """
     try:
         return _REST_BODIES[message_type](_json(raw), decoder or PartialDecoder())
-    except (*UNREADABLE, UnreadableError) as error:
+    except (*DECODE_ERRORS, UnreadableError) as error:
         return malformed(raw, error)

@@ -7,7 +7,7 @@ from typing import Final
 import msgspec
 from msgspec import Struct
 
-from helios_desktop.core.model.json_codec import UNREADABLE
+from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.model.observation import ConnectionChange
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.failures import Failure
@@ -45,7 +45,7 @@ def parse_resume_cursor(text: str) -> ResumeCursor | None:
     """Return the position of a message; None if its gateway does not number them, like the Go gateway."""
     try:
         message = _decode_numbers(text)
-    except UNREADABLE:
+    except DECODE_ERRORS:
         return None
     is_valid = _BOOT.fullmatch(message.boot) is not None and 0 < message.seq < _MAX_SEQ
     return ResumeCursor(message.boot, message.seq) if is_valid else None

@@ -29,7 +29,7 @@ from msgspec.inspect import (
 from msgspec.structs import replace
 
 from helios_desktop.core.model.messages import (
-    LARGEST_WHOLE,
+    MAX_INT64,
     MAX_MEMBERS,
     MAX_TEXT,
     CustomMetrics,
@@ -162,7 +162,7 @@ def _check_length(value: Sized, max_length: int | None, path: str) -> None:
 
 def _number(value: float, path: str, *, is_whole: bool) -> float:
     if is_whole:
-        if abs(value) <= LARGEST_WHOLE and value == int(value):
+        if abs(value) <= MAX_INT64 and value == int(value):
             return int(value)
     else:
         try:

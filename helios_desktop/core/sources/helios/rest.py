@@ -13,7 +13,7 @@ from urllib.parse import quote
 import msgspec
 from msgspec import Struct
 
-from helios_desktop.core.model.json_codec import UNREADABLE
+from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.model.messages import (
     CustomMetrics,
     Latency,
@@ -78,7 +78,7 @@ def token_expiry_s(token: str) -> float | None:
     try:
         payload = base64.urlsafe_b64decode(parts[1] + "=" * (-len(parts[1]) % 4))
         return msgspec.json.decode(payload, type=_TokenClaims).exp
-    except (binascii.Error, ValueError, *UNREADABLE):
+    except (binascii.Error, ValueError, *DECODE_ERRORS):
         return None
 
 

@@ -5,7 +5,7 @@ from typing import Final
 import msgspec
 from msgspec import Raw, Struct
 
-from helios_desktop.core.model.json_codec import UNREADABLE, encode
+from helios_desktop.core.model.json_codec import DECODE_ERRORS, encode
 from helios_desktop.core.model.topics import Topic
 
 
@@ -72,7 +72,7 @@ def decode_request(frame: str | bytes) -> Request:
     """Decode a client's message. A missing topic is off, an unknown one is ignored, and an invalid one is an error."""
     try:
         request = _request(frame)
-    except UNREADABLE as error:
+    except DECODE_ERRORS as error:
         return Refused(f"not a message: {error}")
     match request.type:
         case "ping":
@@ -90,7 +90,7 @@ def _decode_subscribe(data: Raw) -> Subscribe | Refused:
         return Refused("subscribe needs `data`, an object with a boolean for each topic")
     try:
         flags = _flags(data)
-    except UNREADABLE as error:
+    except DECODE_ERRORS as error:
         # msgspec ends its message with the path below `data`, as in "- at `$.status`".
         reason = str(error).replace("`$", "`data") if "`$" in str(error) else f"{error} - at `data`"
         return Refused(f"subscribe: {reason}")

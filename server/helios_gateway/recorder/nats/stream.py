@@ -31,7 +31,7 @@ from nats.js.client import JetStreamContext
 from nats.js.errors import APIError, KeyWrongLastSequenceError, NotFoundError
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
-from helios_desktop.core.cluster.series import SeriesBook, new_samples
+from helios_desktop.core.cluster.series import SeriesStore, new_samples
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.recording import RecordingError
 from helios_desktop.core.journal.writer import Checkpoint
@@ -61,7 +61,7 @@ SILENCE_S: Final = 5.0
 """The gateway with the lease writes at least once per second, and another one takes over within this time."""
 _BEGIN_S: Final = 10.0
 _RETRY_S: Final = 0.2
-_NO_SAMPLES: Final = new_samples(SeriesBook(), {})
+_NO_SAMPLES: Final = new_samples(SeriesStore(), {})
 """For checkpoints in NATS, because the samples of hours would be too large. A restarted gateway has none either."""
 _WRONG_LAST_SEQUENCE: Final = frozenset({10070, 10071, 10164})
 _STORE_PERIOD_S: Final = 300.0

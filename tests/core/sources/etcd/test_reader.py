@@ -7,7 +7,7 @@ import pytest
 
 from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.health import Health, Reachability, assess
-from helios_desktop.core.cluster.series import SeriesBook
+from helios_desktop.core.cluster.series import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState, Role
 from helios_desktop.core.model.event import LeaderChange
 from helios_desktop.core.model.messages import DiskWrites, PeerChange, StorageReport
@@ -138,7 +138,7 @@ def test_first_metrics_have_the_quota_but_nothing_that_was_counted_before() -> N
 
 
 def test_each_member_has_its_own_disk_latency() -> None:
-    book = SeriesBook()
+    book = SeriesStore()
     before = ClusterState(now_ns=START_NS)
     for observation in observations("slow_disk_of_leader"):
         after, _events = fold(before, observation)

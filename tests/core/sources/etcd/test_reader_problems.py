@@ -10,7 +10,7 @@ import pytest
 from helios_desktop.core.cluster.alerts import find_conditions
 from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.health import LOST, Health, Reachability, assess
-from helios_desktop.core.cluster.series import SeriesBook
+from helios_desktop.core.cluster.series import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import Event, Incident, IncidentCause
 from helios_desktop.core.model.event_types import Severity
@@ -97,7 +97,7 @@ class PolledCluster:
 
     def __init__(self, size: int = 2) -> None:
         self.state = ClusterState(now_ns=START_NS)
-        self.series = SeriesBook()
+        self.series = SeriesStore()
         self.epoch = 1
         self.events: list[Event] = []
         names = "abc"[:size]
