@@ -21,8 +21,8 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.export.changes import change_lines, change_record, missing_data_warning
 from helios_desktop.core.export.events_file import json_line
 from helios_desktop.core.journal.copying import Within
+from helios_desktop.core.journal.files import RecordingError, opened
 from helios_desktop.core.journal.reader import LAST
-from helios_desktop.core.journal.recording import RecordingError, opened
 from helios_desktop.core.model.formatting import Clock
 from helios_desktop.core.recordings.state_at import EmptyError, known_ns, state_then
 from helios_desktop.core.recordings.time_arguments import Instant

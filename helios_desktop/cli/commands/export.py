@@ -24,7 +24,7 @@ from helios_desktop.cli.source_options import GivenSource, source_argument
 from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
 from helios_desktop.core.export.event_source import EventSource
 from helios_desktop.core.export.events_file import ExportRequest, Format, write_export
-from helios_desktop.core.journal.recording import RecordingError
+from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
 from helios_desktop.core.model.formatting import amount_text
 from helios_desktop.core.model.sentences import plural

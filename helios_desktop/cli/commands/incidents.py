@@ -21,7 +21,7 @@ from helios_desktop.core.cluster.incidents import open_incident_events
 from helios_desktop.core.export.event_source import EventSource
 from helios_desktop.core.export.events_file import json_line
 from helios_desktop.core.journal.copying import Within
-from helios_desktop.core.journal.recording import opened
+from helios_desktop.core.journal.files import opened
 from helios_desktop.core.model.event import Event, Incident, summary
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.formatting import duration_text

@@ -16,17 +16,10 @@ from helios_desktop.core.export.event_source import EVERYTHING
 from helios_desktop.core.export.events_file import json_line
 from helios_desktop.core.export.meta import notes_record, span_record, states_of
 from helios_desktop.core.journal.errors import DamagedError
+from helios_desktop.core.journal.files import RecordingError, opened, unreadable
+from helios_desktop.core.journal.manifest import Manifest, MissingSpan, find_manifest, read_manifest
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.reader import JournalReader, RunRow
-from helios_desktop.core.journal.recording import (
-    Manifest,
-    MissingSpan,
-    RecordingError,
-    find_manifest,
-    opened,
-    read_manifest,
-    unreadable,
-)
 from helios_desktop.core.journal.search import Search
 from helios_desktop.core.model.event import Gap, timestamp_or_none
 from helios_desktop.core.model.formatting import age_text, log_time_text, size_text

@@ -20,17 +20,17 @@ from helios_desktop.cli.recordings import check_new_recording, print_saved
 from helios_desktop.cli.source_options import GivenSource, cluster_argument
 from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.errors import FAILURES, reason_of
-from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.journal.recording import (
+from helios_desktop.core.journal.files import unreadable
+from helios_desktop.core.journal.manifest import (
     BETWEEN_RUNS,
     DELETED,
     MANIFEST,
     Manifest,
     MissingSpan,
-    encoded,
+    encode_manifest,
     find_manifest,
-    unreadable,
 )
+from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.writer import Writer
 from helios_desktop.core.model.formatting import amount_text
 from helios_desktop.core.system.files import move_existing, remove, restore_moved
@@ -109,7 +109,7 @@ def _finish_file(path: Path, recorded: RecordingResult, err: TextIO) -> Manifest
         raise CommandError(ExitCode.FAILURE, " ".join(sentences)) from None
     try:
         with closing(open_journal(path)) as connection:
-            Writer(connection).describe({MANIFEST: encoded(manifest)})
+            Writer(connection).describe({MANIFEST: encode_manifest(manifest)})
             connection.execute("PRAGMA journal_mode = DELETE")
     except FAILURES as error:
         sentence = f"{path} still needs the files next to it ({reason_of(error)}): keep them, and open it again later."

@@ -27,7 +27,7 @@ from helios_desktop.cli.signals import caught_signals
 from helios_desktop.cli.source_options import GivenSource, source_argument
 from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
 from helios_desktop.core.export.event_source import EventSource, SourceReader
-from helios_desktop.core.journal.recording import RecordingError
+from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import PERIODIC_TYPES, Severity

@@ -16,7 +16,7 @@ from helios_desktop.cli.exit_codes import ExitCode
 from helios_desktop.cli.output import print_message, run_job
 from helios_desktop.cli.recordings import SAVE_ERRORS, check_new_recording, print_saved, resolve_range
 from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
-from helios_desktop.core.journal.recording import Manifest
+from helios_desktop.core.journal.manifest import Manifest
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.recordings.saving import Creator, Rebuilt, rebuild, save
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, Instant

@@ -11,8 +11,8 @@ from pathlib import Path
 from typing import Final, TypeVar
 
 from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.journal.files import opened
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.journal.recording import opened
 from helios_desktop.core.journal.search import BATCH, RecordingCounts, Search
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter, TextMatcher, matches_event

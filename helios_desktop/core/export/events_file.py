@@ -20,7 +20,7 @@ from helios_desktop.core.export.csv_columns import BYTE_ORDER_MARK, csv_header, 
 from helios_desktop.core.export.event_json import event_record
 from helios_desktop.core.export.event_source import EVERYTHING, EventSource, SourceReader
 from helios_desktop.core.export.meta import meta_record, read_meta
-from helios_desktop.core.journal.recording import RecordingError
+from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.search import RecordingCounts
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter, PatternError

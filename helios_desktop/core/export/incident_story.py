@@ -16,7 +16,7 @@ from helios_desktop.core.cluster.evidence import CONTACT_NS
 from helios_desktop.core.cluster.health import CUT_OFF_NS, LOST, SETTLED_NS, ClusterHealth, Health, assess, loss_text
 from helios_desktop.core.cluster.role_history import leaderless_since_ns
 from helios_desktop.core.cluster.state import ClusterState, RoleSpan
-from helios_desktop.core.journal.recording import BETWEEN_RUNS, DELETED, MissingSpan
+from helios_desktop.core.journal.manifest import BETWEEN_RUNS, DELETED, MissingSpan
 from helios_desktop.core.model.event import (
     LOSSES,
     CommitProgress,

@@ -9,9 +9,9 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.export.event_source import EVERYTHING, SourceReader
+from helios_desktop.core.journal.manifest import MissingSpan, read_manifest
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.reader import LAST, JournalReader
-from helios_desktop.core.journal.recording import MissingSpan, read_manifest
 from helios_desktop.core.journal.search import RecordingCounts
 from helios_desktop.core.model.event import Gap, timestamp_or_none
 from helios_desktop.core.model.event_filter import EventFilter

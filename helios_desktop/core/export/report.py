@@ -39,8 +39,9 @@ from helios_desktop.core.export.report_graphs import (
     time_ticks,
 )
 from helios_desktop.core.journal.copying import TimeSlice, Within, split_at_holes, time_slices
+from helios_desktop.core.journal.files import new_recording, opened
+from helios_desktop.core.journal.manifest import Manifest, cluster_meta, find_manifest
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.journal.recording import Manifest, cluster_meta, find_manifest, new_recording, opened
 from helios_desktop.core.journal.search import RecordingCounts, Search
 from helios_desktop.core.journal.writer import Writer
 from helios_desktop.core.model.event import Event, summary

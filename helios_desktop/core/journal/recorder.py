@@ -16,8 +16,8 @@ from typing import Final
 from helios_desktop.core.journal import notes as rows
 from helios_desktop.core.journal.database import BUSY_S, open_journal
 from helios_desktop.core.journal.errors import FAILURES, is_damage, reason_of
+from helios_desktop.core.journal.files import RecordingError, check_recording, unreadable
 from helios_desktop.core.journal.notes import Note, PutNote, RemoveNote
-from helios_desktop.core.journal.recording import RecordingError, check_recording, unreadable
 from helios_desktop.core.journal.retention import Retention, RetentionLimits
 from helios_desktop.core.journal.writer import Checkpoint, NewRun
 from helios_desktop.core.journal.writer_thread import (

@@ -21,7 +21,7 @@ from helios_desktop.core.journal.database import (
     open_recording,
 )
 from helios_desktop.core.journal.errors import DamagedError
-from helios_desktop.core.journal.recording import MANIFEST, Manifest, decode_manifest
+from helios_desktop.core.journal.manifest import MANIFEST, Manifest, decode_manifest
 from helios_desktop.core.journal.schema import unaltered_tables
 from helios_desktop.core.journal.writer import RecordingGap
 from helios_desktop.core.model.observation import Observation

@@ -5,7 +5,7 @@ An observation takes this way:
 1. A `Session` per gateway observes messages, REST responses and changes of its connection.
 2. `Monitor` collects what arrives in one turn of the event loop.
 3. `ClusterProjection` folds it into the state, the event log and the series.
-4. `ProjectionRecorder` records it.
+4. `LiveRecorder` records it.
 5. `Monitor` passes it to its listeners, such as the window.
 
 Once a second, `messages_to_poll` decides which data a session must request. A process can have any number of
@@ -32,9 +32,9 @@ from helios_desktop.core.cluster.series import SamplesError, SeriesStore, restor
 from helios_desktop.core.cluster.state import ClusterState, ObserverState, observers_by_node
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.errors import FAILURES
+from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.recorder import Recorder
-from helios_desktop.core.journal.recording import RecordingError
 from helios_desktop.core.journal.writer import Checkpoint
 from helios_desktop.core.journal.writer_thread import RecordingStatus
 from helios_desktop.core.model.event import RecordedObservation
@@ -58,7 +58,7 @@ from helios_desktop.core.monitor.polling import (
     messages_to_poll,
 )
 from helios_desktop.core.monitor.relay import PROTOCOL, read_relayed
-from helios_desktop.core.recordings.projection_recorder import ProjectionRecorder, checkpoint_of
+from helios_desktop.core.recordings.live_recorder import LiveRecorder, checkpoint_of
 from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.credentials import RefusedPasswords
 from helios_desktop.core.sources.failures import CallError
@@ -127,7 +127,7 @@ class Monitor:
             if recorder is None
             else blank_projection(recorder.started_ns, recorder.first_event)
         )
-        self._journal = None if recorder is None else ProjectionRecorder(recorder, self._projection)
+        self._journal = None if recorder is None else LiveRecorder(recorder, self._projection)
         self._rng = rng
         self._refused = RefusedPasswords() if refused is None else refused
         self._relay = relay

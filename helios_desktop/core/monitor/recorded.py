@@ -12,9 +12,9 @@ from typing import Final
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.errors import EarlierFormatError
+from helios_desktop.core.journal.files import RecordingError, opened
 from helios_desktop.core.journal.paths import DEMO, SUFFIX, journal_path
 from helios_desktop.core.journal.recorder import Recorder
-from helios_desktop.core.journal.recording import RecordingError, opened
 from helios_desktop.core.journal.retention import RetentionLimits
 from helios_desktop.core.journal.writer_thread import Opening, RecorderRun
 from helios_desktop.core.model.timestamps import NS

@@ -8,9 +8,10 @@ from typing import Final
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.errors import FAILURES, DamagedError
+from helios_desktop.core.journal.files import RecordingError, open_reader, unreadable
+from helios_desktop.core.journal.manifest import Manifest, read_manifest
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.journal.recording import Manifest, RecordingError, open_reader, read_manifest, unreadable
 from helios_desktop.core.journal.search import first_led_ns
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS
 from helios_desktop.core.model.timestamps import NS

@@ -18,7 +18,7 @@ from helios_desktop.core.journal.reader import CheckpointRow, JournalReader
 from helios_desktop.core.journal.recorder import CHECKPOINT_EVERY
 from helios_desktop.core.journal.writer import Checkpoint, Item, Writer
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.recordings.projection_recorder import checkpoint_of
+from helios_desktop.core.recordings.live_recorder import checkpoint_of
 
 _STEP: Final = 1_000
 Step = Callable[[int], None]

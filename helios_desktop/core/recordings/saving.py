@@ -31,15 +31,11 @@ from helios_desktop.core.journal.copying import (
 )
 from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.errors import FAILURES, AlteredSchemaError, is_damage
-from helios_desktop.core.journal.notes import put
-from helios_desktop.core.journal.reader import CheckpointRow, JournalReader
-from helios_desktop.core.journal.recording import (
-    Manifest,
+from helios_desktop.core.journal.files import (
     NewFile,
     NothingRecordedError,
     Progress,
     RecordingError,
-    cluster_meta,
     new_recording,
     nothing_readable,
     open_reader,
@@ -47,6 +43,9 @@ from helios_desktop.core.journal.recording import (
     reading,
     unwritable,
 )
+from helios_desktop.core.journal.manifest import Manifest, cluster_meta
+from helios_desktop.core.journal.notes import put
+from helios_desktop.core.journal.reader import CheckpointRow, JournalReader
 from helios_desktop.core.journal.recovery import copy_readable
 from helios_desktop.core.journal.writer import Writer
 from helios_desktop.core.recordings.reprocess import (

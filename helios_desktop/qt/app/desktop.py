@@ -22,8 +22,8 @@ from helios_desktop.core.config.resolve import ResolveError, resolve_target
 from helios_desktop.core.config.saved_clusters import Profiles
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
+from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.paths import journal_folder
-from helios_desktop.core.journal.recording import RecordingError
 from helios_desktop.core.journal.retention import RetentionLimits
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.fleet import OpenCluster

@@ -8,7 +8,7 @@ from PySide6.QtWidgets import QApplication
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
 from helios_desktop.core.config.saved_clusters import Profile, Profiles
 from helios_desktop.core.config.secrets import Secrets
-from helios_desktop.core.journal.recording import RecordingError
+from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.monitor.recorded import saved_journal
 from helios_desktop.qt.app.program import Program

@@ -10,8 +10,9 @@ from PySide6.QtGui import QPainter, QPaintEvent
 
 from helios_desktop.core.cluster.health import Health, assess
 from helios_desktop.core.config.saved_clusters import Profile
+from helios_desktop.core.journal.files import RecordingError, opened
+from helios_desktop.core.journal.manifest import read_manifest
 from helios_desktop.core.journal.paths import SUFFIX
-from helios_desktop.core.journal.recording import RecordingError, opened, read_manifest
 from helios_desktop.core.model.formatting import TimeStyle, age_text, date_text, minute_text, size_text
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS

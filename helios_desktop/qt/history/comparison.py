@@ -12,9 +12,9 @@ from PySide6.QtWidgets import QWidget
 from helios_desktop.core.cluster.diff import FactChange
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.errors import FAILURES
+from helios_desktop.core.journal.files import unreadable
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.journal.recording import unreadable
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.formatting import TimeStyle, date_time_text, time_text, zone_of
 from helios_desktop.core.model.sentences import plural

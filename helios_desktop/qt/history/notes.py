@@ -13,10 +13,10 @@ from PySide6.QtGui import QKeyEvent
 from PySide6.QtWidgets import QDialog, QPlainTextEdit, QPushButton, QWidget
 
 from helios_desktop.core.journal.errors import FAILURES
+from helios_desktop.core.journal.files import RecordingError, unreadable
 from helios_desktop.core.journal.notes import MAX_CHARACTERS, Note, new_note, tidy_text
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.recorder import add_note, remove_note
-from helios_desktop.core.journal.recording import RecordingError, unreadable
 from helios_desktop.core.model.event import summary
 from helios_desktop.core.model.formatting import TimeStyle, count_text, date_time_text
 from helios_desktop.core.monitor.cluster_source import ClusterSource

@@ -11,8 +11,9 @@ from typing import Final
 from PySide6.QtCore import Qt
 from PySide6.QtWidgets import QButtonGroup, QRadioButton, QWidget
 
+from helios_desktop.core.journal.files import CancelledError, RecordingError
+from helios_desktop.core.journal.manifest import Manifest
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX
-from helios_desktop.core.journal.recording import CancelledError, Manifest, RecordingError
 from helios_desktop.core.model.formatting import (
     TimeStyle,
     clock_style,

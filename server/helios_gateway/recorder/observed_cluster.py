@@ -23,8 +23,8 @@ from helios_desktop.core.config.resolve import MissingLoginError, ResolveError, 
 from helios_desktop.core.config.saved_clusters import Profiles
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
+from helios_desktop.core.journal.files import NothingRecordedError, RecordingError
 from helios_desktop.core.journal.paths import journal_folder
-from helios_desktop.core.journal.recording import NothingRecordedError, RecordingError
 from helios_desktop.core.journal.retention import RetentionLimits
 from helios_desktop.core.journal.writer import Checkpoint
 from helios_desktop.core.model.event import Event

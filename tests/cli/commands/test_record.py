@@ -15,8 +15,8 @@ from helios_desktop.cli import live_recording
 from helios_desktop.cli.commands.record import RecordOptions, record
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
 from helios_desktop.cli.live_cluster import LiveCluster
+from helios_desktop.core.journal.manifest import MANIFEST, read_manifest
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.journal.recording import MANIFEST, read_manifest
 from helios_desktop.core.journal.writer import Item, RecordingGap, Writer
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.sources.failures import explain

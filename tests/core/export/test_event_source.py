@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.export.event_source import EVERYTHING, EventSource, source_of
 from helios_desktop.core.export.meta import meta_record, read_meta
-from helios_desktop.core.journal.recording import RecordingError
+from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.search import BATCH, RecordingCounts
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter, TextMatcher, matches_event

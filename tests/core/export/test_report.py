@@ -12,8 +12,8 @@ import pytest
 from helios_desktop.core.cluster import role_history
 from helios_desktop.core.export import report as report_module
 from helios_desktop.core.export.report import MAX_EVENTS, MAX_LINES, MAX_RAW_LENGTH, write_report
+from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.notes import Note
-from helios_desktop.core.journal.recording import RecordingError
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.system.atomic_file import ExportCancelled, ExportError

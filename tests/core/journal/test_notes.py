@@ -11,10 +11,10 @@ from hypothesis import strategies as st
 
 from helios_desktop.core.journal import recorder
 from helios_desktop.core.journal.database import open_journal, open_recording
+from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.notes import MAX_CHARACTERS, Note, PutNote, RemoveNote, new_note, tidy_text
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.recorder import add_note, remove_note
-from helios_desktop.core.journal.recording import RecordingError
 from helios_desktop.core.journal.writer import Writer
 from tests.core.journal.stream import NS, START_NS
 

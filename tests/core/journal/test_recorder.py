@@ -15,9 +15,9 @@ import pytest
 
 from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.errors import AlreadyRecordingError, LowDiskSpaceError
+from helios_desktop.core.journal.manifest import BETWEEN_RUNS, find_manifest
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.recorder import CHECKPOINT_EVERY, Recorder
-from helios_desktop.core.journal.recording import BETWEEN_RUNS, find_manifest
 from helios_desktop.core.journal.retention import RetentionLimits
 from helios_desktop.core.journal.writer import RecordingGap, Writer
 from helios_desktop.core.journal.writer_thread import ITEM_BYTES, Opening

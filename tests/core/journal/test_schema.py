@@ -11,9 +11,9 @@ import pytest
 from helios_desktop.core.journal import schema
 from helios_desktop.core.journal.database import open_journal, open_to_read
 from helios_desktop.core.journal.errors import DamagedError, SchemaError
+from helios_desktop.core.journal.files import RecordingError, check_recording
 from helios_desktop.core.journal.paths import set_aside
 from helios_desktop.core.journal.recorder import Recorder
-from helios_desktop.core.journal.recording import RecordingError, check_recording
 from helios_desktop.core.recordings.saving import Creator, rebuild
 from tests.core.journal.recording import a_run, read, recording
 

@@ -10,9 +10,9 @@ import pytest
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.journal.manifest import find_manifest
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.recorder import Recorder
-from helios_desktop.core.journal.recording import find_manifest
 from helios_desktop.core.journal.writer_thread import Opening, RecorderRun
 from helios_desktop.core.model.event import Event, LeaderChange, MonitorSuspended
 from helios_desktop.core.model.observation import (

@@ -15,7 +15,7 @@ from helios_desktop.core.journal.writer_thread import RecorderRun
 from helios_desktop.core.model.observation import Observation, tick
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.recordings.projection_recorder import checkpoint_of
+from helios_desktop.core.recordings.live_recorder import checkpoint_of
 from tests.core.monitor.test_clock import START_NS, TARGET
 
 

@@ -13,8 +13,8 @@ from helios_desktop.core.cluster.event_log import EventLog
 from helios_desktop.core.cluster.projection import ClusterProjection, blank_projection
 from helios_desktop.core.cluster.series import new_samples
 from helios_desktop.core.journal.database import open_journal
+from helios_desktop.core.journal.files import NothingRecordedError, RecordingError
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.journal.recording import NothingRecordedError, RecordingError
 from helios_desktop.core.journal.retention import Retention, RetentionLimits
 from helios_desktop.core.journal.writer import NOT_FETCHED, NewRun, Writer
 from helios_desktop.core.model.observation import (
@@ -27,7 +27,7 @@ from helios_desktop.core.model.observation import (
 )
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.fetching import fetch_history
-from helios_desktop.core.recordings.projection_recorder import checkpoint_of
+from helios_desktop.core.recordings.live_recorder import checkpoint_of
 from helios_desktop.core.recordings.saving import Creator, save
 from helios_desktop.core.recordings.state_at import position_at
 from helios_desktop.core.sources.failures import CallError, Failure

@@ -8,9 +8,9 @@ import pytest
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.cluster.projection import ClusterProjection, blank_projection
+from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.recorder import Recorder
-from helios_desktop.core.journal.recording import RecordingError
 from helios_desktop.core.journal.writer_thread import RecorderRun
 from helios_desktop.core.model.observation import (
     ConnectionChange,

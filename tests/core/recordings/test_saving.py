@@ -11,20 +11,14 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from helios_desktop.core.journal import recording
+from helios_desktop.core.journal import files
 from helios_desktop.core.journal.copying import Within
 from helios_desktop.core.journal.database import open_journal, open_recording
+from helios_desktop.core.journal.files import CancelledError, RecordingError, open_reader
+from helios_desktop.core.journal.manifest import MissingSpan, find_manifest, read_manifest
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.recorder import add_note
-from helios_desktop.core.journal.recording import (
-    CancelledError,
-    MissingSpan,
-    RecordingError,
-    find_manifest,
-    open_reader,
-    read_manifest,
-)
 from helios_desktop.core.journal.retention import Retention, RetentionLimits
 from helios_desktop.core.journal.schema import APPLICATION_ID
 from helios_desktop.core.journal.writer import RecordingGap, Writer
@@ -271,7 +265,7 @@ def test_full_disk_is_reported_and_leaves_no_file(
         connection.execute("PRAGMA max_page_count = 40")
         return connection
 
-    monkeypatch.setattr(recording, "open_recording", open_on_a_small_disk)
+    monkeypatch.setattr(files, "open_recording", open_on_a_small_disk)
     with pytest.raises(RecordingError) as raised:
         save(journal, tmp_path / "all.helios", CREATOR)
     sentence = "disk full. Choose another folder, or free some disk space, and try again."

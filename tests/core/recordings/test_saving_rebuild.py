@@ -12,10 +12,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
+from helios_desktop.core.journal.files import CancelledError, RecordingError, open_reader
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.recorder import add_note
-from helios_desktop.core.journal.recording import CancelledError, RecordingError, open_reader
 from helios_desktop.core.recordings.saving import needs_rebuild, rebuild, save
 from tests.core.journal.checks import PAGE, check_whole, damage_page_of
 from tests.core.journal.life import CREATOR, NS, kept_in, life, record

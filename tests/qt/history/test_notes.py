@@ -8,9 +8,9 @@ from PySide6.QtCore import QSettings, Qt
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication, QLabel
 
+from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.journal.recording import RecordingError
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.history.notes import NoteDialog
 from helios_desktop.qt.style.theme import DARK

@@ -9,8 +9,8 @@ from PySide6.QtCore import QSettings, Qt
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication
 
+from helios_desktop.core.journal.files import CancelledError
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.journal.recording import CancelledError
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.system.atomic_file import ExportCancelled

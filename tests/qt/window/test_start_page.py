@@ -9,7 +9,7 @@ from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.config.saved_clusters import Profile
-from helios_desktop.core.journal.recording import opened
+from helios_desktop.core.journal.files import opened
 from helios_desktop.core.recordings.state_at import state_at
 from helios_desktop.qt.clusters.saved_clusters import add_recording, recent_recordings
 from helios_desktop.qt.style.theme import DARK

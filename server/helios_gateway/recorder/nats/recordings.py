@@ -12,7 +12,7 @@ from nats.js.client import JetStreamContext
 from nats.js.errors import NotFoundError
 from nats.js.object_store import ObjectStore
 
-from helios_desktop.core.journal.recording import NothingRecordedError
+from helios_desktop.core.journal.files import NothingRecordedError
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.saving import Creator, concatenate, save
 from helios_desktop.core.system.threads import in_thread

@@ -33,7 +33,7 @@ from nats.js.errors import APIError, KeyWrongLastSequenceError, NotFoundError
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.cluster.series import SeriesStore, new_samples
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.journal.recording import RecordingError
+from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.writer import Checkpoint
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import Cause, ConnectionChange, Kind, Observation, Phase

@@ -16,7 +16,7 @@ def checkpoint_of(picture: ClusterProjection, known: Versions) -> Checkpoint:
     return Checkpoint(picture.state.now_ns, picture.log.end, FOLD_VERSION, store(picture.state), samples)
 
 
-class ProjectionRecorder:
+class LiveRecorder:
     """Records a projection: each observation, and regular checkpoints."""
 
     def __init__(self, recorder: Recorder, projection: ClusterProjection) -> None:

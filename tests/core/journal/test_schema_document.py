@@ -12,7 +12,7 @@ from typing import Final
 import pytest
 from msgspec.structs import fields
 
-from helios_desktop.core.journal.recording import Manifest, MissingSpan
+from helios_desktop.core.journal.manifest import Manifest, MissingSpan
 from helios_desktop.core.journal.schema import APPLICATION_ID, VERSION, create
 from helios_desktop.core.recordings.saving import save
 from tests.core.journal.life import CREATOR, life, record

@@ -12,7 +12,7 @@ import pytest
 
 from helios_desktop.core.journal.database import open_journal, open_recording
 from helios_desktop.core.journal.errors import DamagedError
-from helios_desktop.core.journal.recording import RecordingError, check_recording, new_recording, open_reader, reading
+from helios_desktop.core.journal.files import RecordingError, check_recording, new_recording, open_reader, reading
 from helios_desktop.core.journal.schema import VERSION
 from helios_desktop.core.journal.search import Search
 from helios_desktop.core.journal.writer import Writer

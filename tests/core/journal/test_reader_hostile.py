@@ -12,7 +12,7 @@ from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.errors import AlteredSchemaError, is_damage
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.recorder import Recorder
-from helios_desktop.core.journal.recording import RecordingError, opened
+from helios_desktop.core.journal.files import RecordingError, opened
 from helios_desktop.core.journal.search import latest_events
 from helios_desktop.core.journal.writer_thread import Opening, RecorderRun
 from helios_desktop.core.model.event_filter import EventFilter

@@ -1,0 +1,137 @@
+"""The manifest of a recording: its cluster, its time range, how much it contains, and what is missing."""
+
+from collections.abc import Mapping, Sequence
+from itertools import pairwise
+from typing import Final
+
+import msgspec
+from msgspec import Struct
+from msgspec.structs import replace
+
+from helios_desktop.core.journal.reader import JournalReader, RunRow
+from helios_desktop.core.journal.schema import VERSION
+from helios_desktop.core.model.observation import Int64
+from helios_desktop.core.model.timestamps import NS
+
+MANIFEST: Final = "manifest"
+"""Its key in `meta`. A journal has no manifest, because it grows."""
+
+BETWEEN_RUNS: Final = "not recording"
+"""The reason of a gap between two runs. Programs read it, so it never changes."""
+
+DELETED: Final = "let go"
+"""The reason of a gap that retention left within a run. Programs read it, so it never changes."""
+
+_encode: Final = msgspec.json.Encoder().encode
+
+
+class MissingSpan(Struct, frozen=True):
+    """A period of which nothing, or not everything, was recorded. At least `lost` observations are missing."""
+
+    since_ns: Int64
+    until_ns: Int64
+    reason: str
+    lost: int = 0
+
+
+class Manifest(Struct, frozen=True):
+    """Facts about a recording or a journal at one point in time.
+
+    format:        version of the tables
+    cluster, environment: names, "" if unknown
+    sources:       addresses of the gateways, without secrets
+    observers:     names of the gateways that reported something
+    first_ns, last_ns: when the first and the last observation were received, None if there are none
+    gaps:          missing periods, oldest first
+    notes:         number of bookmarks and notes
+    program:       the version that wrote it; for a journal, in its last run
+    created_ns:    when it was saved; for a journal, when its first run began
+    """
+
+    format: int
+    cluster: str
+    environment: str
+    sources: tuple[str, ...]
+    observers: tuple[str, ...]
+    first_ns: Int64 | None
+    last_ns: Int64 | None
+    observations: int
+    events: int
+    gaps: tuple[MissingSpan, ...]
+    notes: int
+    program: str
+    created_ns: Int64
+
+
+_decode: Final = msgspec.json.Decoder(Manifest).decode
+
+
+def read_manifest(reader: JournalReader) -> Manifest:
+    """Return the stored manifest of a recording with the current number of notes, or the current facts about a journal.
+
+    Raises `sqlite3.Error`.
+    """
+    stored = decode_manifest(reader.meta().get(MANIFEST, ""))
+    if stored is not None:
+        return replace(stored, notes=len(reader.notes()))
+    return find_manifest(reader)
+
+
+def find_manifest(reader: JournalReader) -> Manifest:
+    """Compute the manifest from the tables."""
+    meta, runs, extent = reader.meta(), reader.runs(), reader.extent()
+    return Manifest(
+        VERSION,
+        meta.get("cluster", ""),
+        meta.get("environment", ""),
+        tuple(meta.get("sources", "").split()),
+        tuple(sorted(reader.observers())),
+        extent.first_ns,
+        extent.last_ns,
+        extent.observations,
+        extent.events,
+        _missing_spans(reader, runs),
+        len(reader.notes()),
+        runs[-1].program if runs else "",
+        runs[0].started_ns if runs else 0,
+    )
+
+
+def cluster_meta(meta: Mapping[str, str]) -> dict[str, str]:
+    """Return the facts about the cluster from `meta`, without those about the file."""
+    return {key: value for key, value in meta.items() if key != MANIFEST}
+
+
+def decode_manifest(stored: str) -> Manifest | None:
+    """Return a stored manifest, None if it is invalid or in a format of a later version."""
+    try:
+        return _decode(stored)
+    except msgspec.MsgspecError:
+        return None
+
+
+def encode_manifest(manifest: Manifest) -> str:
+    """Return the manifest as it is stored in `meta`."""
+    return _encode(manifest).decode()
+
+
+def _missing_spans(reader: JournalReader, runs: Sequence[RunRow]) -> tuple[MissingSpan, ...]:
+    gaps = reader.gaps()
+    spans = [MissingSpan(gap.since_ns, gap.until_ns, gap.reason, gap.lost) for gap in gaps]
+    begins = {run.first_seq for run in runs}
+    with reader.snapshot():
+        for before, after in pairwise(reader.chunks()):
+            if before.last_seq + 1 == after.first_seq and after.first_seq not in begins:
+                continue
+            run = next((run for run in runs if before.last_seq < run.first_seq <= after.first_seq), None)
+            if run is None:
+                # Retention deletes everything between two checkpoints.
+                spans.append(MissingSpan(before.last_ns, after.first_ns, DELETED))
+                continue
+            # If the clock was set, no time is missing. If the previous run was killed, a gap already covers this time.
+            is_covered = any(gap.covers(before.last_ns, max(before.last_ns, run.started_ns)) for gap in gaps)
+            # One gateway can follow another that it ran beside. Both have a tick per second.
+            is_seamless = run.started_ns <= before.last_ns and after.first_ns - before.last_ns <= NS
+            if run.clock_change_ns is None and after.first_ns > before.last_ns and not (is_covered or is_seamless):
+                spans.append(MissingSpan(before.last_ns, after.first_ns, BETWEEN_RUNS))
+    return tuple(sorted(spans, key=lambda span: span.since_ns))
