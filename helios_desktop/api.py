@@ -18,7 +18,7 @@ from typing import Final
 
 from helios_desktop.core.cluster.health import ClusterHealth, Health, MemberHealth, Reachability, Reason, assess
 from helios_desktop.core.cluster.state import Role
-from helios_desktop.core.config.resolve import MissingLoginError, ResolveError, SourceOptions, resolve_target
+from helios_desktop.core.config.resolve import MissingLoginError, ResolveError, SourceOptions, resolve_cluster
 from helios_desktop.core.config.saved_clusters import Profiles
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.export.event_json import event_record
@@ -69,7 +69,7 @@ class Cluster:
 
     @property
     def health(self) -> ClusterHealth:
-        """How the cluster is now: headline, leader, term, members, and the reasons."""
+        """The current health: headline, leader, term, members, and the reasons."""
         return assess(self._monitor.state, self._monitor.now_ns())
 
     async def events(self) -> AsyncIterator[Event]:
@@ -100,7 +100,7 @@ class Cluster:
             remove_listener()
 
     async def incidents(self) -> AsyncIterator[Incident]:
-        """Yield each incident when it begins, and again when it is over. Those that last already come first."""
+        """Yield each incident when it begins, and again when it is resolved. Active incidents come first."""
         for incident in self._monitor.state.open_incidents.incidents:
             yield incident
         async for event in self.events():
@@ -120,7 +120,7 @@ async def connect(
     key_file: str = "",
     allows_plain_text: bool = False,
 ) -> AsyncIterator[Cluster]:
-    """Watch a cluster, and give it as soon as its health is known, or `SETTLE_S` after the first status.
+    """Watch a cluster, and yield it as soon as its health is known, or `SETTLE_S` after the first status.
 
     source:            an address, several separated by commas, or the name of a saved cluster, whose login is used
     password, token:   one of them, if the cluster needs a login
@@ -140,7 +140,7 @@ async def connect(
     given = {"HELIOS_PASSWORD": password, "HELIOS_TOKEN": token}
     environment = {name: secret for name, secret in given.items() if secret}
     try:
-        target = await resolve_target(
+        target = await resolve_cluster(
             options, profiles=Profiles(), secrets=Secrets(), environment=environment, prompt=None
         )
     except MissingLoginError:

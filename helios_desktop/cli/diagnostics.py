@@ -30,7 +30,7 @@ from helios_desktop.core.journal.retention import GIB, free_bytes
 from helios_desktop.core.model.formatting import age_text, amount_text, size_text
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.check import Finding, Outcome, note, ok, skipped
+from helios_desktop.core.sources.check_results import Finding, Outcome, note, ok, skipped
 from helios_desktop.core.system.files import size_of
 from helios_desktop.core.system.system_libraries import install_command, missing_libraries
 from helios_desktop.core.system.version import DISTRIBUTION, program_version

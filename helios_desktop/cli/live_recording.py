@@ -16,7 +16,7 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.formatting import age_text, size_text
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.sentences import plural
-from helios_desktop.core.monitor.recorded import run_of
+from helios_desktop.core.monitor.recorded import describe_run
 from helios_desktop.core.system.files import remove, remove_lock
 from helios_desktop.core.system.tasks import Tasks
 
@@ -83,7 +83,7 @@ async def record_live(
     Data is on the disk within a quarter of a second. Raises `CommandError` and leaves no file if it cannot be written,
     or if the first connection fails.
     """
-    recorder = Recorder(path, run_of(cluster.target, cluster.now_ns()), limits=lambda: _NO_LIMITS)
+    recorder = Recorder(path, describe_run(cluster.target, cluster.now_ns()), limits=lambda: _NO_LIMITS)
     match await recorder.open():
         case Opening.BUSY:
             raise CommandError(ExitCode.FAILURE, f"{path} is being written by another process. {hint}")

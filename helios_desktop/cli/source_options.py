@@ -17,7 +17,7 @@ from helios_desktop.cli.options import FILE, Callback, Decorator, combined, numb
 from helios_desktop.cli.prompt import prompt_at
 from helios_desktop.cli.time_options import TimeRange
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.config.resolve import SourceOptions, resolve_target
+from helios_desktop.core.config.resolve import SourceOptions, resolve_cluster
 from helios_desktop.core.config.saved_clusters import Profiles
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX
@@ -59,7 +59,7 @@ class GivenSource:
 
     async def resolve(self, profiles: Profiles, secrets: Secrets, *, allows_anonymous: bool = False) -> ClusterConfig:
         """Return the cluster, which is not the demo. A missing password is asked for. Raises `ResolveError`."""
-        return await resolve_target(
+        return await resolve_cluster(
             self.cluster,
             profiles=profiles,
             secrets=secrets,

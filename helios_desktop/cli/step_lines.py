@@ -4,8 +4,8 @@ from typing import Final
 
 from helios_desktop.cli.diagnostics import DiagnosticResult
 from helios_desktop.core.model.formatting import latency_text
-from helios_desktop.core.monitor.notifications import TargetResult
-from helios_desktop.core.sources.check import CheckResult, Outcome
+from helios_desktop.core.monitor.notifications import ChannelResult
+from helios_desktop.core.sources.check_results import CheckResult, Outcome
 from helios_desktop.core.system.terminal import printable
 
 _SIGNS: Final = {Outcome.OK: "✓", Outcome.FAILED: "✗", Outcome.SKIPPED: "–", Outcome.NOTE: "!"}
@@ -15,7 +15,7 @@ _ASCII_SIGNS: Final = {Outcome.OK: "+", Outcome.FAILED: "x", Outcome.SKIPPED: "-
 _DURATION_WIDTH: Final = len(latency_text(1_250))
 
 
-def step_lines(name: str, result: CheckResult | DiagnosticResult | TargetResult, *, has_unicode: bool) -> str:
+def step_lines(name: str, result: CheckResult | DiagnosticResult | ChannelResult, *, has_unicode: bool) -> str:
     """Return a line with the sign, the padded name, the duration and the text, and the advice in a line below."""
     duration = "" if result.outcome is Outcome.SKIPPED else latency_text(round(result.took_s * 1000))
     sign = (_SIGNS if has_unicode else _ASCII_SIGNS)[result.outcome]
@@ -24,7 +24,7 @@ def step_lines(name: str, result: CheckResult | DiagnosticResult | TargetResult,
     return f"{line}\n{' ' * len(head)}{printable(result.advice)}" if result.advice else line
 
 
-def step_record(result: CheckResult | DiagnosticResult | TargetResult) -> dict[str, object]:
+def step_record(result: CheckResult | DiagnosticResult | ChannelResult) -> dict[str, object]:
     """Return the keys that `--json` prints in all these commands. Scripts depend on them."""
     return {
         "step": result.step,

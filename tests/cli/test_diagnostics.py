@@ -17,7 +17,7 @@ from helios_desktop.cli.diagnostics import (
     step_name,
     versions,
 )
-from helios_desktop.core.sources.check import Outcome
+from helios_desktop.core.sources.check_results import Outcome
 from tests.cli.conftest import VERSIONS, WINDOWS
 
 

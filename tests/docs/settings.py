@@ -2,7 +2,7 @@
 
 from msgspec import Struct
 
-from helios_desktop.core.config.setting_schema import Setting, declared
+from helios_desktop.core.config.setting_schema import Setting, sections_of
 
 DESKTOP_HEAD = """\
 # Settings
@@ -27,7 +27,7 @@ This page is generated from the program.
 def settings_page(root: type[Struct], head: str) -> str:
     """Return the page."""
     parts = [head]
-    for section in declared(root):
+    for section in sections_of(root):
         parts.append(f"## [{section.name}]\n")
         if section.about:
             parts.append(f"{section.about}\n")

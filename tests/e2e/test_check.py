@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from helios_desktop.core.sources.check import CheckStep, step_name
+from helios_desktop.core.sources.check_results import CheckStep, step_name
 
 Shell = Any  # the class is in conftest, which cannot be imported
 STEPS = [

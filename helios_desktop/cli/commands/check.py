@@ -22,10 +22,17 @@ from helios_desktop.cli.step_lines import step_lines, step_record
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.export.events_file import json_line
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.monitor.check import check
 from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.core.monitor.connection_check import check
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.sources.check import STATUS_WITHIN_S, WATCH_S, CheckResult, CheckStep, Outcome, step_name
+from helios_desktop.core.sources.check_results import (
+    STATUS_WITHIN_S,
+    WATCH_S,
+    CheckResult,
+    CheckStep,
+    Outcome,
+    step_name,
+)
 from helios_desktop.core.system.tasks import in_background
 from helios_desktop.core.system.terminal import printable
 

@@ -28,8 +28,8 @@ from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.export.events_file import json_line
 from helios_desktop.core.journal.paths import journal_folder
-from helios_desktop.core.monitor.notifications import Notifier, target_name
-from helios_desktop.core.sources.check import Outcome
+from helios_desktop.core.monitor.notifications import Notifier, channel_name
+from helios_desktop.core.sources.check_results import Outcome
 from helios_desktop.core.system.log_file import log_path
 
 _DIAGNOSTIC_NAME_WIDTH: Final = max(len(diagnostic_name(step)) for step in DiagnosticStep)
@@ -82,7 +82,7 @@ async def send_test_alert(file: SettingsFile, *, as_json: bool, out: TextIO) -> 
             record = {"type": "test_alert"} | step_record(result)
             write_all(out, [json_line(record, is_ascii=not is_utf_8(out)).rstrip("\n")])
         else:
-            write_all(out, [step_lines(target_name(result.step), result, has_unicode=is_utf_8(out))])
+            write_all(out, [step_lines(channel_name(result.step), result, has_unicode=is_utf_8(out))])
     return ExitCode.FAILURE if any(result.outcome is Outcome.FAILED for result in results) else ExitCode.SUCCESS
 
 

@@ -41,7 +41,7 @@ class ClusterConfig:
 
     name:                what the user sees: the name of the saved cluster, host:port of a URL, or "Demo"
     environment:         its label (PROD, STAGE, DEV, DEMO), "" for none
-    colour:              the label's, `#rrggbb`, "" for the default
+    colour:              of the label, `#rrggbb`, "" for the default
     addresses:           one gateway per node; empty only for a recording
     follows_members:     open one session per member with `?node=`, also for members that are added later. Only the
                          simulated gateway supports that
@@ -97,7 +97,7 @@ class TrustError(ValueError):
     """The CA file cannot be used. The message is a sentence for the user."""
 
 
-async def kept_credentials(profile: Profile, secrets: Secrets) -> Credentials | None:
+async def load_credentials(profile: Profile, secrets: Secrets) -> Credentials | None:
     """Load the saved credentials of a cluster; None if none are saved, although they are needed."""
     token = await secrets.get(profile.id, "token")
     password = await secrets.get(profile.id, "password") if profile.username else None
@@ -115,13 +115,13 @@ def needs_login(addresses: Sequence[Address]) -> bool:
     return any(SOURCES[address.source].needs_login for address in addresses)
 
 
-def encrypted(addresses: Iterable[Address], certificates: CertificateFiles) -> tuple[Address, ...]:
-    """Return the addresses, with TLS if there are certificates for it. Those of Helios gateways say that themselves."""
+def with_tls(addresses: Iterable[Address], certificates: CertificateFiles) -> tuple[Address, ...]:
+    """Return the addresses, with TLS if there are certificates. Addresses of Helios gateways keep their scheme."""
     has_files = certificates != CertificateFiles()
     return tuple(replace(one, scheme="https") if has_files and one.source else one for one in addresses)
 
 
-def trust(addresses: Iterable[Address], certificates: CertificateFiles) -> ssl.SSLContext | None:
+def make_tls_context(addresses: Iterable[Address], certificates: CertificateFiles) -> ssl.SSLContext | None:
     """Return a TLS context that trusts the certificates in the CA file instead of the system's.
 
     Return None without files, or if no address uses TLS; the files are not read then. Raises `TrustError`.
@@ -136,7 +136,7 @@ def trust(addresses: Iterable[Address], certificates: CertificateFiles) -> ssl.S
             context.load_cert_chain(path, certificates.key_file or None, password=_refuse_password)
     except ssl.SSLError:
         if path == certificates.cert_file:
-            sentence = f"{path} and its private key do not belong together, or are no PEM files. Check both."
+            sentence = f"{path} and its private key do not match, or are not PEM files. Check both."
             raise TrustError(sentence) from None
         raise TrustError(f"{path} contains no certificates. Choose a PEM file.") from None
     except OSError as error:
@@ -155,16 +155,16 @@ def _refuse_password() -> str:
     return ""
 
 
-def limits_of(settings: RecordingSettings, *, is_sure: bool) -> RetentionLimits:
+def retention_limits(settings: RecordingSettings, *, is_valid: bool) -> RetentionLimits:
     """Return the retention limits.
 
-    is_sure: False if the settings file has an error. Then a setting may be missing and have its default, so nothing is
-             deleted for its age or size, but the minimum free disk space still holds
+    is_valid: False if the settings file has an error. Then a setting may be missing and have its default, so nothing
+              is deleted for its age or size, but the minimum free disk space still holds
     """
     limits = RetentionLimits(
         settings.keep_days * DAY_S, round(settings.largest_gb * GIB), round(settings.free_gb * GIB)
     )
-    return limits if is_sure else replace(limits, age_s=math.inf, size_bytes=_UNLIMITED_BYTES)
+    return limits if is_valid else replace(limits, age_s=math.inf, size_bytes=_UNLIMITED_BYTES)
 
 
 class DemoAccess(Protocol):

@@ -13,10 +13,10 @@ from helios_desktop.core.config.cluster_config import (
     CertificateFiles,
     ClusterConfig,
     TrustError,
-    encrypted,
-    kept_credentials,
+    load_credentials,
+    make_tls_context,
     needs_login,
-    trust,
+    with_tls,
 )
 from helios_desktop.core.config.saved_clusters import Profile, ProfileError, Profiles
 from helios_desktop.core.config.secrets import Secrets
@@ -25,7 +25,7 @@ from helios_desktop.core.sources.address import Address, AddressError, short_nam
 from helios_desktop.core.sources.address_parser import parse_addresses, parse_server_name
 from helios_desktop.core.sources.credentials import Credentials, clean_token
 from helios_desktop.core.sources.failures import explain
-from helios_desktop.core.sources.registry import SOURCES
+from helios_desktop.core.sources.registry import source_of_scheme
 from helios_desktop.core.system.root import open_secret
 
 _PASSWORD_VARIABLE: Final = "HELIOS_PASSWORD"  # noqa: S105 - the variable's name
@@ -73,7 +73,7 @@ class MissingLoginError(InvalidSourceError):
     """The cluster needs a login, and a part of it is missing. The text names options of `helios-desktop`."""
 
 
-async def resolve_target(
+async def resolve_cluster(
     source: SourceOptions,
     *,
     profiles: Profiles,
@@ -84,7 +84,7 @@ async def resolve_target(
 ) -> ClusterConfig:
     """Return the addresses and credentials of `source`, which is not the demo.
 
-    Secrets are searched in files on the command line, in the environment, and in the keyring (for a saved cluster). If
+    Secrets are looked up in files on the command line, in the environment, and in the keyring (for a saved cluster). If
     there is none, `prompt` asks for the password; it is None without a terminal. That comes last, when nothing else can
     fail. With `allows_anonymous`, no secret is needed if there is no username. Raises `ResolveError`.
     """
@@ -92,7 +92,7 @@ async def resolve_target(
     if profile is None:
         source, environment = _with_local_access(source, environment)
     certificates = _certificates(source, profile)
-    addresses = encrypted(_addresses(source.name, profile, profiles), certificates)
+    addresses = with_tls(_addresses(source.name, profile, profiles), certificates)
     username = source.username or ("" if profile is None else profile.username)
     allows_plain_text = source.allows_plain_text or (profile is not None and profile.allows_plain_text)
     tls = _tls(source, addresses, certificates)
@@ -104,31 +104,27 @@ async def resolve_target(
     credentials = _given_credentials(source, username, environment if has_login else {})
     # The keyring has the secrets of the saved user only.
     if credentials is None and profile is not None and username == profile.username:
-        credentials = await kept_credentials(profile, secrets)
+        credentials = await load_credentials(profile, secrets)
     if credentials is None:
         is_anonymous = (allows_anonymous or not needs_login(addresses)) and not username
         credentials = Credentials() if is_anonymous else _ask_password(username, short_name(addresses), prompt)
-    if profile is None:
-        return ClusterConfig(
-            short_name(addresses),
-            addresses,
-            credentials,
-            tls=tls,
-            certificates=certificates,
-            tls_server_name=tls_server_name,
-            allows_plain_text=allows_plain_text,
-        )
-    return ClusterConfig(
-        profile.name,
+    config = ClusterConfig(
+        short_name(addresses),
         addresses,
         credentials,
-        environment=profile.environment,
-        colour=profile.colour,
-        topics=profile.topics,
         tls=tls,
         certificates=certificates,
         tls_server_name=tls_server_name,
         allows_plain_text=allows_plain_text,
+    )
+    if profile is None:
+        return config
+    return replace(
+        config,
+        name=profile.name,
+        environment=profile.environment,
+        colour=profile.colour,
+        topics=profile.topics,
         opaque_token_life_s=profile.opaque_token_life_s,
         login_path=profile.login_path,
         profile_id=profile.id,
@@ -150,11 +146,10 @@ def _looks_like_address(name: str) -> bool:
 
 def _addresses(name: str, profile: Profile | None, profiles: Profiles) -> tuple[Address, ...]:
     if profile is None and not _looks_like_address(name):
-        sentence = f"No saved cluster named “{name}”."
         names = ", ".join(profile.name for profile in profiles.list())
         existing = f"Saved clusters: {names}." if names else "There are no saved clusters."
         hint = f"For a host, add a scheme or port: http://{name}:8080."
-        raise InvalidSourceError(f"{sentence} {existing} {hint}")
+        raise InvalidSourceError(f"No saved cluster named “{name}”. {existing} {hint}")
     try:
         return parse_addresses(name if profile is None else "\n".join(profile.addresses))
     except AddressError as error:
@@ -170,7 +165,7 @@ def _server_name(text: str) -> str:
 
 
 async def _is_local(address: Address) -> bool:
-    """Return whether the host is this machine. The connection checks the IP address again, in case that it changes."""
+    """Return whether the host is this machine. The connection checks the IP address again, in case it changes."""
     if not address.may_be_local:
         return False
     try:
@@ -195,8 +190,8 @@ def _with_local_access(
     What is on the command line takes precedence.
     """
     name, has_address, _address = source.name.partition("://")
-    kind = SOURCES.get(name.lower()) or SOURCES.get(name.lower().removesuffix("s"))
-    if not name or kind is None or kind.local_access is None:
+    kind = source_of_scheme(name)
+    if kind is None or kind.local_access is None:
         return source, environment
     access = kind.local_access({**os.environ, **environment}, not has_address)
     if not (source.ca_file or source.cert_file):
@@ -228,14 +223,11 @@ def _certificates(source: SourceOptions, profile: Profile | None) -> Certificate
 
 def _tls(source: SourceOptions, addresses: Sequence[Address], certificates: CertificateFiles) -> ssl.SSLContext | None:
     if (source.ca_file or source.tls_server_name) and not any(address.is_encrypted for address in addresses):
-        sentence = (
-            "A CA file has no effect with {address}: use https://, or leave it out."
-            if source.ca_file
-            else "A TLS server name has no effect with {address}: use https://, or leave it out."
-        )
-        raise InvalidSourceError(sentence.format(address=", ".join(str(address) for address in addresses)))
+        option = "A CA file" if source.ca_file else "A TLS server name"
+        listed = ", ".join(map(str, addresses))
+        raise InvalidSourceError(f"{option} has no effect with {listed}: use https://, or leave it out.")
     try:
-        return trust(addresses, certificates)
+        return make_tls_context(addresses, certificates)
     except TrustError as error:
         raise ResolveError(str(error)) from None
 
@@ -262,14 +254,12 @@ def _ask_password(username: str, address: str, prompt: Prompt | None) -> Credent
         sentence = f"No credentials for {address}: add --user NAME, or a token with {_TOKEN_VARIABLE} or --token-file."
         raise MissingLoginError(sentence)
     if prompt is None:
-        sentence = (
+        raise MissingLoginError(
             f"No password for {username}, and no terminal to ask for it: "
             f"set {_PASSWORD_VARIABLE}, or use --password-file."
         )
-        raise MissingLoginError(sentence)
-    question = f"Password for {username} at {address}: "
     try:
-        return Credentials(username, prompt(question))
+        return Credentials(username, prompt(f"Password for {username} at {address}: "))
     except EOFError:
         raise InvalidSourceError("No password entered, so nothing was sent.") from None
 

@@ -17,27 +17,26 @@ from pathlib import Path
 from typing import Annotated, Final
 
 import msgspec
-import platformdirs
 from msgspec import Meta, Struct
 
 from helios_desktop.core.config.secrets import SecretKind, Secrets
-from helios_desktop.core.config.text_file import (
+from helios_desktop.core.config.toml_file import (
     EditError,
     FileError,
     TomlSyntaxError,
+    config_path,
     file_lock,
     line_of,
     parse,
-    read_whole,
+    read_config_text,
     unknown_key,
     with_changes,
-    with_tables,
-    write_whole,
+    without_table,
+    write_atomically,
 )
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.core.sources.credentials import OPAQUE_TOKEN_LIFE_S
 
-APPLICATION: Final = "helios-desktop"
 FILE: Final = "profiles.toml"
 _SECTION: Final = "profiles"
 _ERROR_PATH: Final = re.compile(r" - at `\$\.?(?P<key>\w*)[^`]*`\Z")
@@ -50,10 +49,9 @@ LoginPath = Annotated[str, Meta(pattern=r"\A(/[^\s?#]*)?\Z")]
 TokenLife = Annotated[float, Meta(gt=0, le=31_536_000)]
 
 
-class Profile(Struct, frozen=True, kw_only=True):
-    """A saved cluster.
+class _ClusterEntry(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """A table of the file.
 
-    id:          never changes, even if the name does; `Profiles.new_id` makes one. Secrets are saved under it
     addresses:   of the gateways, as the user typed them, one per node; at least one
     environment: the label in the window (PROD, STAGE, DEV), "" for none
     colour:      of that label
@@ -66,38 +64,25 @@ class Profile(Struct, frozen=True, kw_only=True):
     login_path:  the path of the last successful login, which is tried first. The program writes it
     """
 
+    name: str
+    addresses: tuple[str, ...]
+    username: str = ""
+    environment: str = ""
+    colour: Colour = ""
+    ca_file: str = ""
+    cert_file: str = ""
+    key_file: str = ""
+    tls_server_name: str = ""
+    allows_plain_text: bool = False
+    topics: frozenset[Topic] = ALL_TOPICS
+    opaque_token_life_s: TokenLife = OPAQUE_TOKEN_LIFE_S
+    login_path: LoginPath = ""
+
+
+class Profile(_ClusterEntry, frozen=True, kw_only=True, forbid_unknown_fields=False):
+    """A saved cluster. Its `id` never changes, even if the name does, and its secrets are saved under it."""
+
     id: str
-    name: str
-    addresses: tuple[str, ...]
-    username: str = ""
-    environment: str = ""
-    colour: Colour = ""
-    ca_file: str = ""
-    cert_file: str = ""
-    key_file: str = ""
-    tls_server_name: str = ""
-    allows_plain_text: bool = False
-    topics: frozenset[Topic] = ALL_TOPICS
-    opaque_token_life_s: TokenLife = OPAQUE_TOKEN_LIFE_S
-    login_path: LoginPath = ""
-
-
-class _ClusterEntry(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """A table of the file: a `Profile` without its id."""
-
-    name: str
-    addresses: tuple[str, ...]
-    username: str = ""
-    environment: str = ""
-    colour: Colour = ""
-    ca_file: str = ""
-    cert_file: str = ""
-    key_file: str = ""
-    tls_server_name: str = ""
-    allows_plain_text: bool = False
-    topics: frozenset[Topic] = ALL_TOPICS
-    opaque_token_life_s: TokenLife = OPAQUE_TOKEN_LIFE_S
-    login_path: LoginPath = ""
 
 
 class ProfileError(Exception):
@@ -118,7 +103,7 @@ class Profiles:
     """
 
     def __init__(self, folder: Path | None = None) -> None:
-        self.path = place_of(FILE, folder)
+        self.path = config_path(FILE, folder)
 
     def list(self) -> tuple[Profile, ...]:
         """Return all saved clusters, in the order of the file."""
@@ -150,20 +135,20 @@ class Profiles:
 
     def save(self, profile: Profile) -> None:
         """Add a saved cluster, or replace the one with the same id. Its name must be unique."""
-        with file_lock(self.path, self._not_written):
+        with file_lock(self.path, self._write_error):
             self._save(profile)
 
     def remove(self, profile_id: str) -> FileEdit:
         """Remove a saved cluster with the comment above it. `restore` reverts that."""
-        with file_lock(self.path, self._not_written):
-            remaining = [profile.id for profile in self.list() if profile.id != profile_id]
-            return self._edit(lambda text: with_tables(text, _SECTION, remaining))
+        with file_lock(self.path, self._write_error):
+            self.list()  # raises an error if the file is invalid
+            return self._edit(lambda text: without_table(text, _SECTION, profile_id))
 
     def restore(self, profile: Profile, removal: FileEdit) -> None:
         """Put a removed cluster back: exactly as it was, or at the end if the file was changed since."""
-        with file_lock(self.path, self._not_written):
+        with file_lock(self.path, self._write_error):
             if self._read() == removal.after:
-                write_whole(self.path, removal.before)
+                write_atomically(self.path, removal.before)
             elif self.by_id(profile.id) is None:
                 self._save(profile)
             else:
@@ -173,7 +158,7 @@ class Profiles:
         known = self.list()
         if profile in known:
             return
-        # Two clusters that people gave one name in an editor do not prevent changes of other clusters.
+        # Only this name is checked, so that duplicates from an editor do not block changes to other clusters.
         if any(profile.name.casefold() == other.name.casefold() for other in known if other.id != profile.id):
             raise ProfileError(f"A saved cluster named “{profile.name}” already exists. Choose another name.")
         changes = dict.fromkeys(_ClusterEntry.__struct_fields__) | table_of(profile)
@@ -187,23 +172,18 @@ class Profiles:
             raise ProfileError(
                 f"Cannot change {self.path}: {error}. The file was not changed; edit it in an editor."
             ) from None
-        write_whole(self.path, changed)
+        write_atomically(self.path, changed)
         return FileEdit(text, changed)
 
     def _read(self) -> str:
         try:
-            return read_whole(self.path)
+            return read_config_text(self.path)
         except FileError as error:
             raise ProfileError(str(error)) from None
 
-    def _not_written(self, reason: str) -> ProfileError:
+    def _write_error(self, reason: str) -> ProfileError:
         sentence = f"Cannot write {self.path}: {reason}. The saved clusters were not changed; check the permissions."
         return ProfileError(sentence)
-
-
-def place_of(file: str, folder: Path | None) -> Path:
-    """Return the path of a configuration file: in `folder`, by default the user's configuration folder."""
-    return (folder or Path(platformdirs.user_config_dir(APPLICATION, appauthor=False))) / file
 
 
 def read_profiles(text: str, path: Path) -> tuple[Profile, ...]:
@@ -211,28 +191,28 @@ def read_profiles(text: str, path: Path) -> tuple[Profile, ...]:
     try:
         root = parse(text)
     except TomlSyntaxError as error:
-        raise _mistake(path, error.line, str(error)) from None
+        raise _line_error(path, error.line, str(error)) from None
     for key in root:
         if key != _SECTION:
-            raise _mistake(path, line_of(text, (key,)), unknown_key(key, (_SECTION,)))
+            raise _line_error(path, line_of(text, (key,)), unknown_key(key, (_SECTION,)))
     tables = root.get(_SECTION, {})
     if not isinstance(tables, dict):
-        raise _mistake(path, line_of(text, (_SECTION,)), "“profiles” must be a table, like [profiles.prod]")
+        raise _line_error(path, line_of(text, (_SECTION,)), "“profiles” must be a table, like [profiles.prod]")
     return tuple(_read_profile(profile_id, table, text, path) for profile_id, table in tables.items())
 
 
 def _read_profile(profile_id: str, table: object, text: str, path: Path) -> Profile:
     if isinstance(table, dict):
-        # Clusters once had groups. The key stays in the file, and means nothing.
+        # Clusters once had groups. The key stays in the file, and is ignored.
         table = {key: value for key, value in table.items() if key != "group"}
     try:
         entry = msgspec.convert(table, _ClusterEntry)
     except msgspec.ValidationError as error:
-        key, said = _explain(str(error), profile_id)
-        raise _mistake(path, line_of(text, (_SECTION, profile_id, key)), said) from None
+        key, reason = _explain(str(error), profile_id)
+        raise _line_error(path, line_of(text, (_SECTION, profile_id, key)), reason) from None
     if not entry.addresses:
         line = line_of(text, (_SECTION, profile_id, "addresses"))
-        raise _mistake(path, line, "“addresses” needs at least one address")
+        raise _line_error(path, line, "“addresses” needs at least one address")
     return Profile(id=profile_id, **msgspec.structs.asdict(entry))
 
 
@@ -249,12 +229,9 @@ def _explain(message: str, profile_id: str) -> tuple[str, str]:
     return key, f"“{key}” in [profiles.{profile_id}]: {reason}"
 
 
-def _mistake(path: Path, line: int, reason: str) -> ProfileError:
-    return ProfileError(
-        "{path}, line {line}: {said} Fix this line; the file was not changed.".format(
-            path=path, line=line, said=reason if reason.endswith(("?", ".")) else reason + "."
-        )
-    )
+def _line_error(path: Path, line: int, reason: str) -> ProfileError:
+    sentence = reason if reason.endswith(("?", ".")) else f"{reason}."
+    return ProfileError(f"{path}, line {line}: {sentence} Fix this line; the file was not changed.")
 
 
 def table_of(profile: Profile) -> dict[str, object]:

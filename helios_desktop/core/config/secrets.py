@@ -95,14 +95,14 @@ class Secrets:
         self._find = find
         self._keyring: Keyring | None = None
         self._is_prepared = False
-        self._is_refusing = False
+        self._has_write_failed = False
         self._memory: dict[tuple[str, SecretKind], str] = {}
         self._lock = asyncio.Lock()
 
     @property
     def is_persistent(self) -> bool:
         """Whether secrets are still there after a restart. False before `prepare`, and after a failed write."""
-        return self._keyring is not None and not self._is_refusing
+        return self._keyring is not None and not self._has_write_failed
 
     @property
     def where(self) -> str:
@@ -140,7 +140,7 @@ class Secrets:
                 return keyring is not None
 
             is_saved = await _call_in_thread(save, False)
-            self._is_refusing = keyring is not None and not is_saved
+            self._has_write_failed = keyring is not None and not is_saved
             if is_saved:
                 self._memory.pop((profile_id, kind), None)
             else:

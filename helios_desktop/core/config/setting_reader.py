@@ -7,8 +7,8 @@ from typing import Any, Final, TypeVar
 import msgspec
 from msgspec import Struct
 
-from helios_desktop.core.config.setting_schema import declared
-from helios_desktop.core.config.text_file import TomlSyntaxError, line_of, parse, unknown_key
+from helios_desktop.core.config.setting_schema import sections_of
+from helios_desktop.core.config.toml_file import TomlSyntaxError, line_of, parse, unknown_key
 
 S = TypeVar("S", bound=Struct)
 
@@ -57,7 +57,7 @@ def is_valid(path: tuple[str, ...], value: object, root: type[Struct]) -> bool:
 def example_text(root: type[Struct], introduction: str) -> str:
     """Return the text of a new file, in which every setting is a comment with its help and its default value."""
     lines = _comment(f"{introduction} Remove the # before a line to set it. The value behind the # is the default.")
-    for section in declared(root):
+    for section in sections_of(root):
         lines += ["", *_comment(section.about), f"[{section.name}]"]
         for setting in section.settings:
             unit = f", {setting.unit}" if setting.unit else ""
@@ -105,7 +105,7 @@ def _values(data: Mapping[str, Any], parent: tuple[str, ...] = ()) -> Iterator[t
 
 def _mistake(path: tuple[str, ...], text: str, root: type[Struct]) -> Mistake:
     """Explain why the value at this path is wrong."""
-    sections = {section.name: section for section in declared(root)}
+    sections = {section.name: section for section in sections_of(root)}
     section = sections.get(path[0])
     keys = {name: [setting.path[-1] for setting in other.settings] for name, other in sections.items()}
     if section is None:

@@ -46,7 +46,7 @@ def setting_info(
     """
     extra = {
         "unit": unit,
-        "words": synonyms,
+        "synonyms": synonyms,
         "example": example,
         "choices": choices or {},
         "is_secret": is_secret,
@@ -66,7 +66,7 @@ class Setting(Struct, frozen=True):
     title: str = ""
     about: str = ""
     unit: str = ""
-    words: str = ""
+    synonyms: str = ""
     example: str = ""
     choices: Mapping[str, str] = {}
     is_secret: bool = False
@@ -94,7 +94,7 @@ class Setting(Struct, frozen=True):
 
     def is_found(self, typed: str) -> bool:
         """Return whether each typed word occurs in the title, help, key, choices or synonyms."""
-        parts = (self.title, self.about, self.words, self.unit, ".".join(self.path), *self.choices.values())
+        parts = (self.title, self.about, self.synonyms, self.unit, ".".join(self.path), *self.choices.values())
         text = " ".join(parts).casefold()
         return all(word in text for word in typed.casefold().split())
 
@@ -103,7 +103,7 @@ class Setting(Struct, frozen=True):
         """The valid values as a clause, for example “a whole number from 1 to 3650”."""
         if self.example and isinstance(self.type, inspect.StrType):
             return f"a text like {self.example}"
-        return wanted(self.type)
+        return _valid_values(self.type)
 
 
 class Section(Struct, frozen=True):
@@ -115,17 +115,17 @@ class Section(Struct, frozen=True):
     settings: tuple[Setting, ...]
 
 
-def declared(root: type[Struct]) -> tuple[Section, ...]:
+def sections_of(root: type[Struct]) -> tuple[Section, ...]:
     """Return the sections of `root`. Each of its fields is a Struct of settings."""
     return tuple(_section(field) for field in _fields(inspect.type_info(root)))
 
 
 def settings_of(root: type[Struct]) -> dict[tuple[str, ...], Setting]:
     """Return the settings of all sections by their paths."""
-    return {setting.path: setting for section in declared(root) for setting in section.settings}
+    return {setting.path: setting for section in sections_of(root) for setting in section.settings}
 
 
-def wanted(of: inspect.Type) -> str:
+def _valid_values(of: inspect.Type) -> str:
     """Return the valid values of a type as a clause."""
     match of:
         case inspect.LiteralType(values=values):
@@ -137,13 +137,13 @@ def wanted(of: inspect.Type) -> str:
         case inspect.FloatType():
             return f"a number{_range(of)}"
         case inspect.UnionType(types=(first, inspect.NoneType())):
-            return wanted(first)
+            return _valid_values(first)
         case inspect.VarTupleType():
             return "a list of texts in quotes"
         case inspect.FrozenSetType(item_type=inspect.LiteralType(values=values)):
             return f"a list of any of {_quoted(values)}"
         case inspect.DictType(value_type=value):
-            return f"names, and for each {wanted(bare(value)[0])}"
+            return f"names, and for each {_valid_values(split_annotated(value)[0])}"
         case _:
             return "a text in quotes"
 
@@ -161,12 +161,12 @@ def _range(of: inspect.IntType | inspect.FloatType) -> str:
 
 
 def _section(field: inspect.Field) -> Section:
-    of, title, about, _extra = bare(field.type)
+    of, title, about, _extra = split_annotated(field.type)
     return Section(field.name, title, about, tuple(_setting(field.name, inner) for inner in _fields(of)))
 
 
 def _setting(section: str, field: inspect.Field) -> Setting:
-    of, title, about, extra = bare(field.type)
+    of, title, about, extra = split_annotated(field.type)
     default = field.default if field.default_factory is NODEFAULT else field.default_factory()
     of = _in_order(of, tuple(extra.get("choices", ())))
     return Setting((section, field.name), of, default, title, about, **extra)
@@ -180,7 +180,7 @@ def _in_order(of: inspect.Type, values: tuple[str, ...]) -> inspect.Type:
         case inspect.FrozenSetType():
             return inspect.FrozenSetType(_in_order(of.item_type, values))
         case inspect.DictType():
-            return inspect.DictType(of.key_type, _in_order(bare(of.value_type)[0], values))
+            return inspect.DictType(of.key_type, _in_order(split_annotated(of.value_type)[0], values))
         case _:
             return of
 
@@ -189,7 +189,7 @@ def _fields(of: inspect.Type) -> Sequence[inspect.Field]:
     return of.fields if isinstance(of, inspect.StructType) else ()
 
 
-def first_value(of: inspect.Type) -> Any:
+def initial_value(of: inspect.Type) -> Any:
     """Return the initial value of a new name in a table."""
     match of:
         case inspect.FrozenSetType():
@@ -204,7 +204,7 @@ def first_value(of: inspect.Type) -> Any:
             return ""
 
 
-def bare(of: inspect.Type) -> tuple[inspect.Type, str, str, Mapping[str, Any]]:
+def split_annotated(of: inspect.Type) -> tuple[inspect.Type, str, str, Mapping[str, Any]]:
     """Split an annotated type into the plain type, and its title, help and other details."""
     if not isinstance(of, inspect.Metadata):
         return of, "", "", {}
@@ -217,6 +217,6 @@ def _as_toml(of: inspect.Type, value: Any) -> Any:
         case inspect.FrozenSetType(item_type=inspect.LiteralType(values=values)):
             return [choice for choice in values if choice in value]
         case inspect.DictType(value_type=inner):
-            return {name: _as_toml(bare(inner)[0], item) for name, item in value.items()}
+            return {name: _as_toml(split_annotated(inner)[0], item) for name, item in value.items()}
         case _:
             return msgspec.to_builtins(value)

@@ -4,18 +4,18 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
-from helios_desktop.core.config.saved_clusters import place_of
 from helios_desktop.core.config.setting_reader import Mistake, example_text, is_valid, read_settings
 from helios_desktop.core.config.setting_schema import Setting, settings_of
 from helios_desktop.core.config.settings import Settings
-from helios_desktop.core.config.text_file import (
+from helios_desktop.core.config.toml_file import (
     EditError,
     FileError,
+    config_path,
     file_lock,
-    read_whole,
+    read_config_text,
     with_changes,
     with_entry,
-    write_whole,
+    write_atomically,
 )
 
 FILE: Final = "settings.toml"
@@ -32,12 +32,12 @@ class SettingsFile:
     """The settings file in one folder. If a call raises, the file is unchanged."""
 
     def __init__(self, folder: Path | None = None) -> None:
-        self.path = place_of(FILE, folder)
+        self.path = config_path(FILE, folder)
 
     def read(self) -> tuple[Settings, tuple[Mistake, ...]]:
         """Return the settings and the mistakes in the file. Never raises."""
         try:
-            text = read_whole(self.path)
+            text = read_config_text(self.path)
         except FileError as error:
             return Settings(), (Mistake(error.line, error.reason),)
         return read_settings(text, Settings)
@@ -52,18 +52,20 @@ class SettingsFile:
             raise SettingsError(f"The value must be {setting.wanted}.")
         with file_lock(self.path, self._permission_error):
             try:
-                changed = with_setting(read_whole(self.path) or example_text(Settings, INTRODUCTION), setting, value)
+                changed = with_setting(
+                    read_config_text(self.path) or example_text(Settings, INTRODUCTION), setting, value
+                )
             except FileError as error:
                 raise SettingsError(str(error)) from None
             except EditError as error:
                 raise self._error(f"{error}; fix it in an editor") from None
-            write_whole(self.path, changed)
+            write_atomically(self.path, changed)
 
     def begin(self) -> None:
         """Create the file with an explanation of every setting, if there is none, so that an editor can open it."""
         with file_lock(self.path, self._permission_error):
             if not self.path.exists():
-                write_whole(self.path, example_text(Settings, INTRODUCTION))
+                write_atomically(self.path, example_text(Settings, INTRODUCTION))
 
     def _permission_error(self, reason: str) -> SettingsError:
         return self._error(f"{reason}; check the folder's permissions")

@@ -20,7 +20,7 @@ from helios_desktop.core.system.tasks import in_background
 
 
 def local_time() -> datetime:
-    """Return the present in local time."""
+    """Return the current local time."""
     return datetime.now().astimezone()
 
 
@@ -45,7 +45,7 @@ class ClusterAlerting:
         self._profile_id = ""
         self._on_change = on_change
         self._now = now
-        # So a number does not return when the program is started again, or the cluster opened again.
+        # Numbers start at the current time, so that none is reused after a restart or after reopening the cluster.
         self._alerts = Alerts(last_number=int(now().timestamp()))
         self._data_losses: tuple[Incident, ...] = ()
         self._waiting: dict[int, Alert] = {}
@@ -85,7 +85,7 @@ class ClusterAlerting:
         for event in events:
             match event.body:
                 case ClockChange(by_ns=by_ns):
-                    # What has not lasted long enough, or is not gone for long enough, is counted from now on.
+                    # Restart the timers of conditions that are about to become active or resolved.
                     self._alerts = replace(shifted(self._alerts, by_ns), waiting={}, gone={})
                     self._data_losses = shifted(self._data_losses, by_ns)
                 case Incident(cause=IncidentCause.DATA_LOST) as loss:
@@ -126,8 +126,7 @@ def _not_recording(source: ClusterSource) -> tuple[Condition, ...]:
     status = source.recording
     if status is None or not status.problem:
         return ()
-    text = f"Not recording: {status.problem}."
-    return (Condition("not_recording", "", text, Severity.WARNING),)
+    return (Condition("not_recording", "", f"Not recording: {status.problem}.", Severity.WARNING),)
 
 
 def send_alert(notifier: Notifier, source: ClusterSource, alert: Alert) -> None:
@@ -136,7 +135,7 @@ def send_alert(notifier: Notifier, source: ClusterSource, alert: Alert) -> None:
         Notification(
             source.target.name,
             environment_of(source),
-            # Another gateway may report that it is resolved, and the numbers of that one are different.
+            # Not the number of the alert: another gateway, with other numbers, may report that it is resolved.
             "-".join(filter(None, (source.target.name, alert.kind, alert.subject))),
             alert.until_ns is not None,
             alert.severity,
@@ -153,8 +152,8 @@ async def notifying(
 ) -> AsyncIterator[ClusterAlerting]:
     """Find the alerts of a cluster, and send them to the webhook and the command in the settings.
 
-    Call `follow` of the result with the monitor of the cluster. Of several gateways that watch it, one `is_sending`.
-    The others only report if their own recording fails.
+    Call `follow` of the result with the monitor of the cluster. If several gateways watch it, `is_sending` is true
+    for only one. The others only report if their own recording fails.
     """
     notifier = Notifier(lambda: settings)
 

@@ -87,7 +87,7 @@ async def compare_data(
 
 
 async def _read_hashes(sessions: Mapping[str, ComparingSession], number: int) -> dict[str, str]:
-    """Let one member after the other hash the latest revision that all have. Return the errors by member."""
+    """Request the hash of the latest common revision from one member at a time. Return the errors by member."""
     revisions, errors = {}, {}
     for node, session in sessions.items():
         try:

@@ -63,7 +63,7 @@ class FirstConnection:
 
     needs_status:   False if there is no subscription to the status, so that any message is enough
     gateways:       how many gateways the monitor connects to
-    is_established: there was a valid status; later errors are no failure
+    is_established: there was a valid status; later errors do not count as a failure
     failure:        why there is no connection; None while there may still be one
     """
 
@@ -100,7 +100,7 @@ class FirstConnection:
             self.failure = _combined({name: self._failures[name] for name in state.observers if name in self._failures})
 
     def timeout_failure(self) -> ConnectionFailure:
-        """Return why there is no connection if the time is over."""
+        """Return why there is no connection after a timeout."""
         errors = {name: self._failures.get(name) or self._missing_status(name) for name in self._state.observers}
         return _combined(errors) if errors else _no_connection()
 
@@ -110,8 +110,8 @@ class FirstConnection:
             explanation = explain(observer.cause, failure_detail(observer), observer.server)
             kind = failure_kind(observer.cause)
             if name in self._connected_ns and kind is FailureKind.CANNOT_CONNECT:
-                sentence = "Connected, but no valid status received."
-                self._failures[name] = ConnectionFailure(FailureKind.NO_STATUS, f"{sentence} {explanation}")
+                sentence = f"Connected, but no valid status received. {explanation}"
+                self._failures[name] = ConnectionFailure(FailureKind.NO_STATUS, sentence)
             else:
                 self._failures[name] = ConnectionFailure(kind, str(explanation))
         elif observer.phase in _CONNECTED_PHASES:
@@ -127,13 +127,9 @@ class FirstConnection:
         cause = missing_status_cause(observer, self._state.now_ns)
         if cause is not Cause.NONE:
             return ConnectionFailure(failure_kind(cause), str(explain(cause, last_error, observer.server)))
-        sentence = (
-            f"Connected, but no valid status received (the gateway sent: {last_error})."
-            if last_error
-            else "Connected, but no valid status received."
-        )
+        detail = f" (the gateway sent: {last_error})" if last_error else ""
         hint = "Check that the gateway's node is running and that Raft is enabled there."
-        return ConnectionFailure(FailureKind.NO_STATUS, f"{sentence} {hint}")
+        return ConnectionFailure(FailureKind.NO_STATUS, f"Connected, but no valid status received{detail}. {hint}")
 
 
 def failure_detail(observer: ObserverState) -> str:

@@ -13,11 +13,11 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.credentials import RefusedPasswords
 from helios_desktop.core.system.tasks import Tasks
 
-Show = Callable[[Monitor], None]
-"""Sets what to show from now on."""
-Say = Callable[[str], None]
-"""Sets the sentence that says why there is nothing to show."""
-Watch = Callable[[ClusterConfig, Show, Say], Coroutine[Any, Any, None]]
+OnMonitor = Callable[[Monitor], None]
+"""Receives each new monitor of a cluster."""
+OnMessage = Callable[[str], None]
+"""Receives a sentence that says why a cluster is not shown or not recorded."""
+Watch = Callable[[ClusterConfig, OnMonitor, OnMessage], Coroutine[Any, Any, None]]
 """Watches a cluster until cancelled."""
 ServeDemo = Callable[[], AbstractAsyncContextManager[tuple[ClusterConfig, DemoAccess]]]
 """Serves the demo cluster while it is entered. Raises OSError if that fails."""
@@ -27,10 +27,10 @@ class OpenCluster:
     """One open cluster. Only its fleet changes it.
 
     target:   how to connect at present
-    watched:  what to show; None at first. After an error it is no longer updated
-    sentence: why there is nothing to show, or nothing new; "" if there is no problem
+    monitor:  what to show; None at first. After an error it is no longer updated
+    message:  why there is nothing to show, or nothing new; "" if there is no problem
     demo:     access to fault injection if this program serves the cluster
-    is_ready: set as soon as there is something to show, or a sentence
+    is_ready: set as soon as there is a monitor or a message
     """
 
     def __init__(self, target: ClusterConfig, demo: DemoAccess | None = None) -> None:
@@ -75,7 +75,7 @@ class Fleet:
         return stop
 
     async def open(self, target: ClusterConfig) -> OpenCluster:
-        """Watch a cluster, and return it as soon as there is something to show, or a sentence.
+        """Watch a cluster, and return it as soon as there is a monitor or a message.
 
         If it is already open, it is returned as it is. With other settings, such as a new password, it reconnects.
         """
@@ -164,17 +164,17 @@ class Fleet:
         if previous:
             await asyncio.wait(previous)
 
-        def show(watched: Monitor) -> None:
-            opened.monitor, opened.message = watched, ""
+        def on_monitor(monitor: Monitor) -> None:
+            opened.monitor, opened.message = monitor, ""
             opened.is_ready.set()
             self._notify()
 
-        def say(sentence: str) -> None:
+        def on_message(sentence: str) -> None:
             opened.message = sentence
             opened.is_ready.set()
             self._notify()
 
-        await self._watch(opened.target, show, say)
+        await self._watch(opened.target, on_monitor, on_message)
 
     async def _run_demo(self, demo: asyncio.Future[OpenCluster], previous: set[asyncio.Task[None]]) -> None:
         """Serve and watch the demo cluster. Set the result of `demo` when it is served, or its exception."""

@@ -1,8 +1,8 @@
 """Watches one cluster: connects to its gateways, and keeps what is known about it up to date.
 
-An observation takes this way:
+The path of an observation:
 
-1. A `Session` per gateway observes messages, REST responses and changes of its connection.
+1. A `SourceSession` per server observes messages, REST responses and changes of its connection.
 2. `Monitor` collects what arrives in one turn of the event loop.
 3. `ClusterProjection` folds it into the state, the event log and the series.
 4. `LiveRecorder` records it.
@@ -54,9 +54,7 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.clock import shifted
 from helios_desktop.core.monitor.data_comparison import ComparisonResult, compare_data
-from helios_desktop.core.monitor.polling import (
-    messages_to_poll,
-)
+from helios_desktop.core.monitor.polling import messages_to_poll
 from helios_desktop.core.monitor.relay import PROTOCOL, read_relayed
 from helios_desktop.core.recordings.live_recorder import LiveRecorder, checkpoint_of
 from helios_desktop.core.sources.address import Address
@@ -68,7 +66,7 @@ from helios_desktop.core.system.tasks import error_name, keep_running, run_until
 
 TICK_S: Final = 1.0
 MAX_BATCH: Final = 64
-"""Frames are recorded in batches of at most so many, which helps the window to keep up with 5 000 per second."""
+"""Maximum number of frames in a batch. Batches help the window to keep up with 5 000 frames per second."""
 CLOCK_JUMP_NS: Final = 2 * NS
 """A smaller correction of the clock needs no event and no new run of the recording."""
 _CLOCK_NOISE_NS: Final = NS // 10
@@ -112,7 +110,7 @@ class Monitor:
         recorder:      must be open; `close_recording` closes it
         refused:       shared by all monitors of the program
         wall_ns:       the time by this machine's clock, which is checked once a second; `now_ns` by default
-        fetch_history: adds to the recording what a gateway has recorded before; None if it shall only have the present
+        fetch_history: adds to the recording what a gateway has recorded before; None to fetch nothing
         relay:         runs instead of sessions, and calls `apply_relayed` with what another process observes
         """
         self.target = target
@@ -121,7 +119,7 @@ class Monitor:
         self._wall_ns = wall_ns or now_ns
         self._clock_shift_ns = 0
         self._min_time_ns = 0
-        """No observation gets an earlier time, since times never fall within a run."""
+        """No observation gets an earlier time, since time never goes back within a run."""
         self._projection = (
             blank_projection(now_ns())
             if recorder is None
@@ -134,8 +132,8 @@ class Monitor:
         self._sessions: dict[str, SourceSession] = {}
         self._fold_errors: dict[str, asyncio.Future[Exception]] = {}
         """By session: it fails with the first exception that one of its observations raises."""
-        self._found: dict[str, str] = {}
-        """The members that a source has found, by session. Their address may have belonged to another one before."""
+        self._discovered: dict[str, str] = {}
+        """The members that a source has discovered, by session. An address may have belonged to another member."""
         self._group: asyncio.TaskGroup | None = None
         self._is_relayed = False
         """Whether a gateway passes on its observations, ticks included."""
@@ -264,7 +262,7 @@ class Monitor:
         return any(SOURCES[address.source].compares_data for address in self.target.addresses)
 
     async def compare_data(self) -> ComparisonResult:
-        """Let one member after the other compute the hash of its data, and return what that proves.
+        """Request the hash of the data from one member at a time, and compare the hashes.
 
         Each of them reads its whole database, which can take minutes, and does so again to confirm a difference.
         """
@@ -333,15 +331,15 @@ class Monitor:
         if self._group is None:
             return
         observers = self.state.observers
-        nodes = {name: self._found.get(name) or (name in observers and observers[name].node) for name in self._sessions}
+        nodes = {name: self._discovered.get(name) or (name in observers and observers[name].node) for name in self._sessions}
         for name, node in nodes.items():
             if node and node not in self.state.members:
-                self._found.pop(name, None)
+                self._discovered.pop(name, None)
                 self._sessions.pop(name).stop()
         for node in sorted(members.keys() & self.state.members - set(nodes.values())):
             address = members[node]
             if address.name not in self._sessions:
-                self._found[address.name] = node
+                self._discovered[address.name] = node
                 self._start_session(self._group, address.name, address, None)
 
     def _update_polling(self) -> None:
@@ -468,7 +466,7 @@ class Monitor:
         self._on_relay_session(connection_observation(name, 0, self.now_ns(), change))
 
     def _start_fetching(self) -> None:
-        """Fetch what the gateway has recorded, as soon as the gap for it is on the disk."""
+        """Fetch what the gateway has recorded, as soon as the journal has the run that follows it."""
         recording, is_busy = self.recording, self._fetching is not None and not self._fetching.done()
         is_written = recording is not None and recording.started_ns == self._unfetched_ns
         if is_written and not is_busy and self._group is not None:
@@ -488,7 +486,7 @@ class Monitor:
     def _on_relay_session(self, observation: Observation) -> None:
         """Handle what happens to the connection to the gateway: without it, nothing is known about any member."""
         if observation.kind is Kind.FRAME:
-            # It now serves something else.
+            # The gateway no longer relays: it sends the messages of one node.
             self._is_relayed = self._is_cut_off = False
             self._replace_projection(ClusterState(now_ns=observation.received_ns), SeriesStore(), self.state.now_ns)
             self._on_observation(observation)

@@ -31,7 +31,7 @@ from helios_desktop.core.model.formatting import TimeStyle, age_text, date_time_
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.model.timestamps import NS, format_timestamp
 from helios_desktop.core.sources.address import Address
-from helios_desktop.core.sources.check import Outcome
+from helios_desktop.core.sources.check_results import Outcome
 from helios_desktop.core.sources.failures import TOO_MANY_REQUESTS, CallError, detail_of, explain
 from helios_desktop.core.sources.retry import Backoff
 from helios_desktop.core.system.root import UntrustedError, check_trusted
@@ -41,7 +41,7 @@ RETRY_S: Final = 600.0
 """How long a notification is retried."""
 COMMAND_TIMEOUT_S: Final = 30.0
 MAX_QUEUED: Final = 1_000
-"""Per target. If more are waiting, the oldest is dropped."""
+"""Per channel. If more are waiting, the oldest is dropped."""
 _MAX_TEXT_CHARACTERS: Final = 1_000
 _MAX_OUTPUT_BYTES: Final = 1_000
 _LAST_OUTPUT_S: Final = 1.0
@@ -76,30 +76,27 @@ class Notification(Struct, frozen=True):
     until_ns: int | None = None
 
 
-class Target(StrEnum):
+class Channel(StrEnum):
     """Where notifications are sent. Programs read the values; they are also the names of the settings."""
 
     WEBHOOK = "webhook"
     COMMAND = "command"
 
 
-_TARGET_NAMES: Final = {Target.WEBHOOK: "Webhook", Target.COMMAND: "Command"}
+def channel_name(channel: Channel) -> str:
+    """Return the name of a channel as the user sees it."""
+    return channel.capitalize()
 
 
-def target_name(target: Target) -> str:
-    """Return the name of a target."""
-    return _TARGET_NAMES[target]
-
-
-class TargetResult(Struct, frozen=True):
-    """The result of a test at one target.
+class ChannelResult(Struct, frozen=True):
+    """The result of a test at one channel.
 
     took_s: its duration
     text:   a whole sentence: what happened
     advice: the next step for the user, "" for none
     """
 
-    step: Target
+    step: Channel
     outcome: Outcome
     took_s: float
     text: str
@@ -124,8 +121,8 @@ class _DeliveryError(Exception):
 class Notifier:
     """Sends notifications to the webhook and the command in the settings.
 
-    Each target gets them in order, one after another, and does not wait for the other target. What fails is retried for
-    `RETRY_S`, then logged and dropped. So a target can get a notification twice, if its response was lost.
+    Each channel gets them in order, one after another, independently of the other one. What fails is retried for
+    `RETRY_S`, then logged and dropped. So a channel can get a notification twice, if its response was lost.
     """
 
     def __init__(
@@ -139,70 +136,70 @@ class Notifier:
         self._settings = settings
         self._now_ns = now_ns
         self._sleep = sleep
-        self._queues: Mapping[Target, Queue[tuple[int, Notification]]] = {
-            target: Queue(MAX_QUEUED) for target in Target
+        self._queues: Mapping[Channel, Queue[tuple[int, Notification]]] = {
+            channel: Queue(MAX_QUEUED) for channel in Channel
         }
 
     def send(self, notification: Notification) -> None:
         """Queue a notification for `run`. Call this on the event loop. Never blocks or raises."""
-        for target, queue in self._queues.items():
+        for channel, queue in self._queues.items():
             if queue.full():
                 queue.get_nowait()
-                _log.warning("%s: too many notifications are waiting; dropped the oldest", target)
+                _log.warning("%s: too many notifications are waiting; dropped the oldest", channel)
             queue.put_nowait((self._now_ns(), notification))
 
     async def run(self) -> None:
         """Deliver notifications until cancelled."""
         async with asyncio.TaskGroup() as group:
-            for target in Target:
-                group.create_task(keep_running(partial(self._deliver_all, target), f"the alert {target}"))
+            for channel in Channel:
+                group.create_task(keep_running(partial(self._deliver_all, channel), f"the alert {channel}"))
 
-    async def send_test(self) -> tuple[TargetResult, ...]:
-        """Send a test notification once, and return one result per target that is set. Does not need `run`."""
+    async def send_test(self) -> tuple[ChannelResult, ...]:
+        """Send a test notification once, and return one result per channel that is set. Does not need `run`."""
         now_ns = time.time_ns()
         test = Notification(
             "Helios Desktop", "TEST", "test", False, Severity.INFO, "This is a test notification.", now_ns
         )
-        targets = [target for target in Target if self._setting(target)]
-        return tuple(await asyncio.gather(*(self._test(target, test) for target in targets)))
+        channels = [channel for channel in Channel if self._setting(channel)]
+        return tuple(await asyncio.gather(*(self._test(channel, test) for channel in channels)))
 
-    def _setting(self, target: Target) -> str:
+    def _setting(self, channel: Channel) -> str:
         settings = self._settings()
-        return (settings.webhook if target is Target.WEBHOOK else settings.command).strip()
+        return (settings.webhook if channel is Channel.WEBHOOK else settings.command).strip()
 
-    async def _test(self, target: Target, notification: Notification) -> TargetResult:
+    async def _test(self, channel: Channel, notification: Notification) -> ChannelResult:
         started = time.monotonic()
         outcome, advice = Outcome.OK, ""
         try:
-            text = await self._deliver(target, notification)
+            text = await self._deliver(channel, notification)
         except _DeliveryError as error:
             outcome, text, advice = Outcome.FAILED, str(error), error.advice
-        return TargetResult(target, outcome, time.monotonic() - started, text, advice)
+        return ChannelResult(channel, outcome, time.monotonic() - started, text, advice)
 
-    async def _deliver_all(self, target: Target) -> None:
+    async def _deliver_all(self, channel: Channel) -> None:
         while True:
-            queued_ns, notification = await self._queues[target].get()
+            queued_ns, notification = await self._queues[channel].get()
             backoff = Backoff(random.SystemRandom())
             while True:
                 try:
-                    await self._deliver(target, notification)
+                    await self._deliver(channel, notification)
                     break
                 except _DeliveryError as error:
                     now_ns = self._now_ns()
                     backoff.after_failure(now_ns, error.retry_after_s)
                     if not error.is_temporary or backoff.retry_ns > queued_ns + RETRY_S * NS:
-                        _log.warning("%s: notification dropped after attempt %d: %s", target, backoff.failures, error)
+                        _log.warning("%s: notification dropped after attempt %d: %s", channel, backoff.failures, error)
                         break
-                    _log.info("%s: attempt %d failed: %s", target, backoff.failures, error)
+                    _log.info("%s: attempt %d failed: %s", channel, backoff.failures, error)
                 await self._sleep((backoff.retry_ns - now_ns) / NS)
 
-    async def _deliver(self, target: Target, notification: Notification) -> str:
-        """Return a sentence that says what happened, "" if the target is not set. Raises `_DeliveryError`."""
-        setting = self._setting(target)
+    async def _deliver(self, channel: Channel, notification: Notification) -> str:
+        """Return a sentence that says what happened, "" if the channel is not set. Raises `_DeliveryError`."""
+        setting = self._setting(channel)
         if not setting:
             return ""
         try:
-            return await (_post if target is Target.WEBHOOK else _run)(setting, notification_record(notification))
+            return await (_post if channel is Channel.WEBHOOK else _run)(setting, notification_record(notification))
         except _DeliveryError:
             raise
         except Exception as error:  # noqa: BLE001 - its message is not logged, because it can contain the URL
@@ -297,18 +294,12 @@ def _check_status(host: str, status: int, retry_after_s: float) -> None:
     # The body is not quoted, because it can repeat the URL.
     answer = f"{status} {responses.get(status, '')}".rstrip()
     if 300 <= status < 400:
-        sentence, advice = "{host} redirects to another address ({status}).", "Use the URL of that address."
-    elif status >= 500 or status in {_REQUEST_TIMEOUT, TOO_MANY_REQUESTS}:
-        raise _DeliveryError(
-            f"{host} cannot accept the notification now ({answer}).",
-            "Try again later.",
-            is_temporary=True,
-            retry_after_s=retry_after_s,
-        )
-    else:
-        sentence = "{host} rejected the notification ({status})."
-        advice = "Check the URL, and that the webhook still exists."
-    raise _DeliveryError(sentence.format(host=host, status=answer), advice)
+        raise _DeliveryError(f"{host} redirects to another address ({answer}).", "Use the URL of that address.")
+    if status >= 500 or status in {_REQUEST_TIMEOUT, TOO_MANY_REQUESTS}:
+        sentence = f"{host} cannot accept the notification now ({answer})."
+        raise _DeliveryError(sentence, "Try again later.", is_temporary=True, retry_after_s=retry_after_s)
+    advice = "Check the URL, and that the webhook still exists."
+    raise _DeliveryError(f"{host} rejected the notification ({answer}).", advice)
 
 
 class _CommandProtocol(asyncio.SubprocessProtocol):
@@ -335,7 +326,7 @@ async def _run(command: str, record: Mapping[str, str | None]) -> str:
     try:
         arguments = shlex.split(command)
     except ValueError:
-        raise _DeliveryError("The command has a quote without its end.", "Correct it in the settings.") from None
+        raise _DeliveryError("The command has an unclosed quote.", "Correct it in the settings.") from None
     program = arguments[0]
     environment = {f"HELIOS_{key.upper()}": value or "" for key, value in record.items()}
     try:
@@ -346,8 +337,7 @@ async def _run(command: str, record: Mapping[str, str | None]) -> str:
         )
     except UntrustedError as error:
         raise _DeliveryError(
-            f"Cannot run {program}: {error}.",
-            "Copy it to a folder that only root can change.",
+            f"Cannot run {program}: {error}.", "Copy it to a folder that only root can change."
         ) from None
     except (OSError, ValueError) as error:
         number = error.errno if isinstance(error, OSError) else None
@@ -369,11 +359,7 @@ async def _run(command: str, record: Mapping[str, str | None]) -> str:
                     await process.is_output_closed.wait()
     except TimeoutError:
         sentence = f"{program} did not exit within {age_text(COMMAND_TIMEOUT_S * NS)}, and was stopped."
-        raise _DeliveryError(
-            sentence,
-            "Run it in a terminal to see what it waits for.",
-            is_temporary=True,
-        ) from None
+        raise _DeliveryError(sentence, "Run it in a terminal to see what it waits for.", is_temporary=True) from None
     finally:
         await process.has_exited.wait()
         if printed := detail_of(process.output.decode(errors="replace")):

@@ -71,7 +71,7 @@ def _must_poll(observer: ObserverState, topic: Topic, message: type[PolledBody],
         return False
     is_pushed = stats.last_seen_ns is not None and now_ns - stats.last_seen_ns <= PUSH_TIMEOUT_NS
     if observer.is_go_gateway:
-        # No message of it contains the uptime history, even if it pushes the uptime one day.
+        # The uptime history is never pushed, even if the uptime is.
         return message is UptimeHistory or not is_pushed
     if topic in _PUSHED_ON_CHANGE or message is UptimeHistory:
         return False

@@ -28,7 +28,7 @@ from helios_desktop.core.system.threads import in_thread
 from helios_desktop.core.system.version import program_version
 
 
-def run_of(target: ClusterConfig, now_ns: int) -> RecorderRun:
+def describe_run(target: ClusterConfig, now_ns: int) -> RecorderRun:
     """Return the description of a recording session that starts now."""
     about = {
         "cluster": target.name,
@@ -39,7 +39,7 @@ def run_of(target: ClusterConfig, now_ns: int) -> RecorderRun:
 
 
 KEPT_DEMOS: Final = 3
-"""How many journals of earlier demo clusters stay."""
+"""How many journals of earlier demo clusters are kept."""
 
 LOCK_POLL_S: Final = 1.0
 """How often to check whether another process still records the cluster."""
@@ -49,20 +49,20 @@ async def watch(
     target: ClusterConfig,
     folder: Path,
     now_ns: Callable[[], int],
-    show: Callable[[Monitor], None],
-    say: Callable[[str], None],
+    on_monitor: Callable[[Monitor], None],
+    on_message: Callable[[str], None],
     limits: Callable[[], RetentionLimits] = RetentionLimits,
     refused: RefusedPasswords | None = None,
     relay: Relay | None = None,
 ) -> None:
     """Watch a cluster and record it into `folder`, until cancelled.
 
-    show:   is called with each new monitor
-    say:    is called with a sentence if the cluster cannot be recorded
-    limits: the retention settings; called by the thread that writes
-    relay:  see `Monitor`
+    on_monitor: is called with each new monitor
+    on_message: is called with a sentence if the cluster cannot be recorded
+    limits:     the retention settings; called by the thread that writes
+    relay:      see `Monitor`
     """
-    refused = RefusedPasswords() if refused is None else refused
+    refused = refused or RefusedPasswords()
     path = journal_of(target, folder, now_ns())
     if _is_own_demo(target):
         await in_thread(partial(remove_old_demos, folder))
@@ -78,11 +78,11 @@ async def watch(
             fetch_history=fetch_history,
             relay=relay,
         )
-        recorder = Recorder(path, run_of(target, steady_ns()), limits=limits)
+        recorder = Recorder(path, describe_run(target, steady_ns()), limits=limits)
         try:
             if await recorder.open() is not Opening.BUSY:
                 monitor = make_monitor(recorder=recorder)
-                show(monitor)
+                on_monitor(monitor)
                 try:
                     await monitor.run()
                 finally:
@@ -90,8 +90,8 @@ async def watch(
         finally:
             await recorder.close()
         monitor = make_monitor()
-        show(monitor)
-        say(
+        on_monitor(monitor)
+        on_message(
             f"Not recorded: another process is recording this cluster to {path}. "
             "Recording starts when that process exits."
         )

@@ -5,7 +5,7 @@ import re
 from typing import Final
 
 from helios_desktop.core.sources.address import Address, AddressError, Scheme, split_location
-from helios_desktop.core.sources.registry import SOURCES
+from helios_desktop.core.sources.registry import SOURCES, source_of_scheme
 
 _SCHEMES: Final[dict[str, Scheme]] = {"http": "http", "ws": "http", "https": "https", "wss": "https"}
 
@@ -45,14 +45,14 @@ def parse_address(text: str) -> Address:
         raise AddressError("The address is empty. Enter one like localhost:8080.")
     explicit = _EXPLICIT_SCHEME.match(text)
     name = "" if explicit is None else explicit[1].lower()
-    source = SOURCES.get(name) or SOURCES.get(name.removesuffix("s"))
+    source = source_of_scheme(name)
     if name and name not in _SCHEMES and source is None:
         raise AddressError(f"Unsupported scheme “{name}”: use http, https, ws or wss.")
     if _SECRET_KEY.search(text) is not None:
         raise AddressError("An address must not contain a token or password: remove it, and sign in instead.")
     host, port, path = split_location(text[explicit.end() :] if explicit is not None else _bracketed(text))
     path = _prefix(path)
-    if name and source is not None:
+    if source is not None:
         return Address("http" if name == source.name else "https", host, port or source.default_port, path, source.name)
     is_local = Address("http", host, 80).is_loopback
     scheme = _SCHEMES[name] if name else "http" if is_local else "https"

@@ -17,7 +17,7 @@ OPAQUE_TOKEN_LIFE_S: Final = 900
 _BEFORE_TOKEN: Final = re.compile(
     r"""[\s"'\ufeff]*((-H\s*["']?)?authorization["']?\s*[:=][\s"']*)?(bearer(\s+|$))?[\s"']*""", re.IGNORECASE
 )
-_MAX_TURN_S: Final = 3.0
+_MAX_RENEWAL_WAIT_S: Final = 3.0
 """How long a renewal waits for another one, whose gateway may be unreachable."""
 
 
@@ -26,7 +26,7 @@ class Credentials:
     """A user name with a password, a token, or both; neither is ever printed.
 
     A token is used first, as it is. With a user name, a new one is fetched by login when the token is refused or
-    runs out; a token alone is used until the gateway refuses it.
+    expires; a token alone is used until the gateway refuses it.
 
     is_typed: the user has just entered the password, so it is tried even if it was refused before
     """
@@ -65,12 +65,12 @@ class RefusedPasswords:
         If a renewal is refused, the password was changed, and no gateway gets it again. If a first login is refused,
         only this gateway does not get it again, because each Helios gateway can have its own accounts.
         """
-        has_turn = False
+        has_lock = False
         if is_renewal:
             # The tokens of one cluster expire together: the others wait for the result of the first renewal.
             with suppress(TimeoutError):
-                async with asyncio.timeout(_MAX_TURN_S):
-                    has_turn = await self._renewing.acquire()
+                async with asyncio.timeout(_MAX_RENEWAL_WAIT_S):
+                    has_lock = await self._renewing.acquire()
         try:
             self._check(credentials, gateway)
             try:
@@ -80,11 +80,11 @@ class RefusedPasswords:
                     self.add(credentials, gateway, error.failure.detail, is_renewal=is_renewal)
                 raise
         finally:
-            if has_turn:
+            if has_lock:
                 self._renewing.release()
 
     def add(self, credentials: Credentials, gateway: str, detail: str, *, is_renewal: bool = False) -> None:
-        """Note that `gateway` refused the password; `detail` is what it said."""
+        """Record that `gateway` refused the password; `detail` is its error message."""
         key = (credentials.username, credentials.password, "" if is_renewal else gateway)
         self._refused.setdefault(key, (gateway, detail))
 

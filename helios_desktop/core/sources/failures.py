@@ -1,4 +1,4 @@
-"""Why a connection to a gateway fails: what the user reads about it. `retry.py` decides whether it is retried."""
+"""Why a connection fails, and the message for the user. `retry.py` decides whether it is retried."""
 
 from dataclasses import dataclass
 from typing import Final
@@ -6,7 +6,7 @@ from typing import Final
 from helios_desktop.core.model.observation import Cause
 
 SERVER: Final = "gateway"
-"""What this source connects to. Sentences contain it as `{server}`, so that they also fit other sources."""
+"""The default for `{server}` in the messages."""
 MAX_DETAIL_CHARACTERS: Final = 200
 
 _MESSAGES: Final[dict[Cause, tuple[str, str]]] = {
@@ -112,7 +112,7 @@ _NEXT_STEPS: Final = {
     "certificate has expired": "Renew the certificate of the {server}.",
     "the port may require https": "If the port requires TLS, use https://, or etcds:// for etcd.",
 }
-"""By a part of the detail: more exact than that of the cause."""
+"""Advice by a part of the detail. It replaces the general advice for the cause."""
 
 TOO_MANY_REQUESTS: Final = 429
 

@@ -25,9 +25,9 @@ from yarl import URL
 
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.address import Address
-from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.failures import CallError, Failure, detail_of
 from helios_desktop.core.sources.redaction import Redactor
+from helios_desktop.core.sources.source import Endpoint
 
 CONNECT_TIMEOUT_S: Final = 10.0
 
@@ -38,28 +38,24 @@ _PLAIN_TEXT_ERRORS: Final = frozenset({"WRONG_VERSION_NUMBER", "RECORD_LAYER_FAI
 class HttpClient:
     """Sends requests to one server. Create it on a running event loop, and `close` it.
 
-    A request with a secret is sent over TLS, or directly to a loopback address, whoever named the server. Otherwise it
-    fails with `Cause.PLAIN_TEXT`, unless `allows_plain_text`. Redirects are not followed.
+    A request with a secret is sent over TLS, or directly to a loopback address, also if the address came from a
+    server. Otherwise it fails with `Cause.PLAIN_TEXT`, unless the endpoint allows that. Redirects are not followed.
 
     redactor: knows the credentials and the password of the proxy. Add each token that is sent
     """
 
     def __init__(
         self,
-        address: Address,
-        credentials: Credentials,
+        endpoint: Endpoint,
         *,
-        tls: ssl.SSLContext | None,
-        tls_server_name: str,
-        allows_plain_text: bool,
         reuses_connections: bool,
         middlewares: Sequence[aiohttp.ClientMiddlewareType] = (),
         traces: Sequence[aiohttp.TraceConfig] = (),
     ) -> None:
-        """Prepare a client. `tls_server_name` is the name in the certificate, "" for the host of the address."""
-        self.redactor = Redactor(credentials.password, credentials.token)
+        address = endpoint.address
+        self.redactor = Redactor(endpoint.credentials.password, endpoint.credentials.token)
         self._address = address
-        self._server_name = (tls_server_name or address.server_name) if address.is_encrypted else None
+        self._server_name = (endpoint.tls_server_name or address.server_name) if address.is_encrypted else None
         headers = {hdrs.USER_AGENT: "helios-desktop"}
         if address.server_name != address.host:
             headers[hdrs.HOST] = replace(address, host=address.server_name).host_and_port
@@ -68,7 +64,7 @@ class HttpClient:
             return aiohttp.ClientSession(
                 # A name may resolve to another address next time.
                 connector=aiohttp.TCPConnector(
-                    force_close=not reuses_connections, use_dns_cache=False, ssl=tls or True, **limits
+                    force_close=not reuses_connections, use_dns_cache=False, ssl=endpoint.tls or True, **limits
                 ),
                 cookie_jar=aiohttp.DummyCookieJar(),
                 timeout=aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_TIMEOUT_S),
@@ -81,7 +77,7 @@ class HttpClient:
         self._anywhere = open_session()
         # It has its own connections, so that a secret never reuses one that was opened without the check.
         self._loopback_only = None
-        if not (address.is_encrypted or allows_plain_text):
+        if not (address.is_encrypted or endpoint.allows_plain_text):
             self._loopback_only = open_session(resolver=_LoopbackResolver(), socket_factory=_loopback_socket)
 
     async def close(self) -> None:
@@ -146,9 +142,9 @@ class _LoopbackResolver(aiohttp.ThreadedResolver):
         return local
 
 
-def _loopback_socket(target: aiohttp.AddrInfoType) -> socket.socket:
+def _loopback_socket(address_info: aiohttp.AddrInfoType) -> socket.socket:
     """Return a socket for an address of this machine, or raise `CallError`. aiohttp does not resolve IP addresses."""
-    family, kind, protocol, _name, (host, *_rest) = target
+    family, kind, protocol, _name, (host, *_rest) = address_info
     if not Address("http", host, 0).is_loopback:
         raise CallError(Failure(Cause.PLAIN_TEXT, host))
     return socket.socket(family, kind, protocol)
@@ -255,7 +251,7 @@ def proxy_of(address: Address) -> URL | None:
     """
     proxies = getproxies_environment()
     text = proxies.get(address.scheme) or proxies.get("all")
-    if not text or address.is_loopback or _is_excepted(address, proxies.get("no", "")):
+    if not text or address.is_loopback or _bypasses_proxy(address, proxies.get("no", "")):
         return None
     try:
         proxy = URL(text if "://" in text else f"http://{text}")
@@ -267,7 +263,7 @@ def proxy_of(address: Address) -> URL | None:
     return proxy
 
 
-def _is_excepted(address: Address, no_proxy: str) -> bool:
+def _bypasses_proxy(address: Address, no_proxy: str) -> bool:
     """Return whether `NO_PROXY` lists the host, its domain or its network, or is `*`."""
     host = address.server_name.rstrip(".").lower()
     for entry in re.split(r"[\s,]+", no_proxy.lower()):

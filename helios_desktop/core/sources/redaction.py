@@ -12,12 +12,12 @@ from urllib.parse import quote, quote_plus
 from helios_desktop.core.sources.failures import detail_of
 
 _MAX_REMEMBERED: Final = 16
-"""Responses that are still expected contain no older token than the last 16."""
+"""Pending responses cannot contain an older token than the last 16."""
 _MAX_SEARCHED_CHARACTERS: Final = 4_096
-"""Of an error. Far fewer are shown."""
+"""How much of an error is searched for secrets. Far less is shown."""
 _MIN_CHARACTERS: Final = 4
 _MIN_PREFIX_CHARACTERS: Final = 8
-"""So much of the beginning of a secret is no coincidence, whatever follows it."""
+"""A matching prefix of this length is hidden, whatever follows it."""
 _MIN_TOKEN_CHARACTERS: Final = 16
 _CUT_OFF: Final = re.compile(r"\s*(…|\.\.\.|\Z)")
 _GO_JSON: Final = {ord(character): f"\\u{ord(character):04x}" for character in "<>&\u2028\u2029"}
@@ -27,12 +27,12 @@ class Redactor:
     """Replaces the secrets that it knows with "…", also if they are escaped as in JSON, HTML or a URL."""
 
     def __init__(self, *secrets: str) -> None:
-        """Know these secrets for good."""
+        """These secrets are always redacted."""
         self._permanent = frozenset[str]().union(*map(_spellings, secrets))
         self._recent: deque[tuple[str, frozenset[str]]] = deque(maxlen=_MAX_REMEMBERED)
 
     def remember(self, secret: str) -> None:
-        """Know another secret, such as the token from a login, until many newer ones have followed."""
+        """Redact another secret, such as the token from a login, until `_MAX_REMEMBERED` newer ones follow."""
         if all(secret != known for known, _spellings in self._recent):
             self._recent.append((secret, _spellings(secret)))
 

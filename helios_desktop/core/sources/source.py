@@ -16,7 +16,7 @@ from helios_desktop.core.model.messages import PolledBody
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.core.sources.address import Address
-from helios_desktop.core.sources.check import CheckOptions, Steps
+from helios_desktop.core.sources.check_results import CheckOptions, Steps
 from helios_desktop.core.sources.credentials import OPAQUE_TOKEN_LIFE_S, Credentials, RefusedPasswords
 from helios_desktop.core.sources.reader import Reader, StreamReader
 
@@ -53,7 +53,7 @@ class Endpoint:
 
 @dataclass(frozen=True)
 class SessionOptions:
-    """What a session observes, and where that goes. A source ignores what it does not have.
+    """What a session observes, and where that goes. A source ignores the options that it does not support.
 
     name:           the observer of each observation
     on_observation: must return quickly, since nothing is received meanwhile
@@ -61,7 +61,7 @@ class SessionOptions:
     node:           the node to ask the server about, None for its own
     epoch:          that of the last connection of an earlier session with this name, since epochs must be unique
     refused:        shared by all sessions of a program
-    on_members:     is called regularly with the address of each member, if this machine can reach them at these
+    on_members:     is called regularly with the address of each member, if this machine can reach these addresses
     relay_protocol: the subprotocol of gateways that pass on their observations; such messages go to `on_relayed`
     """
 
@@ -90,7 +90,7 @@ class SourceSession(Protocol):
     def poll(self, messages: frozenset[type[PolledBody]]) -> None:
         """Poll exactly these types of messages, if the source does not decide that by itself."""
 
-    async def download_recording(self, since_ns: int, until_ns: int, target: Path) -> bool:
+    async def download_recording(self, since_ns: int, until_ns: int, path: Path) -> bool:
         """Write what the server recorded in that time to a new file. Return False if that is nothing.
 
         Raises `CallError`, and OSError if the file cannot be written.
@@ -103,7 +103,7 @@ class SourceSession(Protocol):
         """Disconnect, and stay offline until `reconnect_now`."""
 
     def stop(self) -> None:
-        """Disconnect for good: `run` returns soon."""
+        """Disconnect permanently: `run` returns soon."""
 
 
 @runtime_checkable

@@ -17,8 +17,8 @@ from PySide6.QtCore import QBuffer, QSettings
 from PySide6.QtGui import QImageWriter
 from PySide6.QtWidgets import QApplication
 
-from helios_desktop.core.config.cluster_config import ClusterConfig, limits_of
-from helios_desktop.core.config.resolve import ResolveError, resolve_target
+from helios_desktop.core.config.cluster_config import ClusterConfig, retention_limits
+from helios_desktop.core.config.resolve import ResolveError, resolve_cluster
 from helios_desktop.core.config.saved_clusters import Profiles
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
@@ -183,7 +183,7 @@ async def _show(start: StartOptions, host: WindowHost, restore: Callable[[], Cor
 def _limits(settings: LiveSettings) -> RetentionLimits:
     """Return the retention limits. The threads that write journals call this."""
     now, mistakes = settings.read
-    return limits_of(now.recording, is_sure=not mistakes)
+    return retention_limits(now.recording, is_valid=not mistakes)
 
 
 def _report(error: BaseException) -> None:
@@ -202,7 +202,7 @@ async def _open_request(request: OpenRequest, program: Program, host: WindowHost
             host.show(await program.fleet.open_demo())
         elif request.source.name:
             # The user is not at the terminal of this process, so missing credentials are entered in the window.
-            target = await resolve_target(
+            target = await resolve_cluster(
                 request.source,
                 profiles=program.profiles,
                 secrets=program.secrets,

@@ -8,7 +8,7 @@ from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
 from helios_desktop.core.config.saved_clusters import Profiles
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.journal.retention import RetentionLimits
-from helios_desktop.core.monitor.fleet import Fleet, Say, Show
+from helios_desktop.core.monitor.fleet import Fleet, OnMessage, OnMonitor
 from helios_desktop.core.monitor.login_path import remember_login_path
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.recorded import watch
@@ -49,7 +49,7 @@ class Program:
         """Open a recording like `Opener.open`. The caller closes the replay."""
         return await self._opener.open(path, self.now_ns())
 
-    async def _watch(self, target: ClusterConfig, show: Show, say: Say) -> None:
+    async def _watch(self, target: ClusterConfig, show: OnMonitor, say: OnMessage) -> None:
         def show_monitor(monitor: Monitor) -> None:
             remember_login_path(monitor, self.profiles)
             show(monitor)

@@ -11,9 +11,9 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from helios_desktop.core.config.cluster_config import ClusterConfig, kept_credentials
+from helios_desktop.core.config.cluster_config import ClusterConfig, load_credentials
 from helios_desktop.core.config.saved_clusters import Profile, ProfileError
-from helios_desktop.core.config.text_file import write_whole
+from helios_desktop.core.config.toml_file import write_atomically
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.qt.app.program import Program
@@ -64,7 +64,7 @@ class SessionFile:
     def write(self, last: LastSession) -> None:
         """Save the session. If the disk is full, the next start only has less to open."""
         with contextlib.suppress(OSError):
-            write_whole(self.path, msgspec.json.encode(last).decode())
+            write_atomically(self.path, msgspec.json.encode(last).decode())
 
 
 class SessionRestore:
@@ -138,7 +138,7 @@ class SessionRestore:
             saved = self._program.profiles.by_id(profile.id) if profile.id else profile
             if saved is None:
                 return  # the user has deleted it
-            credentials = await kept_credentials(saved, self._program.secrets) if saved.id else None
+            credentials = await load_credentials(saved, self._program.secrets) if saved.id else None
             target = None if credentials is None else make_target(saved, credentials)
         except (ProfileError, TargetError):
             target = None

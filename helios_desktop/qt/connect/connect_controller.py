@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from PySide6.QtWidgets import QWidget
 from shiboken6 import isValid
 
-from helios_desktop.core.config.cluster_config import ClusterConfig, kept_credentials
+from helios_desktop.core.config.cluster_config import ClusterConfig, load_credentials
 from helios_desktop.core.config.saved_clusters import Profile, ProfileError
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address import AddressError
@@ -126,7 +126,7 @@ class ConnectController:
             self._say(sentence)
 
     async def _open(self, profile: Profile) -> str | None:
-        credentials = await kept_credentials(profile, self._host.secrets)
+        credentials = await load_credentials(profile, self._host.secrets)
         if credentials is None:
             return await self._ask_where(profile)
         try:

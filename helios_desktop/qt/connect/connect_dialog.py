@@ -10,7 +10,7 @@ from helios_desktop.core.config.cluster_config import ClusterConfig, needs_login
 from helios_desktop.core.config.saved_clusters import Profile, ProfileError, Profiles
 from helios_desktop.core.sources.address import Address, AddressError
 from helios_desktop.core.sources.address_parser import parse_addresses
-from helios_desktop.core.sources.check import CheckStep
+from helios_desktop.core.sources.check_results import CheckStep
 from helios_desktop.core.sources.credentials import Credentials, clean_token
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.connect.connection_test import INDENT, Check, ConnectionTest, check_briefly

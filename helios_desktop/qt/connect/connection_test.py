@@ -10,10 +10,10 @@ from PySide6.QtWidgets import QFrame, QPushButton, QSizePolicy, QVBoxLayout, QWi
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.formatting import latency_text, plain_numbers
-from helios_desktop.core.monitor.check import check
 from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.core.monitor.connection_check import check
 from helios_desktop.core.sources.address import Address
-from helios_desktop.core.sources.check import CheckResult, CheckStep, Outcome, step_name
+from helios_desktop.core.sources.check_results import CheckResult, CheckStep, Outcome, step_name
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.style.icons import draw_symbol
 from helios_desktop.qt.style.theme import theme_of

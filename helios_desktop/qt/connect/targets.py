@@ -10,9 +10,9 @@ from helios_desktop.core.config.cluster_config import (
     CertificateFiles,
     ClusterConfig,
     TrustError,
-    encrypted,
+    make_tls_context,
     needs_login,
-    trust,
+    with_tls,
 )
 from helios_desktop.core.config.saved_clusters import Profile
 from helios_desktop.core.sources.address import Address, AddressError, short_name
@@ -37,7 +37,7 @@ def make_target(profile: Profile, credentials: Credentials) -> ClusterConfig:
     """
     certificates = CertificateFiles(profile.ca_file, profile.cert_file, profile.key_file)
     try:
-        addresses = encrypted(parse_addresses("\n".join(profile.addresses)), certificates)
+        addresses = with_tls(parse_addresses("\n".join(profile.addresses)), certificates)
     except AddressError as error:
         raise TargetError("address", str(error)) from None
     sends_secrets = needs_login(addresses) or credentials.has_login
@@ -50,7 +50,7 @@ def make_target(profile: Profile, credentials: Credentials) -> ClusterConfig:
             "token", "Invalid token: it contains a character that tokens cannot have. Copy it again, as one line."
         )
     try:
-        tls = trust(addresses, certificates)
+        tls = make_tls_context(addresses, certificates)
     except TrustError as error:
         raise TargetError("ca_file", str(error)) from None
     try:

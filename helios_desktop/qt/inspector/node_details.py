@@ -37,11 +37,11 @@ from helios_desktop.core.model.messages import StorageReport
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS, format_timestamp
-from helios_desktop.core.monitor.check import check
 from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.core.monitor.connection_check import check
 from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.check import CheckResult, Outcome, step_name
+from helios_desktop.core.sources.check_results import CheckResult, Outcome, step_name
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.inspector.advice import node_steps
 from helios_desktop.qt.inspector.details_page import (

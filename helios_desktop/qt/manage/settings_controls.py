@@ -21,7 +21,7 @@ from PySide6.QtWidgets import (
     QWidget,
 )
 
-from helios_desktop.core.config.setting_schema import Setting, bare, first_value
+from helios_desktop.core.config.setting_schema import Setting, initial_value, split_annotated
 from helios_desktop.qt.style.style_sheet import GAP, SPACE
 from helios_desktop.qt.widgets.fields import Segments, Switch
 from helios_desktop.qt.widgets.labels import make_label
@@ -63,8 +63,8 @@ def _control(setting: Setting, of: inspect.Type, chosen: Chosen, names: Mapping[
         case inspect.FrozenSetType(item_type=inspect.LiteralType(values=values)):
             return _several([str(value) for value in values], setting.choices, chosen)
         case inspect.DictType(value_type=inner):
-            one = bare(inner)[0]
-            table = _Names(names, lambda report: _control(setting, one, report, names), first_value(one), chosen)
+            one = split_annotated(inner)[0]
+            table = _Names(names, lambda report: _control(setting, one, report, names), initial_value(one), chosen)
             return Control(table, table.show_value)
         case _:
             return _text(setting, chosen)

@@ -20,11 +20,11 @@ from PySide6.QtWidgets import (
     QWidget,
 )
 
-from helios_desktop.core.config.setting_schema import Section, Setting, declared
+from helios_desktop.core.config.setting_schema import Section, Setting, sections_of
 from helios_desktop.core.config.settings import Settings
 from helios_desktop.core.config.settings_file import SettingsError
 from helios_desktop.core.model.formatting import with_unit
-from helios_desktop.core.monitor.notifications import Notifier, target_name
+from helios_desktop.core.monitor.notifications import Notifier, channel_name
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.manage.settings_controls import control_for
@@ -225,7 +225,7 @@ class SettingsDialog(ModalDialog):
         column = QVBoxLayout(ground)
         column.setContentsMargins(0, 0, PADDING, 0)
         column.setSpacing(0)
-        for section in declared(Settings):
+        for section in sections_of(Settings):
             self._add(section, column)
         column.addWidget(self.nothing)
         column.addStretch(1)
@@ -323,7 +323,7 @@ class AlertTest(QWidget):
 
     async def _send(self) -> None:
         results = await self._notifier.send_test()
-        lines = [f"{target_name(result.step)}: {result.text} {result.advice}".rstrip() for result in results]
+        lines = [f"{channel_name(result.step)}: {result.text} {result.advice}".rstrip() for result in results]
         show_text(self.result, "\n".join(lines) or "Nothing to test: set a webhook or a command.")
         self.button.setEnabled(True)
 

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Final
 from urllib.parse import urlsplit
 
-from helios_desktop.core.config.text_file import UNTRUSTED_ADVICE
+from helios_desktop.core.config.toml_file import UNTRUSTED_ADVICE
 from helios_desktop.core.system.root import UntrustedError, check_trusted
 from helios_gateway.accounts.account_database import may_exist
 from helios_gateway.admission.addresses import MAX_PORT, is_loopback

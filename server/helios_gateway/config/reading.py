@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.config.setting_reader import example_text, read_settings
 from helios_desktop.core.config.setting_schema import settings_of
-from helios_desktop.core.config.text_file import FileError, line_of, read_whole, unknown_key
+from helios_desktop.core.config.toml_file import FileError, line_of, read_config_text, unknown_key
 from helios_gateway.config.schema import Config, KeyPath
 
 PREFIX: Final = "HELIOS_GATEWAY_"
@@ -79,7 +79,7 @@ def read_config(
 
 def _read_file(file: Path) -> tuple[Config, str]:
     try:
-        text = read_whole(file, must_exist=True)
+        text = read_config_text(file, must_exist=True)
     except FileError as error:
         raise ConfigError(str(error)) from None
     config, mistakes = read_settings(text, Config)

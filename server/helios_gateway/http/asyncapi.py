@@ -5,8 +5,8 @@ from typing import Any, Final, get_args
 
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.helios.codec import (
+    DocumentedMessage,
     ErrorMessage,
-    GuideMessage,
     LatencyMessage,
     PeerChangeMessage,
     SnapshotMessage,
@@ -95,7 +95,7 @@ WebSocket library does."""
 
 def asyncapi_document(version: str) -> dict[str, Any]:
     """Return the document without `servers`, which depends on the request."""
-    sent = {message.__struct_config__.tag: message.__name__ for message in get_args(GuideMessage)}
+    sent = {message.__struct_config__.tag: message.__name__ for message in get_args(DocumentedMessage)}
     requests = {kind: f"{kind.capitalize()}Request" for kind in _REQUESTS}
     return {
         "asyncapi": "3.0.0",
@@ -198,8 +198,8 @@ def _message(kind: str, schema: str) -> dict[str, Any]:
 
 
 def _schemas(requests: Mapping[str, str]) -> dict[str, Schema]:
-    components = components_of([GuideMessage])
-    for message in get_args(GuideMessage):
+    components = components_of([DocumentedMessage])
+    for message in get_args(DocumentedMessage):
         components[message.__name__] = _with_envelope(components[message.__name__], _ALWAYS_SENT.get(message.__name__))
     return {**components, **{requests[kind]: _request(kind, schema) for kind, schema in _REQUESTS.items()}}
 

@@ -18,8 +18,8 @@ from msgspec.structs import replace
 from helios_desktop.core.cluster.health import is_state_old
 from helios_desktop.core.cluster.series import split_samples
 from helios_desktop.core.cluster.state import ObserverState, observers_by_node
-from helios_desktop.core.config.cluster_config import ClusterConfig, limits_of
-from helios_desktop.core.config.resolve import MissingLoginError, ResolveError, SourceOptions, resolve_target
+from helios_desktop.core.config.cluster_config import ClusterConfig, retention_limits
+from helios_desktop.core.config.resolve import MissingLoginError, ResolveError, SourceOptions, resolve_cluster
 from helios_desktop.core.config.saved_clusters import Profiles
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
@@ -88,7 +88,7 @@ async def open_clusters(settings: ClusterSettings, environment: Mapping[str, str
     clusters: dict[str, ClusterBackend] = {}
     for source in settings.sources:
         try:
-            target = await resolve_target(
+            target = await resolve_cluster(
                 SourceOptions(name=source), profiles=profiles, secrets=secrets, environment=environment, prompt=None
             )
         except MissingLoginError:
@@ -301,7 +301,7 @@ class ObservedCluster:
 
     def _limits(self) -> RetentionLimits:
         settings, mistakes = self._settings.read()
-        return limits_of(settings.recording, is_sure=not mistakes)
+        return retention_limits(settings.recording, is_valid=not mistakes)
 
     def _follow(self, monitor: Monitor) -> None:
         self._monitor = monitor

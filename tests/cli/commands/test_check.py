@@ -17,7 +17,7 @@ from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.check import CheckResult, CheckStep, Outcome, step_name
+from helios_desktop.core.sources.check_results import CheckResult, CheckStep, Outcome, step_name
 from helios_desktop.core.sources.credentials import Credentials
 from tests.cli.scripted import OutputStream
 
@@ -26,7 +26,7 @@ START_NS = 1_705_314_600_123_456_789
 
 
 class ScriptedCheck:
-    """Replaces `monitor.check.check`: yields the results of each gateway, and can then wait until it is closed."""
+    """Replaces `connection_check.check`: yields the results of each gateway, and can then wait until it is closed."""
 
     def __init__(self, results: Mapping[str, Sequence[CheckResult]], *, waits: bool = False) -> None:
         self._results = results

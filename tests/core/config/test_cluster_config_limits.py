@@ -2,21 +2,21 @@
 
 import math
 
-from helios_desktop.core.config.cluster_config import limits_of
+from helios_desktop.core.config.cluster_config import retention_limits
 from helios_desktop.core.config.settings import RecordingSettings
 from helios_desktop.core.journal.retention import GIB, RetentionLimits
 
 
 def test_default_retention_limits() -> None:
-    assert limits_of(RecordingSettings(), is_sure=True) == RetentionLimits()
+    assert retention_limits(RecordingSettings(), is_valid=True) == RetentionLimits()
 
 
 def test_retention_settings_are_applied() -> None:
     settings = RecordingSettings(keep_days=30, largest_gb=0.5, free_gb=4)
-    assert limits_of(settings, is_sure=True) == RetentionLimits(30 * 86_400, GIB // 2, 4 * GIB)
+    assert retention_limits(settings, is_valid=True) == RetentionLimits(30 * 86_400, GIB // 2, 4 * GIB)
 
 
 def test_nothing_is_deleted_for_age_or_size_if_the_settings_are_invalid() -> None:
-    limits = limits_of(RecordingSettings(free_gb=4), is_sure=False)
+    limits = retention_limits(RecordingSettings(free_gb=4), is_valid=False)
     assert (limits.age_s, limits.free_bytes) == (math.inf, 4 * GIB)
     assert limits.size_bytes > 10**18

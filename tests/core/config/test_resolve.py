@@ -9,7 +9,7 @@ import trustme
 from msgspec.structs import replace
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.config.resolve import InvalidSourceError, Prompt, ResolveError, SourceOptions, resolve_target
+from helios_desktop.core.config.resolve import InvalidSourceError, Prompt, ResolveError, SourceOptions, resolve_cluster
 from helios_desktop.core.config.saved_clusters import Profile, Profiles
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.model.topics import Topic
@@ -45,7 +45,7 @@ class User:
     async def find(self, name: str = "", **options: Any) -> ClusterConfig:
         """Return the target of a source."""
         prompt: Prompt | None = self.answer if self.has_terminal else None
-        return await resolve_target(
+        return await resolve_cluster(
             SourceOptions(name=name, **options),
             profiles=self.profiles,
             secrets=self.secrets,

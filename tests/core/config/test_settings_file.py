@@ -11,10 +11,10 @@ from hypothesis import strategies as st
 from msgspec import Meta, Struct, inspect
 
 from helios_desktop.core.config.setting_reader import example_text, read_settings
-from helios_desktop.core.config.setting_schema import Setting, declared, setting_info
+from helios_desktop.core.config.setting_schema import Setting, sections_of, setting_info
 from helios_desktop.core.config.settings import Settings
 from helios_desktop.core.config.settings_file import INTRODUCTION, SettingsError, SettingsFile, with_setting
-from helios_desktop.core.config.text_file import EditError
+from helios_desktop.core.config.toml_file import EditError
 from tests.examples import examples
 
 BY_HAND = """\
@@ -26,7 +26,7 @@ theme = 'dark'  # it is dark there
 [recording]
 keep_days = 90
 """
-ALL = [setting for section in declared(Settings) for setting in section.settings]
+ALL = [setting for section in sections_of(Settings) for setting in section.settings]
 _BAD_SIGNS = "[]{}='\"\\#.,\n\r\t é\x00\u2028"
 
 
@@ -98,7 +98,7 @@ def test_the_first_change_writes_a_file_that_explains_all_settings(tmp_path: Pat
 def test_each_setting_of_a_new_file_can_be_uncommented() -> None:
     text = example_text(Settings, INTRODUCTION)
     assert read_settings(text, Settings) == (Settings(), ())
-    for section in declared(Settings):
+    for section in sections_of(Settings):
         for setting in section.settings:
             lines = setting.as_lines()
             shown = "\n".join(f"# {line}" for line in lines)
@@ -198,7 +198,7 @@ def test_limits_of_python_are_reported_with_their_line(text: str, line: int) -> 
 
 
 def test_each_setting_has_a_title_and_an_example() -> None:
-    for section in declared(Settings):
+    for section in sections_of(Settings):
         for setting in section.settings:
             assert setting.title
             assert setting.example or setting.default != {}
@@ -219,7 +219,7 @@ def test_choices_keep_their_order() -> None:
     class Root(Struct):
         section: Section
 
-    assert [setting.wanted for section in declared(Root) for setting in section.settings] == [
+    assert [setting.wanted for section in sections_of(Root) for setting in section.settings] == [
         'one of "b", "a"',
         "a whole number above 0",
     ]

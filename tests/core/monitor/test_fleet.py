@@ -10,7 +10,7 @@ import pytest
 
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.monitor.fleet import Fleet, OpenCluster, Say, Show, is_same_cluster
+from helios_desktop.core.monitor.fleet import Fleet, OnMessage, OnMonitor, OpenCluster, is_same_cluster
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
@@ -41,7 +41,7 @@ class FleetWithoutNetwork:
         self.demo_error: OSError | None = None
         self.fleet = Fleet(self.watch, self.serve_demo)
 
-    async def watch(self, target: ClusterConfig, show: Show, say: Say) -> None:
+    async def watch(self, target: ClusterConfig, show: OnMonitor, say: OnMessage) -> None:
         """Replaces `app.program.watch`."""
         self.events.append(f"begin {target.name}")
         try:

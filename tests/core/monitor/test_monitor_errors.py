@@ -42,7 +42,7 @@ class FakeSession:
 @pytest.fixture
 def watching(monkeypatch: pytest.MonkeyPatch) -> Watching:
     """Return a function that runs a monitor with fake sessions."""
-    monkeypatch.setattr("helios_desktop.core.sources.helios.session.Session", FakeSession)
+    monkeypatch.setattr("helios_desktop.core.sources.helios.session.HeliosSession", FakeSession)
 
     async def watch(target: ClusterConfig) -> tuple[Monitor, "asyncio.Task[None]"]:
         monitor = Monitor(target, now_ns=lambda: 1, rng=random.Random(1))

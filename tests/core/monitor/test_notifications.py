@@ -25,13 +25,13 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.notifications import (
     MAX_QUEUED,
     RETRY_S,
+    Channel,
+    ChannelResult,
     Notification,
     Notifier,
-    Target,
-    TargetResult,
     notification_record,
 )
-from helios_desktop.core.sources.check import Outcome
+from helios_desktop.core.sources.check_results import Outcome
 from tests.core.monitor.test_alerting import ClusterWithMonitor
 
 KEY = "SECRET-KEY"
@@ -120,7 +120,7 @@ def python(code: str, *arguments: object) -> str:
     return shlex.join([sys.executable, "-c", code, *map(str, arguments)])
 
 
-async def result_of_test(settings: AlertSettings) -> TargetResult:
+async def result_of_test(settings: AlertSettings) -> ChannelResult:
     (result,) = await Notifier(lambda: settings).send_test()
     return result
 
@@ -261,8 +261,8 @@ async def test_test_sends_to_each_target_that_is_set(chat: Chat) -> None:
     assert await Notifier(AlertSettings).send_test() == ()
     settings = AlertSettings(webhook=chat.url, command=python("raise SystemExit(3)"))
     webhook, command = await Notifier(lambda: settings).send_test()
-    assert (webhook.step, webhook.outcome, webhook.text) == (Target.WEBHOOK, Outcome.OK, "Delivered to 127.0.0.1.")
-    assert (command.step, command.outcome) == (Target.COMMAND, Outcome.FAILED)
+    assert (webhook.step, webhook.outcome, webhook.text) == (Channel.WEBHOOK, Outcome.OK, "Delivered to 127.0.0.1.")
+    assert (command.step, command.outcome) == (Channel.COMMAND, Outcome.FAILED)
     assert command.text == f"{sys.executable} failed with exit code 3."
     assert "test notification" in str(chat.bodies.get_nowait()["text"])
 

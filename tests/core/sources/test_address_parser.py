@@ -129,6 +129,7 @@ def test_error_for_a_single_address_has_no_number() -> None:
         ("", "^The address is empty"),
         (" ,\n", "^The address is empty"),
         ("ftp://a", "^Unsupported scheme “ftp”"),
+        ("s://a", "^Unsupported scheme “s”"),
     ):
         with pytest.raises(AddressError, match=words):
             parse_addresses(text)

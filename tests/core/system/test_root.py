@@ -13,7 +13,7 @@ from typing import Final
 import pytest
 
 from helios_desktop.core.config.resolve import ResolveError, _secret_in
-from helios_desktop.core.config.text_file import FileError, read_whole, write_whole
+from helios_desktop.core.config.toml_file import FileError, read_config_text, write_atomically
 from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.monitor.notifications import _DeliveryError, _run
 from helios_desktop.core.system import root
@@ -116,7 +116,7 @@ async def test_files_of_another_user_decide_nothing(tmp_path: Path, home: Path) 
     file.touch(0o700)
     (tmp_path / "link").symlink_to(file)
     with pytest.raises(FileError, match="another user can change"):
-        read_whole(tmp_path / "link")
+        read_config_text(tmp_path / "link")
     with pytest.raises(_DeliveryError, match="another user can change"):
         await _run(str(file), {})
     with pytest.raises(ConfigError, match="another user can change"):
@@ -130,7 +130,7 @@ async def test_files_of_another_user_decide_nothing(tmp_path: Path, home: Path) 
     ("write", "planted"),
     [
         (export, "out"),
-        (lambda path: write_whole(path, "new"), "out"),
+        (lambda path: write_atomically(path, "new"), "out"),
         (open_journal, "out"),
         (open_journal, "out-wal"),
         (lambda path: WriterLock(path).acquire(), "out.lock"),
@@ -186,14 +186,14 @@ def test_own_links_are_followed(tmp_path: Path, victim: Path) -> None:
     (tmp_path / "folder").mkdir()
     (tmp_path / "folder/link").symlink_to("../victim")
     export(tmp_path / "folder/link")
-    assert read_whole(victim) == "new"
+    assert read_config_text(victim) == "new"
 
 
 @as_root
 def test_nothing_is_refused_to_other_users(home: Path, victim: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "geteuid", lambda: USER)
     export(plant(home / "out", victim))
-    assert read_whole(home / "out") == "new"
+    assert read_config_text(home / "out") == "new"
 
 
 @as_root

@@ -10,7 +10,7 @@ import pytest
 import pytest_asyncio
 
 from helios_desktop.core.cluster.health import assess
-from helios_desktop.core.config.cluster_config import CertificateFiles, ClusterConfig, trust
+from helios_desktop.core.config.cluster_config import CertificateFiles, ClusterConfig, make_tls_context
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.clock import make_clock
@@ -101,7 +101,7 @@ async def watched(
     """
     member = next(iter(cluster.members.values()))
     addresses = (parse_address(member.url.replace("http", "etcd")),)
-    tls = trust(addresses, files) if files else None
+    tls = make_tls_context(addresses, files) if files else None
     monitor = Monitor(
         ClusterConfig("Test", addresses, credentials or Credentials(), tls=tls),
         now_ns=make_clock(),

@@ -15,7 +15,7 @@ import trustme
 from helios_desktop.cli.commands.check import CheckCommandOptions, check_all
 from helios_desktop.cli.exit_codes import ExitCode
 from helios_desktop.core.cluster.health import Health, assess
-from helios_desktop.core.config.cluster_config import CertificateFiles, ClusterConfig, trust
+from helios_desktop.core.config.cluster_config import CertificateFiles, ClusterConfig, make_tls_context
 from helios_desktop.core.model.event import Event, Incident, IncidentCause
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.monitor.clock import make_clock
@@ -33,7 +33,7 @@ async def monitored(
     """Watch a cluster from its first member, and the first member of others with it. Yield the incidents, too."""
     members = [next(iter(cluster.members.values())) for cluster in clusters]
     addresses = tuple(parse_address(member.url.replace("http", "etcd")) for member in members)
-    target = ClusterConfig("Test", addresses, Credentials(), tls=trust(addresses, files) if files else None)
+    target = ClusterConfig("Test", addresses, Credentials(), tls=make_tls_context(addresses, files) if files else None)
     monitor = Monitor(target, now_ns=make_clock(), rng=random.Random(1))
     incidents: list[Incident] = []
 

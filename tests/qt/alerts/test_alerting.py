@@ -13,7 +13,7 @@ from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
 from helios_desktop.core.config.settings import AlertSettings, Settings
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.model.observation import Cause, Phase
-from helios_desktop.core.monitor.fleet import Fleet, OpenCluster, Say, Show
+from helios_desktop.core.monitor.fleet import Fleet, OnMessage, OnMonitor, OpenCluster
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.alerts.alerting import Alerting, ClusterAlert
 from helios_desktop.qt.alerts.notifications import DesktopNotifications, NoServiceError, Notice
@@ -23,7 +23,7 @@ from tests.qt.scene import START_S, Story
 STOPPED = {"error": "Failed to retrieve cluster status"}
 
 
-async def _watch(target: ClusterConfig, show: Show, say: Say) -> None:
+async def _watch(target: ClusterConfig, show: OnMonitor, say: OnMessage) -> None:
     raise AssertionError("nothing is opened here")
 
 

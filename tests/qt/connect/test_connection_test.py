@@ -13,7 +13,7 @@ from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.saved_clusters import Profile
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.address import Address
-from helios_desktop.core.sources.check import CheckResult, CheckStep, Outcome
+from helios_desktop.core.sources.check_results import CheckResult, CheckStep, Outcome
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.connect.connection_test import Check, ConnectionTest, check_briefly

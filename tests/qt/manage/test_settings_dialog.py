@@ -12,7 +12,7 @@ from PySide6.QtGui import QDesktopServices, QWheelEvent
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication, QCheckBox, QComboBox, QDoubleSpinBox, QLineEdit, QPushButton
 
-from helios_desktop.core.config.setting_schema import Setting, declared
+from helios_desktop.core.config.setting_schema import Setting, sections_of
 from helios_desktop.core.config.settings import ALL_KINDS, AlertSettings, Settings
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.system.tasks import Tasks
@@ -53,7 +53,7 @@ def number(dialog: SettingsDialog, path: tuple[str, ...]) -> QDoubleSpinBox:
 
 
 def test_every_setting_has_a_row_that_is_shown_to_screen_readers(dialog: SettingsDialog) -> None:
-    settings = [setting for section in declared(Settings) for setting in section.settings]
+    settings = [setting for section in sections_of(Settings) for setting in section.settings]
     assert list(dialog.rows) == [setting.path for setting in settings]
     for setting in settings:
         widget = dialog.rows[setting.path].control.widget
@@ -187,7 +187,7 @@ def test_the_wheel_scrolls_the_page_and_changes_nothing(dialog: SettingsDialog, 
 
 def made(path: str, chosen: list[Any]) -> tuple[Setting, Any]:
     """Make the control of one of the alerts' settings."""
-    (section,) = declared(_Alerts)
+    (section,) = sections_of(_Alerts)
     setting = next(one for one in section.settings if one.path[-1] == path)
     control = control_for(setting, chosen.append, {"prod": "Production", "dev": "Dev"})
     control.show(setting.default)

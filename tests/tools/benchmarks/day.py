@@ -24,10 +24,10 @@ from helios_desktop.core.model.observation import (
 )
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.monitor.recorded import run_of
+from helios_desktop.core.monitor.recorded import describe_run
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
-from helios_desktop.core.sources.etcd.metrics import written
+from helios_desktop.core.sources.etcd.metrics import format_metrics
 from helios_desktop.core.sources.etcd.reader import MEMBER_LIST, METRICS, STATUS
 from helios_gateway.simulation.engine.cluster import RaftCluster
 from helios_gateway.simulation.engine.network import EventQueue, NetworkProfile
@@ -131,7 +131,7 @@ def _metrics(rng: random.Random) -> str:
         for limit in limits:
             name = "+Inf" if limit == float("inf") else f"{limit:.6g}"
             metrics[f'{family}_bucket{{le="{name}"}}'] = float(sum(one <= limit for one in taken_s))
-    return written(metrics)
+    return format_metrics(metrics)
 
 
 async def record(path: Path, source: str, hours: float, elections: int = 0) -> None:
@@ -140,7 +140,7 @@ async def record(path: Path, source: str, hours: float, elections: int = 0) -> N
     is_go = source == "the Go gateway"
     seconds = _of_etcd(count // (elections + 1) + 1) if source == "etcd" else _of_gateways(is_go=is_go)
     target = ClusterConfig("Benchmark", (parse_address("http://n1:8080"),), Credentials())
-    recorder = Recorder(path, run_of(target, START_NS), limits=lambda: RetentionLimits(age_s=2 * hours * 3600))
+    recorder = Recorder(path, describe_run(target, START_NS), limits=lambda: RetentionLimits(age_s=2 * hours * 3600))
     await recorder.open()
     monitor = Monitor(target, now_ns=lambda: START_NS, rng=random.Random(1), recorder=recorder)
     monitor.apply_relayed(monitor.checkpoint())

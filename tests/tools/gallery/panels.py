@@ -14,7 +14,7 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address import Address
-from helios_desktop.core.sources.check import CheckResult, CheckStep, Outcome
+from helios_desktop.core.sources.check_results import CheckResult, CheckStep, Outcome
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.alerts.alerting import ClusterAlert
 from helios_desktop.qt.alerts.bell import AlertList

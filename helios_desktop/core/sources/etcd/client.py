@@ -17,12 +17,11 @@ import msgspec
 from helios_desktop.core.model.formatting import size_text
 from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.sources.address import Address
-from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.etcd.reader import DATA_HASH, MEMBER_LIST, METRICS, STATUS
 from helios_desktop.core.sources.failures import CallError, Failure
 from helios_desktop.core.sources.http import HttpClient, proxy_of, read_body
 from helios_desktop.core.sources.redaction import Redactor
+from helios_desktop.core.sources.source import Endpoint
 
 STATUS_TIMEOUT_S: Final = 3.0
 LOGIN_TIMEOUT_S: Final = 10.0
@@ -31,7 +30,7 @@ LOGIN_PAUSE_S: Final = 60.0
 MAX_RESPONSE_BYTES: Final = 256 * 1024
 """A status has 300 bytes, and a member list 200 per member."""
 MAX_METRICS_BYTES: Final = 8 * 1024 * 1024
-"""They usually have 160 kB."""
+"""The metrics usually have 160 kB."""
 _LOGIN_ERRORS: Final = re.compile("user name is empty|invalid auth token|permission denied")
 
 
@@ -59,29 +58,12 @@ class EtcdClient:
     The member's connection stays open, since a TLS handshake costs it more than all requests of a second.
     """
 
-    def __init__(
-        self,
-        address: Address,
-        credentials: Credentials,
-        *,
-        tls: ssl.SSLContext | None,
-        tls_server_name: str,
-        allows_plain_text: bool,
-    ) -> None:
-        self._address = address
-        self._credentials = credentials
-        self._tls = tls
-        self._server_name = tls_server_name or None
+    def __init__(self, endpoint: Endpoint) -> None:
+        self._endpoint = endpoint
+        self._credentials = endpoint.credentials
         self._token = ""
         self._next_login_s = 0.0
-        self._http = HttpClient(
-            address,
-            credentials,
-            tls=tls,
-            tls_server_name=tls_server_name,
-            allows_plain_text=allows_plain_text,
-            reuses_connections=True,
-        )
+        self._http = HttpClient(endpoint, reuses_connections=True)
         self._redactor = self._http.redactor
 
     async def close(self) -> None:
@@ -106,15 +88,13 @@ class EtcdClient:
 
         This takes a handshake of its own, because the connection for requests can be older than the certificate.
         """
-        if not self._address.is_encrypted or proxy_of(self._address) is not None:
+        address, tls = self._endpoint.address, self._endpoint.tls
+        if not address.is_encrypted or proxy_of(address) is not None:
             return None
-        server_name = self._server_name or self._address.server_name
+        server_name = self._endpoint.tls_server_name or address.server_name
         async with asyncio.timeout(STATUS_TIMEOUT_S):
             _reader, writer = await asyncio.open_connection(
-                self._address.host,
-                self._address.port,
-                ssl=self._tls or ssl.create_default_context(),
-                server_hostname=server_name,
+                address.host, address.port, ssl=tls or ssl.create_default_context(), server_hostname=server_name
             )
         certificate = writer.get_extra_info("ssl_object").getpeercert()
         writer.transport.abort()

@@ -59,7 +59,7 @@ def read_metrics(text: str) -> Metrics:
     return found
 
 
-def since(before: Metrics | None, after: Metrics) -> Metrics:
+def increase_since(before: Metrics | None, after: Metrics) -> Metrics:
     """Return the metrics with only what was counted between two responses; nothing if there was none before."""
     counted = after.keys() - _GAUGES
     if before is None:
@@ -69,7 +69,7 @@ def since(before: Metrics | None, after: Metrics) -> Metrics:
     return {name: value - before.get(name, 0) if name in counted else value for name, value in after.items()}
 
 
-def written(metrics: Metrics) -> str:
+def format_metrics(metrics: Metrics) -> str:
     """Return metrics in the format of `/metrics`."""
     return "\n".join(f"{name} {value:.15g}" for name, value in metrics.items())
 
@@ -93,14 +93,14 @@ def storage_of(metrics: Metrics) -> StorageReport:
     return StorageReport(
         tuple(writes),
         round(metrics.get(_LATE_HEARTBEATS, 0)),
-        _whole(metrics, _SIZE),
-        _whole(metrics, _USED),
-        _whole(metrics, _QUOTA),
+        _integer(metrics, _SIZE),
+        _integer(metrics, _USED),
+        _integer(metrics, _QUOTA),
         is_defragmenting=bool(metrics.get(_DEFRAGMENTING)),
     )
 
 
-def _whole(metrics: Metrics, name: str) -> int | None:
+def _integer(metrics: Metrics, name: str) -> int | None:
     value = metrics.get(name)
     return None if value is None else round(value)
 

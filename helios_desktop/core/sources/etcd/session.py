@@ -8,7 +8,7 @@ import asyncio
 import contextlib
 import logging
 from collections.abc import Mapping
-from functools import partial
+from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
@@ -26,7 +26,7 @@ from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.address import Address, AddressError, split_location
 from helios_desktop.core.sources.etcd.access import DEFAULT_PORT
 from helios_desktop.core.sources.etcd.client import STATUS_TIMEOUT_S, EtcdClient, Request
-from helios_desktop.core.sources.etcd.metrics import Metrics, read_metrics, since, storage_of, written
+from helios_desktop.core.sources.etcd.metrics import Metrics, format_metrics, increase_since, read_metrics, storage_of
 from helios_desktop.core.sources.etcd.reader import (
     CERTIFICATE,
     DATA_HASH,
@@ -44,11 +44,11 @@ from helios_desktop.core.sources.source import Endpoint, SessionOptions
 
 PERIOD_NS: Final = NS
 METRICS_PERIOD_NS: Final = 10 * NS
-"""They cost the member 6 ms of processor time each."""
+"""Each request for metrics costs the member 6 ms of CPU time."""
 URGENT_METRICS_PERIOD_NS: Final = 3 * NS
 CERTIFICATE_PERIOD_NS: Final = 3_600 * NS
 SIZE_CHANGE: Final = 0.05
-"""If the size of the database has changed by this share, its metrics are old."""
+"""If the size of the database has changed by this share, its metrics are stale."""
 DATA_HASH_TIMEOUT_S: Final = 600.0
 ALIVE_TIMEOUT_S: Final = 1.0
 SLOW_NS: Final = NS // 2
@@ -66,13 +66,7 @@ class EtcdSession:
         """Prepare a session; `run` connects."""
         self._name = options.name
         self._address = endpoint.address
-        self._create_client = partial(
-            EtcdClient,
-            credentials=endpoint.credentials,
-            tls=endpoint.tls,
-            tls_server_name=endpoint.tls_server_name,
-            allows_plain_text=endpoint.allows_plain_text,
-        )
+        self._endpoint = endpoint
         self._on_observation = options.on_observation
         self._on_members = options.on_members
         self._now_ns = options.now_ns
@@ -92,19 +86,19 @@ class EtcdSession:
         self._metrics: Metrics | None = None
         self._last_status = MemberStatus()
         self._client: EtcdClient | None = None
-        self._has_tunnel: bool | None = None
+        self._is_tunnelled: bool | None = None
         self._is_stopping = False
-        self._wakes = asyncio.Event()
+        self._wake_up = asyncio.Event()
 
     async def run(self) -> None:
-        """Ask until cancelled or stopped."""
-        client = self._client = self._create_client(self._address)
+        """Poll until cancelled or stopped."""
+        client = self._client = EtcdClient(self._endpoint)
         try:
             if self._phase is Phase.IDLE:
                 self._announce(Phase.CONNECTING)
             while not self._is_stopping:
                 if self._phase not in (Phase.CLOSED, Phase.REJECTED):
-                    await self._ask(client)
+                    await self._poll_once(client)
                 await self._sleep()
         finally:
             self._client = None
@@ -141,39 +135,39 @@ class EtcdSession:
     def poll(self, messages: frozenset[type[PolledBody]]) -> None:
         """Do nothing: this session decides itself what to request."""
 
-    async def download_recording(self, _since_ns: int, _until_ns: int, _target: Path) -> bool:
+    async def download_recording(self, _since_ns: int, _until_ns: int, _path: Path) -> bool:
         """Return False: etcd records nothing."""
         return False
 
     def reconnect_now(self) -> None:
-        """Ask now, also after a rejection."""
+        """Poll now, also after a rejection."""
         if self._phase is not Phase.LIVE and not self._is_stopping:
             self._announce(Phase.CONNECTING, Failure(Cause.ASKED))
-            self._wakes.set()
+            self._wake_up.set()
 
     def disconnect(self) -> None:
-        """Stop asking until `reconnect_now`."""
+        """Stop polling until `reconnect_now`."""
         if self._phase is not Phase.CLOSED:
             self._announce(Phase.CLOSED, Failure(Cause.ASKED))
 
     def stop(self) -> None:
-        """Stop asking for good."""
+        """Stop polling permanently."""
         self._is_stopping = True
         self.disconnect()
-        self._wakes.set()
+        self._wake_up.set()
 
     async def _sleep(self) -> None:
-        """Wait for the next second. All members are asked at the same time, so that their indices can be compared."""
-        self._wakes.clear()
+        """Wait for the next second. All members are polled at the same time, so that their indices can be compared."""
+        self._wake_up.clear()
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout((PERIOD_NS - self._now_ns() % PERIOD_NS) / NS):
-                await self._wakes.wait()
+                await self._wake_up.wait()
 
-    async def _ask(self, client: EtcdClient) -> None:
+    async def _poll_once(self, client: EtcdClient) -> None:
         if self._phase is not Phase.LIVE:
             self._members_text = ""  # each connection begins with the member list
             self._certificate_ns = 0  # it may have been renewed
-        asked_ns = self._now_ns()
+        started_ns = self._now_ns()
         try:
             text, status = await self._read_status(client)
             members = await self._read_members(client, status)
@@ -196,7 +190,7 @@ class EtcdSession:
         self._is_late = False
         now_ns = self._now_ns()
         was_blocked = self._metrics is not None and storage_of(self._metrics).is_defragmenting
-        is_urgent = was_blocked or now_ns - asked_ns > SLOW_NS or _is_different(self._last_status, status)
+        is_urgent = was_blocked or now_ns - started_ns > SLOW_NS or _is_different(self._last_status, status)
         if now_ns - self._metrics_ns >= (URGENT_METRICS_PERIOD_NS if is_urgent else METRICS_PERIOD_NS):
             self._last_status = status
             await self._read_metrics(client, STATUS_TIMEOUT_S)
@@ -221,12 +215,12 @@ class EtcdSession:
         except (CallError, ValueError) as error:
             _log.info("%s: no metrics (%s)", self._name, error)
             return False
-        self._observe(METRICS, written(since(self._metrics, metrics)))
+        self._observe(METRICS, format_metrics(increase_since(self._metrics, metrics)))
         self._metrics = metrics
         return True
 
     async def _read_status(self, client: EtcdClient) -> tuple[str, MemberStatus]:
-        """Return a status as text and parsed. Do not believe the first one after a pause that claims leadership."""
+        """Return a status as text and parsed. After a pause, a claim of leadership is confirmed by a second status."""
         since_ns = self._now_ns()
         reading = asyncio.create_task(client.read(Request.STATUS))
         try:
@@ -281,18 +275,18 @@ class EtcdSession:
 
     async def _is_tunnel(self) -> bool:
         """Return whether this machine cannot reach the member at the address that the member itself reports."""
-        if self._has_tunnel is None:
+        if self._is_tunnelled is None:
             own_id = self._members.header.member_id
             own = next((member for member in self._members.members if member.id == own_id), None)
             address = None if own is None else _address_of(own.client_urls)
             if address is None or address.is_encrypted is not self._address.is_encrypted:
-                self._has_tunnel = True
+                self._is_tunnelled = True
             else:
-                self._has_tunnel = address.name != self._address.name and not await self._is_at(address)
-        return self._has_tunnel
+                self._is_tunnelled = address.name != self._address.name and not await self._is_reachable_at(address)
+        return self._is_tunnelled
 
-    async def _is_at(self, address: Address) -> bool:
-        client = self._create_client(address)
+    async def _is_reachable_at(self, address: Address) -> bool:
+        client = EtcdClient(replace(self._endpoint, address=address))
         try:
             status = _parsed_status(await client.read(Request.STATUS, ALIVE_TIMEOUT_S))
         except CallError as error:
@@ -317,7 +311,7 @@ class EtcdSession:
         self._on_observation(Observation(self._name, self._epoch, self._now_ns(), Kind.REST, text, source, 200))
 
     def _announce(self, phase: Phase, failure: Failure = Failure(Cause.NONE)) -> None:  # noqa: B008 - it is immutable
-        """Report a change of the connection. Further failures with the same cause are none."""
+        """Report a change of the connection. Repeated failures with the same cause are reported once."""
         if (phase, failure.cause) == (self._phase, self._cause):
             return
         self._phase, self._cause = phase, failure.cause

@@ -6,21 +6,22 @@ aiohttp takes 0.2 s to import, so whatever connects is imported when it is neede
 from contextlib import AbstractAsyncContextManager
 from typing import Final
 
-from helios_desktop.core.sources.check import CheckOptions, Steps
-from helios_desktop.core.sources.helios.reader import read_frame, read_response, read_sent
+from helios_desktop.core.sources.check_results import CheckOptions, Steps
+from helios_desktop.core.sources.helios.codec import decode
+from helios_desktop.core.sources.helios.reader import read_response, read_sent
 from helios_desktop.core.sources.helios.rest import LOGIN_PATHS, SOCKET_PATH, RestCall
 from helios_desktop.core.sources.reader import StreamReader
 from helios_desktop.core.sources.source import Download, Endpoint, SessionOptions, Source, SourceSession
 
 
 def _open_session(endpoint: Endpoint, options: SessionOptions) -> SourceSession:
-    from helios_desktop.core.sources.helios.session import Session  # noqa: PLC0415 - see above
+    from helios_desktop.core.sources.helios.session import HeliosSession  # noqa: PLC0415 - see above
 
-    return Session(endpoint, options)
+    return HeliosSession(endpoint, options)
 
 
 def _check_steps(endpoint: Endpoint, options: CheckOptions) -> AbstractAsyncContextManager[Steps]:
-    from helios_desktop.core.sources.helios.check_steps import prepare_steps  # noqa: PLC0415 - see above
+    from helios_desktop.core.sources.helios.gateway_check_steps import prepare_steps  # noqa: PLC0415 - see above
 
     return prepare_steps(endpoint, options)
 
@@ -35,7 +36,7 @@ HELIOS: Final = Source(
     "",
     _open_session,
     api_paths=(SOCKET_PATH, *LOGIN_PATHS, *RestCall),
-    stream=StreamReader(read_frame, read_sent, read_response),
+    stream=StreamReader(decode, read_sent, read_response),
     check_steps=_check_steps,
     open_download=_open_download,
 )

@@ -11,7 +11,7 @@ from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.failures import Failure
 from helios_desktop.core.sources.helios.connection_io import CancelLogin, LogIn, Refresh
-from helios_desktop.core.sources.helios.rest import LOGIN_PATHS, LoginAnswer, token_expiry_s
+from helios_desktop.core.sources.helios.rest import LoginAnswer, login_paths, token_expiry_s
 from helios_desktop.core.sources.retry import is_rejection
 
 RENEW_BEFORE_EXPIRY_S: Final = 60.0
@@ -121,7 +121,7 @@ class Authenticator:
         """Try `first_path` before the known login paths if it is not empty."""
         self.path = ""
         self._tokens = tokens
-        self._paths = _moved_to_front(first_path, LOGIN_PATHS) if first_path else LOGIN_PATHS
+        self._paths = login_paths(first_path)
         self._request: _Request | None = None
         self._requests = 0
 
@@ -150,7 +150,7 @@ class Authenticator:
         self._tokens.apply_login(answer, now_ns)
         if request is not None and request.path:
             self.path = request.path
-            self._paths = _moved_to_front(request.path, self._paths)
+            self._paths = tuple(dict.fromkeys((request.path, *self._paths)))
 
     def on_failure(self, failure: Failure) -> LogIn | Refresh | None:
         """Handle the failure of the current request. Return the next one to try, None if there is no other way."""
@@ -179,7 +179,3 @@ class Authenticator:
         self._requests += 1
         self._request = _Request(self._requests, paths[0], paths[1:])
         return LogIn(self._requests, paths[0])
-
-
-def _moved_to_front(first: str, paths: tuple[str, ...]) -> tuple[str, ...]:
-    return (first, *(path for path in paths if path != first))

@@ -38,7 +38,7 @@ READ_TIMEOUT_S: Final = 8.0
 """For a REST request. The Go gateway's uptime history can hang forever (wire.md §5), and others must not wait."""
 DOWNLOAD_TIMEOUT_S: Final = 300.0
 MAX_RECORDING_BYTES: Final = 1024**3
-"""For an hour. Busy clusters need less than a tenth."""
+"""The limit for one hour of a recording. Busy clusters need less than a tenth."""
 CLOSE_TIMEOUT_S: Final = 1.0
 """How long to wait for the server's Close frame. The Go gateway sends none when it stops."""
 MAX_MESSAGE_BYTES: Final = 16 * 1024 * 1024
@@ -94,12 +94,8 @@ class GatewayClient:
         trace = aiohttp.TraceConfig()
         trace.on_request_headers_sent.append(self._on_headers_sent)
         self._http = HttpClient(
-            endpoint.address,
-            endpoint.credentials,
-            tls=endpoint.tls,
-            tls_server_name=endpoint.tls_server_name,
-            allows_plain_text=endpoint.allows_plain_text,
-            reuses_connections=False,  # one may turn out to be dead
+            endpoint,
+            reuses_connections=False,  # an idle connection may be dead
             middlewares=(self._raise_for_status,),
             traces=(trace,),
         )
@@ -145,7 +141,7 @@ class GatewayClient:
             failure = Failure(Cause.NOT_HELIOS, f"{call.value}: not a gateway's response", retry_after_s)
         return RestResponse(status, self.redactor.data(text), failure)
 
-    async def download_recording(self, token: str, since_ns: int, until_ns: int, target: Path) -> bool:
+    async def download_recording(self, token: str, since_ns: int, until_ns: int, path: Path) -> bool:
         """Write a part of a gateway's recording to a new file. Return False, and write none, if it has none.
 
         Raises `CallError`, and OSError if the file cannot be written.
@@ -155,8 +151,8 @@ class GatewayClient:
             if first is None:
                 return False
             # A new file, so that no link is followed.
-            await asyncio.to_thread(target.unlink, missing_ok=True)
-            with target.open("xb") as file:
+            await asyncio.to_thread(path.unlink, missing_ok=True)
+            with path.open("xb") as file:
                 file.write(first)
                 async for chunk in chunks:
                     file.write(chunk)

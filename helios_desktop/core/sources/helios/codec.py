@@ -1,18 +1,15 @@
-"""Decodes text frames and REST responses.
+"""Decodes text frames and REST responses, part by part (`dialects.py`).
 
-A message in the documented form is decoded strictly, in one pass. Every other one is decoded part by part
-(`dialects.py`). Nothing here raises an exception for bad input: such a message has the body `Malformed` or `Unknown`.
-
-All message classes have the attributes of `DecodedFrame`.
+Nothing here raises an exception for bad input: such a message has the body `Malformed` or `Unknown`. The message
+classes are the schemas of the documented API, from which the gateway generates its AsyncAPI document.
 """
 
 import math
 from collections.abc import Callable
-from typing import Annotated, Any, ClassVar, Final
+from typing import Annotated, Any, Final
 
 import msgspec
 from msgspec import Meta, Struct, field
-from msgspec.structs import replace
 
 from helios_desktop.core.model.json_codec import DECODE_ERRORS, as_text, malformed
 from helios_desktop.core.model.messages import (
@@ -20,7 +17,6 @@ from helios_desktop.core.model.messages import (
     MAX_TEXT,
     Body,
     BoundedInt,
-    CustomMetrics,
     DecodedFrame,
     Latency,
     Malformed,
@@ -47,85 +43,67 @@ class Envelope(Struct, frozen=True, gc=False, kw_only=True, tag_field="type"):
     prev: BoundedInt | None = None
     simulated: bool = False
     inferred: bool = False
-    unread: ClassVar[tuple[str, ...]] = ()
 
 
 class StatusMessage(Envelope, frozen=True, gc=False, tag="status"):
     """The documented "Status Update"."""
 
-    type: ClassVar[str] = "status"
     body: Status = field(name="data")
 
 
 class StatusUpdateMessage(Envelope, frozen=True, gc=False, tag="status_update"):
     """A status that was requested. The Go gateway also uses this type for its periodic status."""
 
-    type: ClassVar[str] = "status_update"
     body: Status = field(name="data")
 
 
 class StateChangeMessage(Envelope, frozen=True, gc=False, tag="state_change"):
     """The documented "State Change"."""
 
-    type: ClassVar[str] = "state_change"
     body: StateChange = field(name="data")
 
 
 class PeerChangeMessage(Envelope, frozen=True, gc=False, tag="peer_change"):
     """The documented "Peer Change"."""
 
-    type: ClassVar[str] = "peer_change"
     body: PeerChange = field(name="data")
 
 
 class LatencyMessage(Envelope, frozen=True, gc=False, tag="latency"):
     """The documented "Latency Update"."""
 
-    type: ClassVar[str] = "latency"
     body: Latency = field(name="data")
 
 
 class UptimeMessage(Envelope, frozen=True, gc=False, tag="uptime"):
     """The documented "Uptime Update"."""
 
-    type: ClassVar[str] = "uptime"
     body: Uptime = field(name="data")
 
 
 class SnapshotMessage(Envelope, frozen=True, gc=False, tag="snapshot"):
     """The documented "Snapshot Update"."""
 
-    type: ClassVar[str] = "snapshot"
     body: Snapshot = field(name="data")
 
 
 class CustomMetricsMessage(Envelope, frozen=True, gc=False, tag="custom_metrics"):
     """The documented "Custom Metrics Update", whose data is a flat map of metrics."""
 
-    type: ClassVar[str] = "custom_metrics"
     metrics: Annotated[dict[str, Metric], Meta(max_length=MAX_METRICS)] = field(name="data")
-
-    @property
-    def body(self) -> CustomMetrics:
-        """The metrics as a body."""
-        return CustomMetrics(self.metrics)
 
 
 class ErrorMessage(Envelope, frozen=True, gc=False, tag="error"):
     """The documented "Error"."""
 
-    type: ClassVar[str] = "error"
     body: ServerError = field(name="data")
 
 
 class PongMessage(Envelope, frozen=True, gc=False, tag="pong"):
     """The response to a JSON ping."""
 
-    type: ClassVar[str] = "pong"
-    body: ClassVar[Pong] = Pong()
 
-
-GuideMessage = (
+DocumentedMessage = (
     StatusMessage
     | StatusUpdateMessage
     | StateChangeMessage
@@ -139,16 +117,12 @@ GuideMessage = (
 )
 
 
-Message = GuideMessage | DecodedFrame
-
-
 def _finite(text: str) -> float | None:
     """Return None for a number that is too large for a float, so that the rest of the message can be decoded."""
     number = float(text)
     return number if math.isfinite(number) else None
 
 
-_guide_message = msgspec.json.Decoder(GuideMessage).decode
 _json = msgspec.json.Decoder(float_hook=_finite).decode
 _ENVELOPE: Final = Shape(Envelope)
 
@@ -173,54 +147,8 @@ _REST_BODIES: Final = {**_BODIES, "uptime_history": dialects.uptime_history_of}
 """A gateway never pushes the history, so it is not a message type."""
 
 
-def decode(frame: str | bytes) -> Message:
-    """Decode a text frame. If it is not a message, type and timestamp are ""."""
-    try:
-        message = _guide_message(frame)
-    except DECODE_ERRORS:
-        return _decode_other(frame)
-    # A message of the Go gateway also matches the documented types, but with their fields missing.
-    finish = _FINISH.get(message.__class__)
-    return message if finish is None else finish(message, frame)
-
-
-def _finish_status(message: StatusMessage | StatusUpdateMessage, frame: str | bytes) -> Message:
-    status = message.body
-    node = status.node
-    if node is None:
-        return message if status.node_id else _decode_other(frame)
-    return replace(message, body=status.flattened()) if node.id else _decode_other(frame)
-
-
-def _finish_peer_change(message: PeerChangeMessage, frame: str | bytes) -> Message:
-    change = message.body
-    return message if change.event_type and change.address is None else _decode_other(frame)
-
-
-def _finish_latency(message: LatencyMessage, frame: str | bytes) -> Message:
-    return message if message.body.aggregated is not None else _decode_other(frame)
-
-
-def _finish_snapshot(message: SnapshotMessage, frame: str | bytes) -> Message:
-    return message if message.body.index is not None else _decode_other(frame)
-
-
-def _finish_error(message: ErrorMessage, frame: str | bytes) -> Message:
-    return message if message.body.error else _decode_other(frame)
-
-
-_FINISH: Final[dict[type[Struct], Callable[[Any, str | bytes], Message]]] = {
-    StatusMessage: _finish_status,
-    StatusUpdateMessage: _finish_status,
-    PeerChangeMessage: _finish_peer_change,
-    LatencyMessage: _finish_latency,
-    SnapshotMessage: _finish_snapshot,
-    ErrorMessage: _finish_error,
-}
-
-
-def _decode_other(frame: str | bytes) -> DecodedFrame:
-    """Decode a frame that does not match a documented type, as far as possible."""
+def decode(frame: str | bytes) -> DecodedFrame:
+    """Decode a text frame as far as possible. If it is not a message, type and timestamp are ""."""
     try:
         message = _json(frame)
     except DECODE_ERRORS as error:

@@ -1,7 +1,7 @@
 """One session's connection as a pure state machine: `step(input, now) -> effects`, and a deadline for the next step.
 
 It has no clock, socket or event loop; `session.py` drives it. There is at most one WebSocket and one REST request at a
-time. Which failures are retried, and when, is in `failures.py`.
+time. Which failures are retried, and when, is in `retry.py`.
 """
 
 import random
@@ -62,7 +62,7 @@ class Connection:
     Call `step` for everything that happens, and when `deadline_ns` has passed, and carry out its effects in order.
     Inputs from an older socket or request are ignored.
 
-    phase:      where the connection stands
+    phase:      the current phase
     epoch:      the number of the current or last WebSocket
     has_worked: whether data was ever received
     """
@@ -136,10 +136,7 @@ class Connection:
         return effects
 
     def accept_frame(self, epoch: int, now_ns: int) -> bool:
-        """Restart the receive timeout. Return False if the frame must be dropped, because its socket is unwanted.
-
-        This is called for every frame, so it must be cheap.
-        """
+        """Restart the receive timeout. Return False if the frame must be dropped, because its socket is unwanted."""
         socket = self._socket
         if socket is None or socket.epoch != epoch or socket.is_unwanted:
             return False

@@ -121,7 +121,7 @@ class SocketOpened:
 
 @dataclass(frozen=True, slots=True)
 class FirstFrame:
-    """The first frame of this epoch arrived. Later ones go to `Connection.accept_frame`, which is cheap."""
+    """The first frame of this epoch arrived. Later ones go to `Connection.accept_frame`."""
 
     epoch: int
 

@@ -2,31 +2,14 @@
 
 from typing import Final
 
-from helios_desktop.core.model.messages import DecodedFrame
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.sources.helios.codec import decode, decode_body
+from helios_desktop.core.sources.helios.codec import decode_body
 from helios_desktop.core.sources.helios.dialects import PartialDecoder
 from helios_desktop.core.sources.helios.rest import BODY_TYPES, RAFT_NOT_ENABLED
 from helios_desktop.core.sources.helios.subscription import Ping, Subscribe, Unsubscribe, decode_request
 from helios_desktop.core.sources.reader import DecodedResponse, SentFrame
 
 _FIRST_ERROR_STATUS: Final = 400
-
-
-def read_frame(text: str) -> DecodedFrame:
-    """Decode a frame that was received."""
-    message = decode(text)
-    return DecodedFrame(
-        message.type,
-        message.timestamp,
-        message.body,
-        message.boot,
-        message.seq,
-        message.prev,
-        message.unread,
-        message.simulated,
-        message.inferred,
-    )
 
 
 def read_sent(text: str) -> SentFrame:

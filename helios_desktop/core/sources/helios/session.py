@@ -135,7 +135,7 @@ class _Running:
     gateway: GatewayClient
 
 
-class Session:
+class HeliosSession:
     """Connects to one gateway, and passes all that it observes to `on_observation`, in order and immediately.
 
     All methods must be called on the event loop of `run`, and may be called from within `on_observation`.
@@ -208,14 +208,14 @@ class Session:
             self._polled = calls
             self._add_input(Poll(calls))
 
-    async def download_recording(self, since_ns: int, until_ns: int, target: Path) -> bool:
+    async def download_recording(self, since_ns: int, until_ns: int, path: Path) -> bool:
         """Write what the gateway recorded in that time to a new file. Return False if that is nothing.
 
         Raises `CallError`. At most `MAX_RECORDING_NS` at once.
         """
         if self._running is None:
             raise CallError(Failure(Cause.UNREACHABLE, "not connected"))
-        return await self._running.gateway.download_recording(self._connection.token, since_ns, until_ns, target)
+        return await self._running.gateway.download_recording(self._connection.token, since_ns, until_ns, path)
 
     def reconnect_now(self) -> None:
         """Connect now: skip a backoff, and retry what was rejected. Has no effect while connected."""
@@ -226,7 +226,7 @@ class Session:
         self._add_input(Disconnect())
 
     def stop(self) -> None:
-        """Disconnect for good: `run` returns when the socket is closed."""
+        """Disconnect permanently: `run` returns when the socket is closed."""
         self._is_stopping = True
         self.disconnect()
 
@@ -367,34 +367,28 @@ class Session:
 
     async def _read_socket(self, socket: LiveSocket, redact: Callable[[str], str]) -> Failure:
         """Pass on every frame, without secrets, until the socket closes. Return why it closed."""
-        epoch, receive = socket.epoch, socket.ws.receive
-        accept_frame, on_observation = self._connection.accept_frame, self._on_observation
-        is_relayed = bool(socket.ws.protocol)
-        name, now_ns = self._name, self._now_ns
-        # Looking up an enum member takes as long as creating the observation.
-        text_type, binary_type, kind = aiohttp.WSMsgType.TEXT, aiohttp.WSMsgType.BINARY, Kind.FRAME
         burst, burst_ns = 0, 0
         last_text = ""
         while True:
-            message = await receive()
-            if message.type is text_type:
+            message = await socket.ws.receive()
+            if message.type is aiohttp.WSMsgType.TEXT:
                 text = redact(message.data)
-            elif message.type is binary_type:
+            elif message.type is aiohttp.WSMsgType.BINARY:
                 text = redact(message.data.decode("utf-8", "replace"))
             else:
-                # Only the last message is parsed, since only its number is needed.
                 socket.last = parse_resume_cursor(last_text)
                 return socket.close_reason(message)
             if not socket.has_message:
                 socket.has_message = True
-                self._add_input(FirstFrame(epoch))
-            at_ns = now_ns()
-            if accept_frame(epoch, at_ns):
-                if is_relayed:
+                self._add_input(FirstFrame(socket.epoch))
+            at_ns = self._now_ns()
+            if self._connection.accept_frame(socket.epoch, at_ns):
+                if socket.ws.protocol:
                     self._on_relayed(text)
                 else:
-                    on_observation(Observation(name, epoch, at_ns, kind, text))
+                    self._on_observation(Observation(self._name, socket.epoch, at_ns, Kind.FRAME, text))
                 last_text = text
+            # `receive` does not yield while frames are buffered, so a fast server would block the event loop.
             burst += 1
             if burst == 1:
                 burst_ns = at_ns

@@ -17,7 +17,7 @@ from helios_desktop.core.model.observation import (
     tick,
 )
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.etcd.metrics import Metrics, read_metrics, since, written
+from helios_desktop.core.sources.etcd.metrics import Metrics, format_metrics, increase_since, read_metrics
 from helios_desktop.core.sources.etcd.reader import METRICS
 
 CAPTURES = Path(__file__).parents[3] / "fixtures/etcd"
@@ -52,7 +52,7 @@ def observations(name: str) -> Iterator[Observation]:
         text = record["raw"]
         if record["source"] == METRICS:
             found = _with_all_buckets(read_metrics(text))
-            text, metrics[address] = written(since(metrics.get(address), found)), found
+            text, metrics[address] = format_metrics(increase_since(metrics.get(address), found)), found
         yield Observation(address, 1, at_ns, Kind.REST, text, record["source"], record["status"])
 
 

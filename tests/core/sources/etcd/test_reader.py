@@ -13,7 +13,7 @@ from helios_desktop.core.model.event import LeaderChange
 from helios_desktop.core.model.messages import DiskWrites, PeerChange, StorageReport
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.etcd.metrics import read_metrics, since, storage_of, written
+from helios_desktop.core.sources.etcd.metrics import format_metrics, increase_since, read_metrics, storage_of
 from helios_desktop.core.sources.etcd.reader import MEMBER_LIST, READERS, STATUS
 from tests.core.sources.etcd.captures import START_NS, observations, played, state_at
 
@@ -115,7 +115,7 @@ def written_between(before: tuple[int, ...], after: tuple[int, ...]) -> Sequence
         read_metrics("\n".join(f'{name}{{le="{limit}"}} {count}' for limit, count in zip(limits, one, strict=True)))
         for one in (before, after)
     )
-    return storage_of(read_metrics(written(since(first, second)))).writes
+    return storage_of(read_metrics(format_metrics(increase_since(first, second)))).writes
 
 
 def test_wal_fsync_latency_is_that_since_the_last_metrics() -> None:
@@ -134,7 +134,7 @@ def test_wal_fsync_latency_after_a_restart_begins_again() -> None:
 
 def test_first_metrics_have_the_quota_but_nothing_that_was_counted_before() -> None:
     metrics = {"etcd_server_quota_backend_bytes": 2e9, "etcd_server_heartbeat_send_failures_total": 5.0}
-    assert storage_of(since(None, metrics)) == StorageReport(quota_bytes=2_000_000_000)
+    assert storage_of(increase_since(None, metrics)) == StorageReport(quota_bytes=2_000_000_000)
 
 
 def test_each_member_has_its_own_disk_latency() -> None:

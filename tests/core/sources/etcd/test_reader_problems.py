@@ -25,7 +25,7 @@ from helios_desktop.core.model.observation import (
 )
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.data_comparison import compare_data
-from helios_desktop.core.sources.etcd.metrics import written
+from helios_desktop.core.sources.etcd.metrics import format_metrics
 from helios_desktop.core.sources.etcd.reader import CERTIFICATE, DATA_HASH, MEMBER_LIST, METRICS, STATUS
 from helios_desktop.core.sources.failures import CallError, Failure
 from tests.core.sources.etcd.captures import START_NS, played, state_at
@@ -140,7 +140,7 @@ class PolledCluster:
             "etcd_mvcc_db_total_size_in_use_in_bytes": used,
             "etcd_server_quota_backend_bytes": quota,
         }
-        self.respond("a:1", METRICS, written(sizes))
+        self.respond("a:1", METRICS, format_metrics(sizes))
 
     @property
     def incidents(self) -> list[Incident]:
@@ -244,8 +244,8 @@ def test_address_of_another_cluster_is_ignored_and_named() -> None:
 FROM_A = 'etcd_network_peer_received_bytes_total{From="1"}'
 FROM_B = 'etcd_network_peer_received_bytes_total{From="2"}'
 FSYNC = "etcd_disk_wal_fsync_duration_seconds_bucket"
-SLOW = written({f'{FSYNC}{{le="0.128"}}': 5, f'{FSYNC}{{le="2.048"}}': 10, f'{FSYNC}{{le="+Inf"}}': 10})
-FAST = written({f'{FSYNC}{{le="0.128"}}': 50, f'{FSYNC}{{le="+Inf"}}': 50})
+SLOW = format_metrics({f'{FSYNC}{{le="0.128"}}': 5, f'{FSYNC}{{le="2.048"}}': 10, f'{FSYNC}{{le="+Inf"}}': 10})
+FAST = format_metrics({f'{FSYNC}{{le="0.128"}}': 50, f'{FSYNC}{{le="+Inf"}}': 50})
 
 
 @pytest.mark.parametrize(
@@ -257,16 +257,16 @@ def test_member_whose_messages_do_not_reach_the_leader_is_lost(*, is_frozen: boo
     cluster.run(2)
     if is_frozen:
         cluster.responding.remove("b:1")
-    cluster.respond("a:1", METRICS, written({FROM_B: 500}))
+    cluster.respond("a:1", METRICS, format_metrics({FROM_B: 500}))
     cluster.run(10)
     assert assess(cluster.state).members["b"].reachability not in LOST
-    cluster.respond("a:1", METRICS, written({FROM_B: 0}))
+    cluster.respond("a:1", METRICS, format_metrics({FROM_B: 0}))
     cluster.run(2)
     assert assess(cluster.state).members["b"].reachability is Reachability.UNREACHABLE
     assert cluster.texts == [during]
     cluster.responding = ["a:1", "b:1", "c:1"]
     cluster.run(2)
-    cluster.respond("a:1", METRICS, written({FROM_B: 500}))
+    cluster.respond("a:1", METRICS, format_metrics({FROM_B: 500}))
     cluster.run(2)
     assert cluster.texts == [during, after]
     assert assess(cluster.state).level is Health.HEALTHY
@@ -310,9 +310,9 @@ def test_incident_names_the_new_leader_although_another_one_ended_just_before() 
     assert cluster.texts == ["c is stopped", "c was stopped"]
     cluster.responding.remove("a:1")
     cluster.run(2, leader="2", raftTerm="3")
-    cluster.respond("b:1", METRICS, written({FROM_A: 500}))
+    cluster.respond("b:1", METRICS, format_metrics({FROM_A: 500}))
     cluster.run(10, leader="2", raftTerm="3")
-    cluster.respond("b:1", METRICS, written({FROM_A: 0}))
+    cluster.respond("b:1", METRICS, format_metrics({FROM_A: 0}))
     cluster.run(2, leader="2", raftTerm="3")
     assert cluster.texts[-1].startswith("a is probably frozen; b took over after ")
 
@@ -333,7 +333,7 @@ def test_leader_that_loses_its_majority_at_once_has_not_taken_over() -> None:
 def test_single_slow_write_is_no_slow_disk() -> None:
     cluster = PolledCluster()
     cluster.run(2)
-    cluster.respond("a:1", METRICS, written({f'{FSYNC}{{le="0.128"}}': 9, f'{FSYNC}{{le="+Inf"}}': 10}))
+    cluster.respond("a:1", METRICS, format_metrics({f'{FSYNC}{{le="0.128"}}': 9, f'{FSYNC}{{le="+Inf"}}': 10}))
     cluster.run(2)
     assert assess(cluster.state).level is Health.HEALTHY
 

@@ -12,7 +12,7 @@ from aiohttp.test_utils import TestServer
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase, connection_change
-from helios_desktop.core.monitor.check_steps import try_session
+from helios_desktop.core.monitor.common_check_steps import try_session
 from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.etcd.client import MAX_RESPONSE_BYTES

@@ -17,7 +17,7 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import ALL_TOPICS
 from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.credentials import Credentials, RefusedPasswords
-from helios_desktop.core.sources.helios.session import Session
+from helios_desktop.core.sources.helios.session import HeliosSession
 from helios_desktop.core.sources.helios.subscription import PING_FRAME
 from helios_desktop.core.sources.source import Endpoint, SessionOptions
 
@@ -174,7 +174,7 @@ class SessionWatcher:
         """Return the texts of this kind so far."""
         return [seen.text for seen in self.seen if seen.kind is kind]
 
-    def jump(self, session: Session, seconds: float) -> None:
+    def jump(self, session: HeliosSession, seconds: float) -> None:
         """Advance the clock by this time."""
         self.jumped_ns += int(seconds * NS)
         session.subscribe(ALL_TOPICS)
@@ -216,10 +216,10 @@ async def watched(
     node: str | None = None,
     login_path: str = "",
     refused: RefusedPasswords | None = None,
-) -> AsyncIterator[tuple[SessionWatcher, Session]]:
+) -> AsyncIterator[tuple[SessionWatcher, HeliosSession]]:
     """Run a session, and yield it with its watcher."""
     watcher = watcher or SessionWatcher()
-    session = Session(
+    session = HeliosSession(
         Endpoint(address, credentials or Credentials("admin", PASSWORD), tls, tls_server_name, login_path=login_path),
         SessionOptions(
             "node1", watcher.see, watcher.now_ns, random.Random(1), node, refused=refused or RefusedPasswords()

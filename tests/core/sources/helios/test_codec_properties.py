@@ -13,8 +13,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from helios_desktop.core.model.json_codec import encode
-from helios_desktop.core.model.messages import SERVER_MESSAGE_TYPES, Malformed, Status
-from helios_desktop.core.sources.helios.codec import Message, decode, decode_body
+from helios_desktop.core.model.messages import SERVER_MESSAGE_TYPES, DecodedFrame, Malformed, Status
+from helios_desktop.core.sources.helios.codec import decode, decode_body
 from helios_desktop.core.sources.helios.rest import BODY_TYPES
 from tests.core.sources.helios.captured import captured_frames
 from tests.examples import IS_FUZZING
@@ -64,7 +64,7 @@ any_json = st.recursive(
 )
 
 
-def is_sound(message: Message) -> bool:
+def is_sound(message: DecodedFrame) -> bool:
     """Return whether the message can be encoded again."""
     return encode(message.body) != b""
 

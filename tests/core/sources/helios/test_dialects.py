@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.model.messages import (
     CustomMetrics,
+    DecodedFrame,
     Latency,
     Malformed,
     Metric,
@@ -29,7 +30,7 @@ from helios_desktop.core.model.messages import (
     UptimeSession,
     UptimeStatistics,
 )
-from helios_desktop.core.sources.helios.codec import Message, decode, decode_body
+from helios_desktop.core.sources.helios.codec import decode, decode_body
 from tests.core.sources.helios.captured import captured_data, captured_frames
 
 WRONG: list[Any] = [None, {}, [], "x", 5, True, [[]], [None]]
@@ -39,7 +40,7 @@ STATS = Stats(3, 1.5, 1.0, 2.0)
 COUNTER = {"type": "counter", "value": 7}
 
 
-def read(message_type: str, data: object) -> Message:
+def read(message_type: str, data: object) -> DecodedFrame:
     return decode(json.dumps({"type": message_type, "timestamp": "", "data": data}))
 
 

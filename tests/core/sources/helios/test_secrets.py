@@ -15,7 +15,7 @@ from aiohttp import web
 from aiohttp.test_utils import TestServer
 from packaging.requirements import Requirement
 
-from helios_desktop.core.config.resolve import SourceOptions, resolve_target
+from helios_desktop.core.config.resolve import SourceOptions, resolve_cluster
 from helios_desktop.core.config.saved_clusters import Profiles
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.model.observation import Cause
@@ -52,14 +52,13 @@ async def serving(respond: Callable[[str], str] = str) -> AsyncIterator[tuple[in
 
 
 async def failure_of_login(source: str, host: str, port: int, *, allows_plain_text: bool = False) -> Failure:
-    address, credentials = Address("http", host, port), Credentials("root", PASSWORD)
-    options: dict[str, Any] = {"tls": None, "tls_server_name": "", "allows_plain_text": allows_plain_text}
+    endpoint = Endpoint(Address("http", host, port), Credentials("root", PASSWORD), allows_plain_text=allows_plain_text)
     client: EtcdClient | GatewayClient
     if source == "etcd":
-        client = EtcdClient(address, credentials, **options)
+        client = EtcdClient(endpoint)
         login: Any = client.read(Request.STATUS)
     else:
-        client = GatewayClient(Endpoint(address, credentials, **options))
+        client = GatewayClient(endpoint)
         login = client.log_in(LOGIN_PATHS[0])
     with pytest.raises(CallError) as raised:
         await login
@@ -125,7 +124,7 @@ async def test_token_that_a_member_repeats_is_redacted() -> None:
     app.router.add_route("*", "/{path:.*}", handle)
     async with TestServer(app, host="127.0.0.1") as server:
         address = Address("http", "127.0.0.1", server.port or 0)
-        client = EtcdClient(address, Credentials("root"), tls=None, tls_server_name="", allows_plain_text=False)
+        client = EtcdClient(Endpoint(address, Credentials("root")))
         assert await client.read(Request.STATUS) == "got …"
         with pytest.raises(CallError, match="500 got …"):
             await client.read(Request.METRICS)
@@ -139,7 +138,7 @@ async def test_secrets_leave_the_environment_and_still_log_in(login: dict[str, s
     taken = take_secrets(environment)
     assert environment == kept
     source = SourceOptions(name="etcd://127.0.0.1:2379")
-    target = await resolve_target(source, profiles=Profiles(), secrets=Secrets(), environment=taken, prompt=None)
+    target = await resolve_cluster(source, profiles=Profiles(), secrets=Secrets(), environment=taken, prompt=None)
     assert target.credentials == Credentials("root", "pw")
 
 

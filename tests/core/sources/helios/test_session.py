@@ -11,7 +11,7 @@ from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.helios import session as sessions
-from helios_desktop.core.sources.helios.session import Session
+from helios_desktop.core.sources.helios.session import HeliosSession
 from helios_desktop.core.sources.helios.subscription import PING_FRAME, subscribe_frame
 from tests.core.sources.helios.small_gateway import (
     PASSWORD,
@@ -273,7 +273,7 @@ async def test_burst_of_messages_lets_other_tasks_run() -> None:
 
 
 async def test_calls_to_a_stopped_session_have_no_effect() -> None:
-    async def pester(session: Session) -> None:
+    async def pester(session: HeliosSession) -> None:
         while True:
             session.disconnect()
             session.reconnect_now()

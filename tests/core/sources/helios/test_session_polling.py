@@ -25,7 +25,7 @@ from helios_desktop.core.sources.helios import client as calls
 from helios_desktop.core.sources.helios.client import GatewayClient
 from helios_desktop.core.sources.helios.connection_io import StartRead
 from helios_desktop.core.sources.helios.rest import RestCall
-from helios_desktop.core.sources.helios.session import Session
+from helios_desktop.core.sources.helios.session import HeliosSession
 from helios_desktop.core.sources.helios.timers import MIN_INTERVAL_S, PollScheduler
 from helios_desktop.core.sources.source import Endpoint
 from tests.core.sources.helios.small_gateway import (
@@ -60,7 +60,7 @@ def behind_a_proxy(*, status: int = 200, text: str = BODY) -> SmallGateway:
     return gateway
 
 
-async def until_answered(watcher: SessionWatcher, session: Session, number: int) -> None:
+async def until_answered(watcher: SessionWatcher, session: HeliosSession, number: int) -> None:
     """Advance the clock in steps that allow for pings, until there are so many REST responses."""
     while len(watcher.answers) < number:
         seen = len(watcher.seen)
@@ -68,7 +68,7 @@ async def until_answered(watcher: SessionWatcher, session: Session, number: int)
         await watcher.until(lambda: len(watcher.seen) > seen)  # noqa: B023 - awaited here
 
 
-async def poll_until(watcher: SessionWatcher, session: Session, holds: Callable[[], bool]) -> None:
+async def poll_until(watcher: SessionWatcher, session: HeliosSession, holds: Callable[[], bool]) -> None:
     """Advance the clock by five seconds per status poll until the condition is true."""
     await watcher.until(partial(has_answers_or, watcher, 1, holds))
     while not holds():

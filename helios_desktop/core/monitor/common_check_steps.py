@@ -9,11 +9,13 @@ from typing import Final
 from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.problems import EXPIRES_DAYS, find_problems
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
+from helios_desktop.core.journal.retention import DAY_S
 from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.observation import Cause, Observation, Phase
+from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.address import Address
-from helios_desktop.core.sources.check import (
+from helios_desktop.core.sources.check_results import (
     CheckOptions,
     CheckStep,
     Finding,
@@ -31,9 +33,7 @@ from helios_desktop.core.sources.source import Endpoint, SessionOptions
 from helios_desktop.core.system.tasks import in_background
 
 HAPPY_EYEBALLS_DELAY_S: Final = 0.25
-"""Before the next address of a name is tried at the same time, as in aiohttp."""
-
-DAY_S: Final = 86_400
+"""How long to wait before the next IP address of a name is tried in parallel, as in aiohttp."""
 
 _FAILED: Final = frozenset({Phase.BACKOFF, Phase.REJECTED})
 
@@ -127,10 +127,8 @@ async def try_session(endpoint: Endpoint, now_ns: Callable[[], int], status_s: f
     if status.peers is None:
         text = f"{status.node_id} is a learner, and does not know the other members."
         return note(text, "Connect to a voting member.")
-    members = ("the cluster has {n} member") if len(state.members) == 1 else ("the cluster has {n} members")
-    text = "{node} is {role} in term {term}; {members}."
-    members = members.format(n=len(state.members))
-    text = text.format(node=status.node_id, role=status.state, term=status.term, members=members)
+    members = plural(len(state.members), "member")
+    text = f"{status.node_id} is {status.state} in term {status.term}; the cluster has {members}."
     problems = [problem for problem in find_problems(state, state.now_ns) if not problem.is_minor]
     return note(text, " ".join(problem.text for problem in problems)) if problems else ok(text)
 

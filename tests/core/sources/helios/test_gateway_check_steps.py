@@ -9,8 +9,8 @@ import pytest
 
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
-from helios_desktop.core.sources.helios.check_steps import CheckSocket
 from helios_desktop.core.sources.helios.client import GatewayClient
+from helios_desktop.core.sources.helios.gateway_check_steps import CheckSocket
 from helios_desktop.core.sources.source import Endpoint
 from tests.tools.go_gateway.gateway import RealGateway
 

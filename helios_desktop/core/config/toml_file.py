@@ -11,6 +11,8 @@ from itertools import takewhile
 from pathlib import Path
 from typing import Any, Final
 
+import platformdirs
+
 from helios_desktop.core.system.root import UntrustedError, check_trusted, keep_permissions, resolve_output
 
 LOCK_TIMEOUT_S: Final = 5.0
@@ -46,10 +48,15 @@ class EditError(ValueError):
     """The text cannot be changed. The message is a clause."""
 
 
-def read_whole(path: Path, *, must_exist: bool = False) -> str:
+def config_path(name: str, folder: Path | None) -> Path:
+    """Return the path of a configuration file: in `folder`, by default the user's configuration folder."""
+    return (folder or Path(platformdirs.user_config_dir("helios-desktop", appauthor=False))) / name
+
+
+def read_config_text(path: Path, *, must_exist: bool = False) -> str:
     """Return the text with its line ends. A missing file is empty, unless it `must_exist`. Raises `FileError`."""
     try:
-        path.stat()  # a missing file is no error, wherever it would be
+        path.stat()  # a missing file is not an error, even in an untrusted folder
         check_trusted(path)
         return path.read_bytes().decode("utf-8-sig")
     except FileNotFoundError:
@@ -66,12 +73,12 @@ def read_whole(path: Path, *, must_exist: bool = False) -> str:
 
 
 @contextlib.contextmanager
-def file_lock(path: Path, failure: Callable[[str], Exception]) -> Iterator[None]:
+def file_lock(path: Path, make_error: Callable[[str], Exception]) -> Iterator[None]:
     """Let one program at a time read the file, change it and write it back.
 
-    If the system does not allow it, this raises the exception that `failure` makes from the reason.
+    An OSError, also of the body, is raised as `make_error(reason)`.
     """
-    from filelock import FileLock  # noqa: PLC0415 - few starts change a file, and the window should open soon
+    from filelock import FileLock  # noqa: PLC0415 - rarely needed, and it would slow down the start
 
     try:
         path = resolve_output(path)
@@ -79,10 +86,10 @@ def file_lock(path: Path, failure: Callable[[str], Exception]) -> Iterator[None]
         with FileLock(resolve_output(path.with_name(f".{path.name}.lock")), timeout=LOCK_TIMEOUT_S):
             yield
     except OSError as error:
-        raise failure(error.strerror or str(error)) from None
+        raise make_error(error.strerror or str(error)) from None
 
 
-def write_whole(path: Path, text: str) -> None:
+def write_atomically(path: Path, text: str) -> None:
     """Replace the file in one step and keep its permissions. Only the user can read a new file.
 
     Raises OSError; the file is unchanged then.
@@ -175,16 +182,15 @@ def with_changes(text: str, path: Sequence[str], changes: Mapping[str, object]) 
     return _edited(text, path, changes)
 
 
-def with_tables(text: str, section: str, names: Sequence[str]) -> str:
-    """Return the text with only these tables `[section.name]`, in this order. Raises `EditError`.
-
-    The comment lines directly above a table move with it, and are deleted with it.
-    """
-    import tomlkit  # noqa: PLC0415 - few starts change a file, and the window should open soon
+def without_table(text: str, section: str, name: str) -> str:
+    """Return the text without the table `[section.name]` and the comment lines above it. Raises `EditError`."""
+    import tomlkit  # noqa: PLC0415 - rarely needed, and it would slow down the start
     from tomlkit.items import Comment, Table, Whitespace  # noqa: PLC0415 - see above
 
-    if list(_table(_parsed(text), (section,))) == list(names):
+    tables = _table(_parsed(text), (section,))
+    if name not in tables:
         return text
+    names = [other for other in tables if other != name]
     document = tomlkit.parse(text if text.endswith("\n") else text + "\n")
     before = document.body
     parent = document[section]
@@ -201,10 +207,10 @@ def with_tables(text: str, section: str, names: Sequence[str]) -> str:
             before.pop()
         table.trivia.indent = comment
         before = table.value.body
-    for name in names[1:]:
-        entries[name][1].trivia.indent = "\n" + entries[name][1].trivia.indent
+    for other in names[1:]:
+        entries[other][1].trivia.indent = "\n" + entries[other][1].trivia.indent
     if names:
-        parent.value.body[:] = [entries[name] for name in names]
+        parent.value.body[:] = [entries[other] for other in names]
         document.body.append(parent_entry)
     return _with_line_ends(document.as_string(), text)
 

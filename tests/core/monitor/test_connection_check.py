@@ -16,9 +16,9 @@ import trustme
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.monitor.check import check
+from helios_desktop.core.monitor.connection_check import check
 from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.check import CheckResult, CheckStep, Outcome
+from helios_desktop.core.sources.check_results import CheckResult, CheckStep, Outcome
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.helios import client
 from helios_gateway.demo.embedded_gateway import embedded_gateway

@@ -11,11 +11,11 @@ from typing import Final
 import aiohttp
 
 from helios_desktop.core.model.formatting import age_text, duration_text, latency_text, signed_text
-from helios_desktop.core.model.messages import Malformed, Pong, Status
+from helios_desktop.core.model.messages import DecodedFrame, Malformed, Pong, Status
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS, parse_timestamp
-from helios_desktop.core.sources.check import (
+from helios_desktop.core.sources.check_results import (
     CheckOptions,
     CheckStep,
     Finding,
@@ -28,7 +28,7 @@ from helios_desktop.core.sources.check import (
 )
 from helios_desktop.core.sources.failures import TOO_MANY_REQUESTS, CallError, Failure, explain
 from helios_desktop.core.sources.helios.client import CLOSE_TIMEOUT_S, GatewayClient, RestResponse, failure_of_status
-from helios_desktop.core.sources.helios.codec import Message, decode, decode_body
+from helios_desktop.core.sources.helios.codec import decode, decode_body
 from helios_desktop.core.sources.helios.rest import (
     LOGIN_PATHS,
     RAFT_NOT_ENABLED,
@@ -57,7 +57,7 @@ class RoundTrip:
 
 
 class CheckSocket:
-    """Open it once, then `receive` or `measure`. `close` it in any case, also if `open` was cancelled.
+    """The WebSocket of a check. Open it once, and always `close` it, also if `open` was cancelled.
 
     status:        the first message with a status, None until one arrives
     malformed:     why a status could not be parsed, "" if that did not happen
@@ -68,7 +68,7 @@ class CheckSocket:
 
     def __init__(self, gateway: GatewayClient, now_ns: Callable[[], int]) -> None:
         """`now_ns` must never go back."""
-        self.status: Message | None = None
+        self.status: DecodedFrame | None = None
         self.malformed = ""
         self.counts: Counter[str] = Counter()
         self.round_trip: RoundTrip | None = None
@@ -268,10 +268,7 @@ class RestChecks:
                     case _:
                         return failed(error.failure)
             return ok(f"{path} responds to logins.")
-        return failed(
-            failure,
-            f"Check the address: the gateway has none of the paths {' '.join(LOGIN_PATHS)}.",
-        )
+        return failed(failure, f"Check the address: the gateway has none of the paths {' '.join(LOGIN_PATHS)}.")
 
     async def try_credentials(self) -> Finding:
         """Return the result of the login, or what is known about the given token."""
@@ -281,12 +278,8 @@ class RestChecks:
             self.token = self._login.token
             return ok(self._describe_login(self._login))
         if not self.token:
-            return Finding(
-                Outcome.FAILED,
-                "No username or token given.",
-                "Enter a username or a token.",
-                Cause.BAD_CREDENTIALS,
-            )
+            advice = "Enter a username or a token."
+            return Finding(Outcome.FAILED, "No username or token given.", advice, Cause.BAD_CREDENTIALS)
         expires_s = token_expiry_s(self.token)
         if expires_s is None:
             return ok("Using the given token; when it expires is unknown.")
@@ -313,16 +306,15 @@ class RestChecks:
                 return failed(failure)
             case 429:
                 return _as_warning(
-                    failure,
-                    "Other clients may be using the same account. The next steps show whether it has access.",
+                    failure, "Other clients may be using the same account. The next steps show whether it has access."
                 )
             case status if RAFT_NOT_ENABLED in response.text.lower() and status >= 500:
                 self.has_raft, self.is_admin = False, True
-                sentence = "User has the admin role, but Raft is not enabled on this node ({detail})."
+                sentence = f"User has the admin role, but Raft is not enabled on this node ({failure.detail})."
                 advice = explain(Cause.RAFT_NOT_ENABLED, "").next_step
-                return note(sentence.format(detail=failure.detail), advice, Cause.RAFT_NOT_ENABLED)
+                return note(sentence, advice, Cause.RAFT_NOT_ENABLED)
             case status if status in _NOT_FOUND:
-                # A gateway in front of another cluster has none.
+                # A gateway that watches another kind of cluster has no such route.
                 return skipped("Skipped: no status over REST. The next steps show whether the user has access.")
             case _:
                 return _as_warning(failure)
@@ -464,11 +456,11 @@ class SocketChecks:
         # REST works with the same token, so only the WebSocket upgrade is blocked.
         advice = explain(Cause.SOCKET_BLOCKED, "").next_step
         if "http.Hijacker" in failure.detail:
-            text = "REST works, but a plugin of the gateway blocks WebSockets ({detail})."
+            text = f"REST works, but a plugin of the gateway blocks WebSockets ({failure.detail})."
             advice = "Add /ws/cluster to the skip_paths of the gateway's plugin http_access."
         else:
-            text = "REST works, but a proxy or firewall blocks WebSockets ({detail})."
-        return Finding(Outcome.FAILED, text.format(detail=failure.detail), advice, Cause.SOCKET_BLOCKED)
+            text = f"REST works, but a proxy or firewall blocks WebSockets ({failure.detail})."
+        return Finding(Outcome.FAILED, text, advice, Cause.SOCKET_BLOCKED)
 
     def _describe_status(self, status: Status) -> str:
         node, role = self._rest.redacted(status.node_id), self._rest.redacted(status.state or "")

@@ -6,7 +6,14 @@ from typing import Final
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.address import Address
-from helios_desktop.core.sources.check import STATUS_WITHIN_S, WATCH_S, CheckResult, CheckStep, Outcome, step_name
+from helios_desktop.core.sources.check_results import (
+    STATUS_WITHIN_S,
+    WATCH_S,
+    CheckResult,
+    CheckStep,
+    Outcome,
+    step_name,
+)
 
 _REQUIRED: Final = {
     CheckStep.TLS: CheckStep.ADDRESS,
@@ -19,7 +26,7 @@ _REQUIRED: Final = {
     CheckStep.CLOCK: CheckStep.SOCKET,
     CheckStep.KINDS: CheckStep.SOCKET,
 }
-"""A step is skipped if the one it requires failed. The protocol also shows in REST responses, and so does the limit."""
+"""A step is skipped if the one it requires failed. Protocol and rate limit also show in REST responses."""
 
 
 async def check(
@@ -41,7 +48,7 @@ async def check(
     status_within_s: how long to wait for the first status
     """
     # aiohttp takes 0.2 s to import, so it is imported after the dialog has been painted.
-    from helios_desktop.core.monitor.check_steps import prepare_steps  # noqa: PLC0415 - see above
+    from helios_desktop.core.monitor.common_check_steps import prepare_steps  # noqa: PLC0415 - see above
 
     gateway = address.host_and_port
     failed_steps: dict[CheckStep, CheckStep] = {}
