@@ -331,7 +331,9 @@ class Monitor:
         if self._group is None:
             return
         observers = self.state.observers
-        nodes = {name: self._discovered.get(name) or (name in observers and observers[name].node) for name in self._sessions}
+        nodes = {
+            name: self._discovered.get(name) or (name in observers and observers[name].node) for name in self._sessions
+        }
         for name, node in nodes.items():
             if node and node not in self.state.members:
                 self._discovered.pop(name, None)
