@@ -7,10 +7,10 @@ from helios_desktop.core.model.event import Incident, IncidentCause
 from helios_desktop.core.model.event_types import Severity
 
 URGENT_DAYS: Final = 7
-"""A certificate that expires earlier is urgent."""
+"""A certificate that expires in fewer days gets a critical alert."""
 _URGENT_PERCENT: Final = 95
 _PLANNED: Final = frozenset({IncidentCause.DEFRAGMENTATION, IncidentCause.CAUGHT_UP})
-"""Someone is working on the cluster, and needs no alert about it."""
+"""These follow from maintenance, so they get no alert."""
 _CRITICAL: Final = frozenset({IncidentCause.NO_SPACE, IncidentCause.DATA_DIFFERS})
 
 _FREE_SPACE: Final = (
@@ -73,11 +73,11 @@ ADVICE: Final[Mapping[IncidentCause, Sequence[tuple[str, str]]]] = {
         ),
     ),
 }
-"""Steps in their order, each with its reason."""
+"""The steps to take, in order, each with its reason. `{node}` is filled in."""
 
 
 def alert_severity(incident: Incident) -> Severity | None:
-    """Return how severe the alert for such an incident is; None if there is none."""
+    """Return the severity of the alert for an incident whose cause is in `PROBLEMS`; None if it gets no alert."""
     if incident.cause in _PLANNED:
         return None
     value = incident.value or 0

@@ -1,6 +1,6 @@
 """Finds the conditions that are worth an alert, about once per second, and turns them into alerts.
 
-Conditions are incidents of the cluster, and what concerns the monitor itself.
+A condition is an incident of the cluster, or a problem of the monitor itself.
 """
 
 from collections.abc import Container, Iterable, Iterator, Mapping
@@ -13,15 +13,13 @@ from msgspec.structs import replace
 from helios_desktop.core.cluster.advice import alert_severity
 from helios_desktop.core.cluster.connection_stats import is_reported_down
 from helios_desktop.core.cluster.health import LOST, ClusterHealth, Health, Reachability, assess
-from helios_desktop.core.cluster.state import ClusterState, ObserverState
+from helios_desktop.core.cluster.state import NOT_CONNECTED, ClusterState, ObserverState
 from helios_desktop.core.model.alert import Alert, AlertKey, AlertKind, Condition
 from helios_desktop.core.model.event import PROBLEMS, Event, Incident, IncidentCause
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.observation import RECEIVING, Phase
+from helios_desktop.core.model.observation import RECEIVING
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
-
-_NOT_WANTED: Final = frozenset({Phase.IDLE, Phase.CLOSED})
 
 
 class EndedCondition(Struct, frozen=True, gc=False):
@@ -48,20 +46,20 @@ def find_conditions(
 ) -> ConditionReport:
     """Find the conditions as of the last tick. Unknown data neither starts nor ends a condition.
 
-    events:      those of the last tick, for the final causes of incidents
-    data_losses: earlier incidents of this cause. They end immediately, but still need attention
+    events:      the events of the last tick, which contain the final causes of incidents
+    data_losses: earlier incidents of data loss. They end immediately, but still need attention
     """
-    wanted = [observer for observer in state.observers.values() if observer.phase not in _NOT_WANTED]
-    missing = [observer for observer in wanted if _is_missing(observer)]
-    is_blind = len(missing) == len(wanted)
+    expected = [observer for observer in state.observers.values() if observer.phase not in NOT_CONNECTED]
+    missing = [observer for observer in expected if _is_missing(observer)]
+    are_all_lost = len(missing) == len(expected)
     unknown: set[AlertKind] = set()
-    if is_blind and (wanted or not state.observers):
+    if are_all_lost and (expected or not state.observers):
         unknown.add("observer_lost")  # if all gateways are lost together, that is one condition
     if not state.members:
         unknown.add("incident")
     nodes = {incident.node for incident in state.open_incidents.incidents if incident.cause not in PROBLEMS}
     conditions = (
-        *_lost_observers(missing, nodes, is_blind=is_blind),
+        *_lost_observers(missing, nodes, are_all_lost=are_all_lost),
         *map(_data_loss, data_losses),
         *_open_incidents(state),
     )
@@ -97,7 +95,7 @@ def _open_incidents(state: ClusterState) -> Iterator[Condition]:
         elif incident is last:
             # Of several lost members, the last one has stopped the writes.
             if _are_writes_stopped(health):
-                text, severity = f"{text} {'Writes are stopped.'}", Severity.CRITICAL
+                text, severity = f"{text} Writes are stopped.", Severity.CRITICAL
             elif health.level is Health.DEGRADED:
                 text = f"{text} {health.detail}"
         yield Condition("incident", incident.subject, text, severity, incident.since_ns, is_back)
@@ -105,8 +103,8 @@ def _open_incidents(state: ClusterState) -> Iterator[Condition]:
 
 def _are_writes_stopped(health: ClusterHealth) -> bool:
     leader = health.members.get(health.leader or "")
-    is_deaf = leader is not None and leader.reachability in LOST
-    return health.is_quorum_lost or health.has_leader is False or is_deaf
+    is_leader_lost = leader is not None and leader.reachability in LOST
+    return health.is_quorum_lost or health.has_leader is False or is_leader_lost
 
 
 def _ended_incidents(events: Iterable[Event]) -> Iterator[tuple[AlertKey, EndedCondition]]:
@@ -128,9 +126,9 @@ def _is_missing(observer: ObserverState) -> bool:
     return observer.phase not in RECEIVING or is_due
 
 
-def _lost_observers(missing: list[ObserverState], nodes: Container[str], *, is_blind: bool) -> Iterator[Condition]:
+def _lost_observers(missing: list[ObserverState], nodes: Container[str], *, are_all_lost: bool) -> Iterator[Condition]:
     """Find the gateways that are lost. `nodes` are those that have an incident."""
-    if is_blind and missing:
+    if are_all_lost and missing:
         last_ns = max((observer.last_ns for observer in missing if observer.last_ns is not None), default=None)
         text = "No data from any gateway: the state of the cluster is unknown."
         yield Condition("observer_lost", "", text, Severity.WARNING, last_ns)
@@ -145,27 +143,27 @@ def _lost_observers(missing: list[ObserverState], nodes: Container[str], *, is_b
 
 
 MAX_RESOLVED: Final = 200
-"""Resolved alerts that are kept."""
+"""The maximum number of resolved alerts that are kept."""
 DELAYS_S: Final[Mapping[AlertKind, float]] = MappingProxyType(
     {"incident": 3.0, "observer_lost": 15.0, "not_recording": 10.0}
 )
 """How long a condition must last before there is an alert."""
-BLIND_NS: Final = 5 * NS
+MAX_CHECK_INTERVAL_NS: Final = 5 * NS
 """If two checks are further apart, the time between them is unknown: this machine was asleep."""
 REPEAT_NS: Final = 600 * NS
 """A condition that comes back within this time continues the old alert."""
-_CALM_S: Final = (3, 12, 60)
+_RESOLVE_DELAYS_S: Final = (3, 12, 60)
 """How long a condition must be gone until its alert is resolved: the first time, the second time, and from then on."""
 
 
 class Alerts(Struct, frozen=True, gc=False):
     """The alerts of one cluster, as of the last check.
 
-    active: active alerts, in the order in which they began
-    resolved:    resolved alerts, oldest first
-    pending: since when there are conditions, or a higher severity, that have not lasted long enough yet
-    cleared:    since when the conditions of active alerts are gone
-    last_number:    the number of the latest alert, 0 before the first
+    active:      in the order in which they began
+    resolved:    oldest first
+    pending:     when a condition, or its higher severity, was first seen, while it has not lasted long enough
+    cleared:     when the condition of an active alert disappeared
+    last_number: the number of the latest alert, 0 before the first
     """
 
     checked_ns: int = 0
@@ -187,7 +185,7 @@ def check_alerts(alerts: Alerts, found: ConditionReport, now_ns: int) -> tuple[A
     cleared: dict[AlertKey, int] = {}
     pending: dict[AlertKey, int] = {}
     changed: list[Alert] = []
-    was_suspended = now_ns - alerts.checked_ns > BLIND_NS
+    was_suspended = now_ns - alerts.checked_ns > MAX_CHECK_INTERVAL_NS
 
     def seen_ns(key: AlertKey) -> int:
         return now_ns if was_suspended else alerts.pending.get(key, now_ns)
@@ -207,12 +205,12 @@ def check_alerts(alerts: Alerts, found: ConditionReport, now_ns: int) -> tuple[A
                 active[key] = replace(active[key], severity=condition.severity)
                 changed.append(active[key])
         elif alert.kind in found.unknown:
-            active[key] = alert  # the time until it is resolved begins again
+            active[key] = alert  # its resolve delay starts again
         else:
             ended = found.ended.get(key, EndedCondition(alert.text, now_ns))
             cleared_ns = alerts.cleared.get(key, ended.until_ns)
             ending = replace(alert, text=ended.text, after_ns=min(alert.after_ns, cleared_ns))
-            if now_ns - cleared_ns < _CALM_S[min(alert.times, len(_CALM_S)) - 1] * NS:
+            if now_ns - cleared_ns < _RESOLVE_DELAYS_S[min(alert.times, len(_RESOLVE_DELAYS_S)) - 1] * NS:
                 active[key], cleared[key] = ending, cleared_ns
             else:
                 changed.append(replace(ending, until_ns=cleared_ns))

@@ -51,7 +51,7 @@ from helios_desktop.core.model.topics import TOPICS_BY_TYPE, Topic
 T = TypeVar("T")
 
 _KEPT_DATA_HASHES: Final = 16
-"""Per member. A confirmed difference must outlast later comparisons that have no result."""
+"""Hashes that are kept per member. A confirmed difference must outlast later comparisons that have no result."""
 PUSHED: Final[frozenset[type]] = frozenset({StateChange, PeerChange, Snapshot, CustomMetrics})
 """Bodies that report a change, and would report it twice if they arrived twice."""
 ORDERED: Final[frozenset[type]] = frozenset({Status, StateChange})
@@ -61,13 +61,13 @@ MAX_DELAY_NS: Final = 30 * NS
 """If a server's clock went back by more than this, it was corrected: no message is delayed that long."""
 OTHER_TYPES: Final = "other"
 _ROLES: Final = {str(role): role for role in (Role.LEADER, Role.FOLLOWER, Role.CANDIDATE, Role.LEARNER)}
-MEASURED_FOR_NS: Final = 3 * STATUS_PERIOD_NS
+_RPC_LATENCY_VALID_NS: Final = 3 * STATUS_PERIOD_NS
 """How long latency that was measured per kind of RPC is preferred to the mix of all kinds in a status."""
 KEPT_STORAGE_NS: Final = 30 * NS
-"""How long reports about the disk are kept: slow writes must be gone for so long until the disk is well again."""
-MAX_STORAGE: Final = 16
+"""How long reports about the disk are kept. The disk counts as healthy again after this long without slow writes."""
+_MAX_STORAGE_REPORTS: Final = 16
 GROWTH_PERIOD_NS: Final = 60 * NS
-MAX_GROWTH: Final = 60
+_MAX_GROWTH_SAMPLES: Final = 60
 NODE_IS_DOWN: Final = "failed to retrieve cluster status"
 """The `error` message that a gateway sends instead of a status while its node is stopped (guide, "Error")."""
 
@@ -321,12 +321,11 @@ def _apply_error(report: NodeReport, error: ServerError, observation: Observatio
 
 
 def _apply_storage(report: NodeReport, storage: StorageReport, observation: Observation) -> NodeReport:
-    since_ns = observation.received_ns - KEPT_STORAGE_NS
-    recent = [known for known in report.storage if known.at_ns >= since_ns]
     growth, now_ns = report.growth, observation.received_ns
+    recent = [known for known in report.storage if now_ns - known.at_ns <= KEPT_STORAGE_NS]
     if storage.used_bytes is not None and (not growth or now_ns - growth[-1][0] >= GROWTH_PERIOD_NS):
-        growth = (*growth[-MAX_GROWTH + 1 :], (now_ns, storage.used_bytes))
-    return replace(report, storage=(*recent[-MAX_STORAGE + 1 :], Sourced(storage, observation)), growth=growth)
+        growth = (*growth[-_MAX_GROWTH_SAMPLES + 1 :], (now_ns, storage.used_bytes))
+    return replace(report, storage=(*recent[-_MAX_STORAGE_REPORTS + 1 :], Sourced(storage, observation)), growth=growth)
 
 
 def _apply_certificate(report: NodeReport, certificate: Certificate, observation: Observation) -> NodeReport:
@@ -458,7 +457,7 @@ def _latency_by_peer(status: Status) -> dict[str, PeerLatency]:
 
 def _has_latency_by_rpc(known: Sourced[Latency] | None, now_ns: int) -> bool:
     """Return whether there is recent latency for each kind of RPC, which the mix in a status must not replace."""
-    if known is None or now_ns - known.observation.received_ns > MEASURED_FOR_NS:
+    if known is None or now_ns - known.observation.received_ns > _RPC_LATENCY_VALID_NS:
         return False
     return any(peer.append_entries is not None for peer in (known.value.peers or {}).values())
 
@@ -467,10 +466,7 @@ def members_of(status: Status) -> frozenset[str] | None:
     """Return the members that a status lists, including its own node; None if it lists none."""
     if status.peers is None:
         return None
-    members = {status.node_id}
-    for peer in status.peers:
-        members.add(peer if isinstance(peer, str) else peer.id)
-    return frozenset(members)
+    return frozenset([status.node_id, *[peer if isinstance(peer, str) else peer.id for peer in status.peers]])
 
 
 def _first_source(known: Sourced[T] | None, value: T | None, observation: Observation) -> Sourced[T] | None:

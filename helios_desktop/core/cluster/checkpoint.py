@@ -1,7 +1,7 @@
 """Checkpoints: the state as bytes, so that a replay does not have to begin at the start of the recording.
 
-`restore(store(state))` equals `state`, except that pending events have lost what they complete themselves, which no
-later step of the fold needs, and that a state above `MAX_STATE_BYTES` has lost the ends of its long texts.
+`restore(store(state))` equals `state`, with two exceptions: pending events lose `Event.completes`, which the fold no
+longer needs, and the long texts of a state above `MAX_STATE_BYTES` are truncated.
 """
 
 import zlib
@@ -27,11 +27,11 @@ MAX_STATE_BYTES: Final = 64 * 1024 * 1024
 """The largest state that is restored, as JSON."""
 _SHORTENED_CHARACTERS: Final = 10_000
 _MAX_TIME_NS: Final = 9 * 10**18
-"""In the year 2255."""
-_REPORTED: Final = ("clock_offset_ns", "uptime_ns", "expires_at_ns")
-"""The ends of the names of fields whose values come from a server, not from this machine's clock."""
+"""The latest plausible time, which is in the year 2255."""
+_SERVER_TIME_SUFFIXES: Final = ("clock_offset_ns", "uptime_ns", "expires_at_ns")
+"""Fields whose names end like this have values that come from a server, not from this machine's clock."""
 _MAX_REPORTED_NS: Final = 10**26
-"""More than the largest int64 of milliseconds."""
+"""The limit for these fields: more than the largest int64 of milliseconds."""
 _COMPRESSION_LEVEL: Final = 1
 """The texts repeat so much that a higher level gains nothing."""
 
@@ -72,24 +72,24 @@ def _plain_mapping(value: object) -> object:
     raise TypeError(f"{type(value).__name__} cannot be stored as JSON")
 
 
-def _has_absurd_time(value: object, limit_ns: int | None = None) -> bool:
+def _has_impossible_time(value: object, limit_ns: int | None = None) -> bool:
     """Return whether a field in nanoseconds has a value that no observation leads to. JSON allows any number."""
     if isinstance(value, int):
         return limit_ns is not None and abs(value) >= limit_ns
     if isinstance(value, Struct):
-        return any(_has_absurd_time(getattr(value, name), _limit_of(name)) for name in value.__struct_fields__)
+        return any(_has_impossible_time(getattr(value, name), _limit_of(name)) for name in value.__struct_fields__)
     items = value if isinstance(value, tuple) else value.values() if isinstance(value, Mapping) else ()
-    return any(_has_absurd_time(item, limit_ns) for item in items)
+    return any(_has_impossible_time(item, limit_ns) for item in items)
 
 
 def _limit_of(field: str) -> int | None:
-    if field.endswith(_REPORTED):
+    if field.endswith(_SERVER_TIME_SUFFIXES):
         return _MAX_REPORTED_NS
     return _MAX_TIME_NS if field.endswith("_ns") else None
 
 
 def _shortened(value: object) -> object:
-    """Return a JSON value with the beginning of each long text. Only raw messages of servers are that long."""
+    """Return a JSON value with its long texts truncated. Only raw messages of servers are that long."""
     if isinstance(value, dict):
         return {key: _shortened(item) for key, item in value.items()}
     if isinstance(value, list):
@@ -120,7 +120,7 @@ def restore(stored: bytes) -> ClusterState:
         raise CheckpointError(str(error)) from None
     plain = {field.name: getattr(read, field.name) for field in _PLAIN_FIELDS}
     state = replace(ClusterState(**plain), pending_events=pending)
-    if _has_absurd_time(state):
+    if _has_impossible_time(state):
         raise CheckpointError("the state has impossible times")
     return state
 

@@ -32,6 +32,8 @@ from helios_desktop.core.sources.reader import SentFrame
 
 Gaps = tuple[Gap, ...]
 
+STATUS_OVERDUE_NS: Final = STATUS_PERIOD_NS + NS
+"""If the WebSocket has not delivered a status for this long, one is requested over REST."""
 _RATE_WINDOW_NS: Final = 10 * NS
 _PERIODS_S: Final[dict[Topic, float]] = {Topic.STATUS: STATUS_PERIOD_S, Topic.LATENCY: 1.0, Topic.UPTIME: 10.0}
 _DEFAULT_PERIOD_S: Final = 5.0
@@ -106,7 +108,7 @@ def close_connection(observer: ObserverState) -> ObserverState:
 
 
 def apply_tick(observer: ObserverState, now_ns: int) -> ObserverState:
-    """Update rates, confirmed unsubscribes and staleness after a second. The same object if nothing changed."""
+    """Update rates, confirmed unsubscribes and staleness at a tick. Return the same object if nothing changed."""
     observer = _update_rates(observer, now_ns)
     if observer.phase is Phase.LIVE:
         confirmed = {
@@ -148,7 +150,7 @@ def _update_rates(observer: ObserverState, now_ns: int) -> ObserverState:
 
 
 def gap_event(gap: Gap, node: str, observation: Observation) -> Event:
-    """Return the event of a gap that ended. `node` is the one whose gateway it was, "" if that is unknown."""
+    """Return the event of a gap that ended. `node` is the observed node, "" if that is unknown."""
     return Event("gap", observation.received_ns, "", gap.observer, node, gap, observation, (observation,))
 
 
@@ -207,7 +209,7 @@ def gaps_after_phase_change(
     if after.phase is Phase.CLOSED and after.node is not None and after.node not in state.members:
         return gaps, None  # the monitor disconnected because the member was removed
     # After a timeout, or if this machine was suspended, data has been missing since the last message.
-    is_since_last = after.cause in {Cause.SILENT, Cause.SLEPT} and before.last_ns is not None
+    is_since_last = after.cause in {Cause.SILENT, Cause.SLEPT}
     since_ns = before.last_ns if is_since_last and before.last_ns is not None else now_ns
     return add_gap(gaps, Gap(after.name, "disconnected", since_ns)), None
 
@@ -226,10 +228,6 @@ def gaps_after_subscription(
         else:
             gaps = add_gap(gaps, Gap(after.name, "topic_off", observation.received_ns, topic=topic))
     return gaps, ended
-
-
-STATUS_OVERDUE_NS = STATUS_PERIOD_NS + NS
-"""A status arrives immediately after connecting, so after a period and a second it is time to request one by REST."""
 
 
 def is_reported_down(observer: ObserverState) -> bool:

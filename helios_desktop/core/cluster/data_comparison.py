@@ -1,4 +1,4 @@
-"""What the hashes of the members' data prove. A difference counts only if two comparisons in a row show it."""
+"""Compares the hashes of the members' data. A difference counts only if two comparisons in a row show it."""
 
 from itertools import chain
 from typing import NamedTuple
@@ -31,17 +31,16 @@ class ComparedData(NamedTuple):
     def text(self) -> str:
         """The result as a sentence, if there are `groups`."""
         largest, *others = self.groups
+        revision = self.revision
         names = names_text(sorted(chain.from_iterable(self.groups)))
         if not others:
-            text = "The data of {names} is the same at revision {n}."
-        elif not self.is_confirmed:
-            text = "The hashes of {names} differed at revision {n}, but no second comparison confirmed that."
-        elif len(others[0]) == len(largest):
-            text = "The data of {names} differs at revision {n}."
-        else:
-            text = "The data of {names} differs from that of {others} at revision {n}."
-            names = names_text(list(chain.from_iterable(others)))
-        return text.format(names=names, others=names_text(largest), n=self.revision)
+            return f"The data of {names} is the same at revision {revision}."
+        if not self.is_confirmed:
+            return f"The hashes of {names} differed at revision {revision}, but no second comparison confirmed that."
+        if len(others[0]) == len(largest):
+            return f"The data of {names} differs at revision {revision}."
+        minority = names_text(list(chain.from_iterable(others)))
+        return f"The data of {minority} differs from that of {names_text(largest)} at revision {revision}."
 
 
 def comparisons(state: ClusterState) -> dict[int, ComparedData]:

@@ -12,10 +12,10 @@ from helios_desktop.core.cluster.apply_message import PUSHED, role_of
 from helios_desktop.core.cluster.state import ClusterState, ObserverState, PendingEvent, PendingKey
 from helios_desktop.core.model.event import Event, Fact
 from helios_desktop.core.model.messages import Body, CustomMetrics, PeerChange, Snapshot, StateChange
-from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Observation
 
-SAME_CHANGE_WITHIN_NS: Final = 15_000_000_000
-"""Three status periods. A later report is about another change."""
+SAME_CHANGE_WITHIN_NS: Final = 3 * STATUS_PERIOD_NS
+"""A later report is about another change."""
 MAX_PENDING: Final = 64
 
 
@@ -23,7 +23,7 @@ def fill_push(state: ClusterState, observer: ObserverState, body: Body) -> tuple
     """Fill in what the server left out of a pushed change, as far as it is known.
 
     Returns the body and what is still missing, which a later status may add: "term", "address" or "". The Go gateway
-    sends `old_state` "", `term` 0 and no address (wire.md §3). `observer` is the state of the gateway before the push.
+    sends `old_state` "", `term` 0 and no address (wire.md §3). `observer` is the state before the push.
     """
     if type(body) is StateChange:
         old, known = body.old_state, observer.report.role
@@ -68,7 +68,7 @@ def merge_duplicate(state: ClusterState, event: Event, missing: str) -> Event:
 
 
 def complete_pushes(state: ClusterState, after: ObserverState, observation: Observation) -> tuple[Event, ...]:
-    """Add what pushes left out from the status that arrived now: the term of a role, the address of a member."""
+    """Complete earlier pushes from the new status: the term of a role change, the address of a member."""
     if after.report.status is None or after.node is None or not any(p.missing for p in state.pending_events.values()):
         return ()
     status = after.report.status.value

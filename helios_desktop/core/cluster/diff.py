@@ -12,6 +12,7 @@ from typing import Final
 from msgspec import Struct
 
 from helios_desktop.core.cluster.health import HIGH_LAG
+from helios_desktop.core.cluster.inferred_events import RESTART_TOLERANCE_NS
 from helios_desktop.core.cluster.merge import SAME_PERIOD_NS
 from helios_desktop.core.cluster.role_history import leaderless_ns, unknown_ns
 from helios_desktop.core.cluster.state import (
@@ -31,11 +32,9 @@ _LATENCY_VALID_NS: Final = 2 * STALE_AFTER_NS
 LATENCY_RATIO: Final = 1.5
 """Percentiles are over the last hundred RPCs, and the lower ones vary by less than this."""
 TAIL_RATIO: Final = 2.0
-"""The same for p99, which is the slowest RPC but one. The slowest one alone says nothing."""
+"""The same for p99, which is the second slowest RPC. The slowest one alone says nothing."""
 MIN_LATENCY_CHANGE_MS: Final = 0.1
 MIN_LAG_CHANGE: Final = 10
-_RESTART_TOLERANCE_NS: Final = 1_500_000_000
-"""Uptimes are rounded to seconds."""
 
 
 class FactKind(StrEnum):
@@ -78,7 +77,7 @@ class FactKey(Struct, frozen=True, gc=False, order=True):
 
 
 class Fact(Struct, frozen=True, gc=False):
-    """A value, and when it was reported; 0 if it does not exist, which no gateway reports."""
+    """A value, and when it was reported. `at_ns` is 0 for a fact that does not exist."""
 
     value: Value
     at_ns: int
@@ -196,13 +195,13 @@ def _process_facts(node: NodeState, observer: ObserverState) -> Iterator[tuple[F
 
 # --- Differences ------------------------------------------------------------------------------------------------------
 
-_COUNTED: Final = frozenset(
+_ALWAYS_CHANGING: Final = frozenset(
     {FactKind.COMMIT_INDEX, FactKind.APPLIED_INDEX, FactKind.LAG, FactKind.METRIC, FactKind.SNAPSHOT}
 )
 """These facts keep changing in a healthy cluster."""
-_MEASURED: Final = frozenset({FactKind.LAG, FactKind.LATENCY})
+_MEASURED_BY_LEADER: Final = frozenset({FactKind.LAG, FactKind.LATENCY})
 """Only a leader measures these, for its followers."""
-_OF_PROCESS: Final = frozenset({FactKind.RESTART, FactKind.CRASHES})
+_RARELY_REPORTED: Final = frozenset({FactKind.RESTART, FactKind.CRASHES})
 """These are reported once per minute or less often."""
 _ORDER: Final = {kind: position for position, kind in enumerate(FactKind)}
 
@@ -240,17 +239,17 @@ class FactChange(Struct, frozen=True, gc=False):
                 return Severity.WARNING
             case FactKind.LAG, int(lag) if lag >= HIGH_LAG:
                 return Severity.WARNING
-            case FactKind.LATENCY, Stats() as stats if is_slower(self.before.value, stats):
+            case FactKind.LATENCY, Stats() as stats if _is_slower(self.before.value, stats):
                 return Severity.WARNING
             case kind, _:
-                return Severity.INFO if kind in _COUNTED else Severity.NOTICE
+                return Severity.INFO if kind in _ALWAYS_CHANGING else Severity.NOTICE
 
 
 class UnknownFacts(Struct, frozen=True, gc=False):
     """What is unknown at one of the two points in time.
 
     node:             "" for the cluster
-    kinds:          empty if no gateway was sending a status
+    kinds:            empty if no gateway was sending a status
     is_missing_first: whether it is unknown at the earlier time
     """
 
@@ -262,9 +261,10 @@ class UnknownFacts(Struct, frozen=True, gc=False):
 class LeadershipSummary(Struct, frozen=True, gc=False):
     """Statistics about the leaders between the two points in time.
 
-    elections:         how often a leader was elected, including the same node in a later term
-    leaderless_ns: how long there was no leader; unheard_ns: how long the leader was unknown
-    is_complete:      False if the state does not reach back to the first point in time, so that these can be too low
+    elections:     how often a leader was elected, including the same node in a later term
+    leaderless_ns: how long there was no leader
+    unknown_ns:    how long the leader was unknown
+    is_complete:   False if the state does not reach back to the first point in time, so that these can be too low
     """
 
     elections: int = 0
@@ -299,7 +299,7 @@ def difference(before: ClusterState, after: ClusterState) -> Difference:
     ]
     unsettled = {change.key.kind for change in changes}
     # A node that has just restarted may not have reported its new uptime yet.
-    unsettled |= {key.kind for key, _old, new in pairs if key.kind in _OF_PROCESS and is_old(new, after.now_ns)}
+    unsettled |= {key.kind for key, _old, new in pairs if key.kind in _RARELY_REPORTED and is_old(new, after.now_ns)}
     return Difference(
         before.now_ns,
         after.now_ns,
@@ -327,7 +327,7 @@ def _comparable(first: FactSet, last: FactSet) -> list[FactKey]:
         key
         for key in keys
         if (key.kind is FactKind.MEMBER or key.node not in moved)
-        and not (key.kind in _MEASURED and key.node in leaders)
+        and not (key.kind in _MEASURED_BY_LEADER and key.node in leaders)
     ]
 
 
@@ -347,12 +347,12 @@ def _has_restarted(old: ProcessRun, new: ProcessRun, reported_ns: int, since_ns:
     if old.session is not None and new.session is not None:
         return new.session != old.session
     # The uptime does not rise while the node's machine is suspended, so it only shows a restart if it is too low.
-    return reported_ns - new.uptime_ns > since_ns + _RESTART_TOLERANCE_NS or (
-        new.uptime_ns < old.uptime_ns - _RESTART_TOLERANCE_NS
+    return reported_ns - new.uptime_ns > since_ns + RESTART_TOLERANCE_NS or (
+        new.uptime_ns < old.uptime_ns - RESTART_TOLERANCE_NS
     )
 
 
-def is_slower(old: Value, new: Stats) -> bool:
+def _is_slower(old: Value, new: Stats) -> bool:
     """Return whether the median rose; the average if a median is unknown."""
     if not isinstance(old, Stats):
         return False

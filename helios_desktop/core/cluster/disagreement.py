@@ -27,8 +27,8 @@ from helios_desktop.core.model.observation import Observation
 
 GRACE_NS: Final = 1_000_000_000
 """A change can take this long to reach another node: ten heartbeats of a Helios cluster."""
-POLLED_LIST_NS: Final = 6_000_000_000
-"""Members that are polled can report an old list of members for longer."""
+_POLLED_GRACE_NS: Final = 6_000_000_000
+"""The grace period for the member list of a polled source, which is updated less often."""
 NAMED_MEMBERS: Final = 12
 
 _Conflict = tuple[ConflictKind, str, tuple[Claim, ...]]
@@ -42,10 +42,9 @@ def update_disagreements(state: ClusterState, observation: Observation) -> tuple
     if not state.disagreements and not _has_differences(reporting):
         return state, []
     before = {(conflict.kind, conflict.subject): conflict for conflict in state.disagreements}
+    began_ns = {key: conflict.since_ns for key, conflict in before.items()}
     found = tuple(
-        Disagreement(
-            kind, subject, before[kind, subject].since_ns if (kind, subject) in before else state.now_ns, claims
-        )
+        Disagreement(kind, subject, began_ns.get((kind, subject), state.now_ns), claims)
         for kind, subject, claims in _find_conflicts(reporting, state)
     )
     if found == state.disagreements:
@@ -135,9 +134,8 @@ def _find_conflicts(reporting: list[ObserverState], state: ClusterState) -> Iter
     yield from _membership_mismatch(members)
 
 
-def _split_brains(reporting: Iterable[ObserverState]) -> Iterator[_Conflict]:
+def _split_brains(reporting: list[ObserverState]) -> Iterator[_Conflict]:
     by_term: dict[int, dict[str, list[Claim]]] = {}
-    reporting = list(reporting)
     # Two nodes have one id, or one of two gateways of a node is late: then it is uncertain which node leads.
     roles = {(one.node, None if one.report.role is None else one.report.role.value) for one in reporting}
     uncertain = {node for node, count in Counter(node for node, _role in roles).items() if count > 1}
@@ -208,7 +206,7 @@ def _repeats(observer: ObserverState, differs_ns: int) -> bool:
 
 
 def _repeats_list(observer: ObserverState, differs_ns: int) -> bool:
-    return _last_status_ns(observer) >= differs_ns + (POLLED_LIST_NS if observer.is_member else GRACE_NS)
+    return _last_status_ns(observer) >= differs_ns + (_POLLED_GRACE_NS if observer.is_member else GRACE_NS)
 
 
 def _last_status_ns(observer: ObserverState) -> int:

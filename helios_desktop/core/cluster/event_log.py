@@ -1,6 +1,6 @@
 """The latest events in memory: numbered, and with columns that can be filtered fast.
 
-From here an alert finds its event, and an event finds the related ones before and after it.
+The functions below find the event of an alert, and the events that are related to another one.
 """
 
 from bisect import bisect_left, bisect_right
@@ -36,9 +36,9 @@ OTHER_TYPES: Final = "other"
 AROUND_NS: Final = 10_000_000_000
 """Related events are at most two status periods apart."""
 MAX_RELATED: Final = 8
-"""Related events that are shown."""
+"""The maximum number of related events that are shown."""
 MAX_EXAMINED: Final = 40
-"""Events that are examined before and after an event. In a flood the nearest ones are enough."""
+"""The maximum number of events that are examined before an event, and after it."""
 _MAX_NUMBERS_BACK: Final = 2_000
 NOTABLE: Final = EventFilter(severities=frozenset({Severity.NOTICE, Severity.WARNING, Severity.CRITICAL}))
 _ALERT_TYPES: Final[Mapping[AlertKind, frozenset[str]]] = {
@@ -51,7 +51,7 @@ _REACHABILITY_PAIRS: Final = frozenset({("node_unreachable", "node_reachable"), 
 
 
 class Facet(NamedTuple):
-    """What the filter chips select by."""
+    """The values of an event that a filter can select without reading the event."""
 
     type: str
     node: str
@@ -253,7 +253,7 @@ def most_related(event: Event, others: Iterable[tuple[int, Event]]) -> tuple[Rel
 
 
 def related_events(log: EventLog, number: int) -> tuple[RelatedEvent, ...]:
-    """Return the neighbours of an event in the log. Raises IndexError if it is not there."""
+    """Return the related events of an event in the log. Raises IndexError if it is not there."""
     event = log[number]
     within = replace(NOTABLE, since_ns=event.at_ns - AROUND_NS, until_ns=event.at_ns + AROUND_NS)
     first = max(log.first, number - _MAX_NUMBERS_BACK)
@@ -280,18 +280,18 @@ def _rank(event: Event, one: RelatedEvent) -> tuple[bool, int, int]:
     return one.relation is Relation.AROUND, -one.event.severity, abs(one.event.at_ns - event.at_ns)
 
 
-def _is_end(began: Event, over: Event) -> bool:
-    """Return whether `over` reports the end of what `began` reports."""
-    if over.at_ns < began.at_ns:
+def _is_end(began: Event, ended: Event) -> bool:
+    """Return whether `ended` reports the end of what `began` reports."""
+    if ended.at_ns < began.at_ns:
         return False
-    match began.body, over.body:
+    match began.body, ended.body:
         case LeaderLost(leader=lost), LeaderChange(old_leader=old):
             return lost == old
         case NodeReach() as lost, NodeReach() as found:
-            is_pair = (began.type, over.type) in _REACHABILITY_PAIRS
+            is_pair = (began.type, ended.type) in _REACHABILITY_PAIRS
             return is_pair and (lost.node_id, lost.since_ns) == (found.node_id, found.since_ns)
         case CommitProgress(), CommitProgress():
-            return (began.type, over.type) == ("commit_stalled", "commit_resumed")
+            return (began.type, ended.type) == ("commit_stalled", "commit_resumed")
         case Disagreement(until_ns=None) as conflict, Disagreement(until_ns=int()) as end:
             return (conflict.kind, conflict.subject, conflict.since_ns) == (end.kind, end.subject, end.since_ns)
         case _:

@@ -12,7 +12,7 @@ from helios_desktop.core.model.observation import Cause, Observation
 from helios_desktop.core.model.timestamps import NS, parse_timestamp
 
 CONTACT_NS: Final = 4 * NS
-"""A peer that has not responded for so long is lost, and a write or an election that takes longer will not succeed. A
+"""A peer that has not responded for this long is lost, and a write or an election that takes longer will not succeed. A
 slow disk or network can delay them for seconds."""
 
 
@@ -33,11 +33,12 @@ class Contact(Struct, frozen=True, gc=False):
 class Evidence:
     """The reports that are valid at `now_ns`.
 
-    observers: that of each node, whether its report is valid or not
-    valid:  those of them whose last report shows how the node is at present
-    voters: those of the valid reports that count for a majority
-    quorum: a majority of the members that vote
-    problems: what needs attention although it does not keep a member from taking part
+    duplicates:  the ids that two nodes claim
+    observers:   the observer of each node, whether its report is valid or not
+    valid:       the observers of members whose last report is still current
+    voters:      the valid observers of members that vote
+    quorum:      how many voting members are a majority
+    problems:    what needs attention although it does not keep a member from taking part
     not_started: the members that were added and never started, each with the status that lists it
     """
 
@@ -121,7 +122,7 @@ class Evidence:
         for peer, result in results.value.items():
             last_s = result.last_contact_unix
             last_ns = None if last_s is None or last_s <= 0 else last_s * NS - offset_ns
-            # Before, it was not asked. The last response can be from when this node was leader before.
+            # The peer got no RPCs before both had their roles, so an older response does not count.
             silent_ns = results.at_ns - max(role.at_ns, member_since_ns(self.state, peer), last_ns or 0)
             is_lost: bool | None = silent_ns > CONTACT_NS
             if last_s is None:
@@ -146,8 +147,8 @@ class Evidence:
             if latest.at_ns - last_ns > CONTACT_NS:
                 yield peer, Contact(True, latest.at_ns - last_ns, last_ns, latest.observation)
 
-    def is_majority_without(self, voters: int) -> bool:
-        """Return whether the others are too few to elect a leader, or to keep one."""
+    def lacks_quorum_without(self, voters: int) -> bool:
+        """Return whether the cluster has no quorum without this many voters."""
         return len(self.state.voters) - voters < self.quorum
 
     def has_joined(self, node: str, within_ns: int) -> bool:

@@ -150,7 +150,7 @@ def _fold_first_frame(
     lost = 0 if is_resumed else None
     gaps, ended = end_gap(state.gaps, observation.received_ns, before.name, "disconnected", lost=lost)
     if message.simulated and before.boot not in {None, message.boot}:
-        state = _begin_simulation(state, before.boot)
+        state = _reset_simulation(state, before.boot)
         before = state.observers[before.name]
     observer = replace(before, previous_seq=None, is_catching_up=is_resumed)
     stepped, events = _fold_frame(
@@ -183,9 +183,9 @@ def _merge_and_infer(
         stepped = _with_members(stepped, members_after_peer_change(state.members, body), observation)
     elif type(body) is Status:
         if after.report.term_before_restart is not None:
-            is_whole = _is_other_cluster(stepped, after)
-            stepped = suspect_data_loss(stepped, before, after, observation, is_whole=is_whole)
-            if is_whole:
+            is_cluster_wide = _has_cluster_term_fallen(stepped, after)
+            stepped = suspect_data_loss(stepped, before, after, observation, is_cluster_wide=is_cluster_wide)
+            if is_cluster_wide:
                 stepped = _reset_cluster(stepped)
         listed = after.report.members
         if listed is not None and listed.value != stepped.members:
@@ -198,7 +198,7 @@ def _merge_and_infer(
             events += complete_pushes(state, after, observation)
     has_new_members = stepped.members is not state.members
     if after.is_catching_up and not has_new_members:
-        # These messages are about the past. The pong after them ends that, and merges how things are now.
+        # These messages are replayed from the past. The state is merged with the pong that follows them.
         return stepped, events
     if not (has_new_members or _may_change_leader(before, after) or _merged_parts(old) != _merged_parts(new)):
         return stepped, events  # such as custom metrics, or a push of what is already known
@@ -222,7 +222,7 @@ def _merge_cluster(
 
 
 def _remember(state: ClusterState, events: list[Event], observer: str, missing: str = "") -> Step:
-    """Remember events that another report may complete, and count what was inferred from this gateway's reports."""
+    """Remember events that another report may complete, and count what was inferred from this observer's reports."""
     state = remember_events(state, events, missing)
     inferred = confirmed = 0
     for event in events:
@@ -246,7 +246,7 @@ def _fold_rest(state: ClusterState, observation: Observation) -> Step:
     now = replace(state, now_ns=observation.received_ns)
     if response is None:
         read = READERS.get(observation.source)
-        return (now, ()) if read is None else _fold_response(state, read, observation)
+        return (now, ()) if read is None else _fold_polled_response(state, read, observation)
     name = observation.observer
     before = state.observers.get(name) or ObserverState(name)
     body = response.body
@@ -265,8 +265,8 @@ def _fold_rest(state: ClusterState, observation: Observation) -> Step:
     return _remember(stepped, events, name)
 
 
-def _fold_response(state: ClusterState, read: Reader, observation: Observation) -> Step:
-    """Apply the response of another source than a Helios gateway."""
+def _fold_polled_response(state: ClusterState, read: Reader, observation: Observation) -> Step:
+    """Apply a response from a polled source, such as etcd."""
     name = observation.observer
     before = state.observers.get(name) or ObserverState(name)
     # An etcd learner does not report the names of the members, but others do.
@@ -355,7 +355,7 @@ def _fold_connection(state: ClusterState, observation: Observation) -> Step:
 
 
 def _fold_tick(state: ClusterState, observation: Observation) -> Step:
-    """Apply a tick: a message that did not arrive in time changes the state, too."""
+    """Apply a tick: update rates, and detect timeouts."""
     now_ns = observation.received_ns
     changed: dict[str, ObserverState] = {}
     suspended = inferred_events.monitor_suspended(state, observation)
@@ -403,16 +403,12 @@ def _with_members(state: ClusterState, members: frozenset[str], observation: Obs
         return state
     removed, gaps = state.members - members, state.gaps
     if removed:
-        names = frozenset(
-            observer.name
-            for observer in state.observers.values()
-            if observer.node in removed or observer.name in removed
-        )
+        names = frozenset(name for name, one in state.observers.items() if one.node in removed or name in removed)
         gaps = end_gaps_of_removed(gaps, observation.received_ns, names)
     return replace(state, members=members, gaps=gaps)
 
 
-def _is_other_cluster(state: ClusterState, observer: ObserverState) -> bool:
+def _has_cluster_term_fallen(state: ClusterState, observer: ObserverState) -> bool:
     """Return whether the term of the whole cluster fell: it is another one, or was restored from an older copy.
 
     A node keeps its term on disk and never lowers it (Raft paper, figure 2). If its term fell, it has lost its disk. If
@@ -454,7 +450,7 @@ def _reset_cluster(state: ClusterState) -> ClusterState:
     )
 
 
-def _begin_simulation(state: ClusterState, boot: str | None) -> ClusterState:
+def _reset_simulation(state: ClusterState, boot: str | None) -> ClusterState:
     """Forget the cluster that the demo gateway simulated until it restarted, with all reports about it.
 
     boot: identifies the old process
@@ -473,7 +469,7 @@ def _begin_simulation(state: ClusterState, boot: str | None) -> ClusterState:
 
 
 def _node_of(state: ClusterState, observer: ObserverState) -> str:
-    """Return the node that it observes. Before its first status, it is the one in `?node=`."""
+    """Return the observed node. Before the first status, that is the one in `?node=`."""
     if observer.node is not None:
         return observer.node
     return observer.name if observer.name in state.members else ""

@@ -29,20 +29,20 @@ from helios_desktop.core.model.sentences import names_text, plural
 from helios_desktop.core.model.timestamps import NS
 
 SETTLED_NS: Final = 7 * NS
-"""So long after an election, it is known what became of the old leader, and whether there is another election."""
+"""This long after an election, it is known what became of the old leader, and whether there is another election."""
 CUT_OFF_NS: Final = 9 * NS
-"""A peer whose own gateway still reports is only slow until then."""
+"""A peer that does not respond, but whose own gateway still reports, counts as slow until this time has passed."""
 JOINING_NS: Final = 2 * NS
-"""For so long, no report can be expected about a member that was added, and the others decide about the health."""
+"""For this long after a member was added, no report about it is expected, and it does not affect the health."""
 FLAPPING_NS: Final = 60 * NS
 FLAPPING_ELECTIONS: Final = 3
-"""So many changes of the leader within `FLAPPING_NS` are one condition: leadership is unstable."""
+"""This many changes of the leader within `FLAPPING_NS` are one condition: leadership is unstable."""
 DATA_LOSS_NS: Final = 600 * NS
-"""For so long after a cluster came back with older data or none, this is the most important thing to know about it."""
+"""How long the health stays critical after a cluster came back with older data or none."""
 HIGH_LAG: Final = 1_000
 """A lag of fewer entries is not worth mentioning."""
 MAX_NAMES: Final = 4
-"""So many members are named in a sentence."""
+"""The maximum number of members that are named in a sentence."""
 
 
 class Health(StrEnum):
@@ -76,7 +76,7 @@ class Reason(Struct, frozen=True, gc=False):
     level:    HEALTHY if it shows that the cluster is healthy
     about:    the node that it is about, "" for the cluster
     at_ns:    when it was last reported; None if it follows only from missing messages
-    age:      the same as text, like "updated 2 s ago"
+    age:      `at_ns` as text, like "updated 2 s ago"
     evidence: the observations that show it, most important first
     """
 
@@ -147,11 +147,6 @@ class ClusterHealth(Struct, frozen=True, gc=False):
         lost = sum(member.reachability in LOST for member in voters)
         return bool(voters) and len(voters) - lost < len(voters) // 2 + 1
 
-    @property
-    def doubts(self) -> tuple[Reason, ...]:
-        """The reasons that do not show that the cluster is healthy."""
-        return tuple(reason for reason in self.reasons if reason.level is not Health.HEALTHY)
-
 
 def assess(state: ClusterState, now_ns: int | None = None) -> ClusterHealth:
     """Return the health of the cluster at `now_ns`, by default at the time of the state."""
@@ -167,7 +162,7 @@ def assess(state: ClusterState, now_ns: int | None = None) -> ClusterHealth:
     leadership = _find_leadership(evidence)
     members = {node: _assess_member(node, evidence, leadership) for node in sorted(state.members)}
     members |= {node: replace(members[node], role=Role.LEARNER) for node in state.members & state.learners}
-    return _judge(evidence, leadership, members)
+    return _assess_cluster(evidence, leadership, members)
 
 
 def is_state_old(state: ClusterState, now_ns: int) -> bool:
@@ -216,13 +211,13 @@ def health_since_ns(health: ClusterHealth, state: ClusterState) -> int | None:
 class _Leadership(Struct, frozen=True, gc=False):
     """`leader` can be None although `exists` is True: followers of the Go gateway do not name it (wire.md §4).
 
-    is_deaf: a majority follows the leader, but its RPCs get no response, so that nothing can be committed
+    gets_no_responses: a majority follows the leader, but its RPCs get no response, so that nothing can be committed
     """
 
     exists: bool | None = None
     leader: str | None = None
     term: int | None = None
-    is_deaf: bool = False
+    gets_no_responses: bool = False
 
 
 def _find_leadership(evidence: Evidence) -> _Leadership:
@@ -239,7 +234,7 @@ def _find_leadership(evidence: Evidence) -> _Leadership:
             for observer in evidence.voters.values()
         )
         without = sum(evidence.voters[other].last_report_ns > at_ns for other in without_leader)
-        if evidence.is_majority_without(max(later, without)):
+        if evidence.lacks_quorum_without(max(later, without)):
             continue
         if evidence.has_majority(node) is not False:
             return _Leadership(True, node, term or None)
@@ -251,8 +246,10 @@ def _find_leadership(evidence: Evidence) -> _Leadership:
         if len(followers) + 1 >= evidence.quorum:
             # Until then it may only be slow, and while it commits, a majority responds.
             moved_ns = evidence.state.commit_moved_ns or 0
-            is_deaf = evidence.has_majority(node, CUT_OFF_NS) is False and evidence.now_ns - moved_ns > CUT_OFF_NS
-            return _Leadership(True, node if is_deaf else None, term or None, is_deaf)
+            gets_no_responses = (
+                evidence.has_majority(node, CUT_OFF_NS) is False and evidence.now_ns - moved_ns > CUT_OFF_NS
+            )
+            return _Leadership(True, node if gets_no_responses else None, term or None, gets_no_responses)
         if evidence.has_majority(node, CUT_OFF_NS) is False:
             without_leader |= evidence.voters.keys() & {node, *followers}  # nothing that it accepts is committed
     named = _find_named_leader(evidence)
@@ -266,7 +263,7 @@ def _find_leadership(evidence: Evidence) -> _Leadership:
         # Without heartbeats, they would have become candidates.
         if len(reported_ns) >= evidence.quorum:
             return _Leadership(True, _find_earlier_leader(term, max(reported_ns), evidence), term or None)
-    return _Leadership(False if evidence.is_majority_without(len(without_leader)) else None)
+    return _Leadership(False if evidence.lacks_quorum_without(len(without_leader)) else None)
 
 
 def _find_named_leader(evidence: Evidence) -> _Leadership | None:
@@ -286,7 +283,7 @@ def _find_named_leader(evidence: Evidence) -> _Leadership | None:
 
 
 def _find_earlier_leader(term: int, reported_ns: int, evidence: Evidence) -> str | None:
-    """Return the leader of a term by earlier reports, since a term has only one; None if it leads no more.
+    """Return the leader of a term by earlier reports, since a term has only one; None if it no longer leads.
 
     reported_ns: when a follower last reported that the term continues
     """
@@ -328,13 +325,12 @@ def _is_steady(observer: ObserverState) -> bool:
 def _assess_member(node: str, evidence: Evidence, leadership: _Leadership) -> MemberHealth:
     observer, valid = evidence.observers.get(node), evidence.valid.get(node)
     role = Role.UNKNOWN if valid is None or valid.report.role is None else valid.report.role.value
-    if node == leadership.leader and leadership.is_deaf:
+    if node == leadership.leader and leadership.gets_no_responses:
         text = f"{node} is partitioned: it is leader, but gets no responses."
         reason = _reason(evidence, text, Health.CRITICAL, node, _last_report(observer))
         return MemberHealth(node, Role.LEADER, Reachability.PARTITIONED, reason)
     if node == leadership.leader:
-        text = "{node} is leader." if leadership.term is None else "{node} is leader in term {term}."
-        text = text.format(node=node, term=leadership.term)
+        text = f"{node} is leader." if leadership.term is None else f"{node} is leader in term {leadership.term}."
         reason = _reason(evidence, text, Health.HEALTHY, node, _last_report(observer))
         return MemberHealth(node, Role.LEADER, Reachability.REACHABLE, reason)
     stopped_ns: int | None = None
@@ -383,10 +379,10 @@ def _silent_member(node: str, evidence: Evidence, *, is_stopped: bool) -> Member
     if is_stopped:
         text = f"{node} is stopped: it refuses connections."
         return MemberHealth(node, Role.UNKNOWN, Reachability.UNREACHABLE, Reason(text, Health.DEGRADED, node))
-    text = "{node} is unknown: no valid report."
+    text = f"{node} is unknown: no valid report."
     if evidence.has_joined(node, CUT_OFF_NS):
-        text = "{node} was added. There is no report about it yet."
-    return MemberHealth(node, Role.UNKNOWN, Reachability.UNKNOWN, Reason(text.format(node=node), Health.UNKNOWN, node))
+        text = f"{node} was added. There is no report about it yet."
+    return MemberHealth(node, Role.UNKNOWN, Reachability.UNKNOWN, Reason(text, Health.UNKNOWN, node))
 
 
 def _find_witness(node: str, evidence: Evidence, leadership: _Leadership) -> str | None:
@@ -396,7 +392,7 @@ def _find_witness(node: str, evidence: Evidence, leadership: _Leadership) -> str
     has no valid report either.
     """
     if leadership.leader in evidence.valid:
-        return None if leadership.is_deaf else leadership.leader
+        return None if leadership.gets_no_responses else leadership.leader
     if leadership.exists or node in evidence.valid or node not in evidence.observers:
         return None
     return next((other for other in evidence.valid if node in evidence.contacts(other)), None)
@@ -421,10 +417,10 @@ def _lost_member(node: str, evidence: Evidence, witness: str, contact: Contact) 
         reason = _reason(evidence, text, Health.DEGRADED, node, contact.observation)
         own_role = Role.UNKNOWN if observer.report.role is None else observer.report.role.value
         return MemberHealth(node, own_role, Reachability.PARTITIONED, reason, lost_ns)
-    text = "{node} is unreachable: it does not respond to {leader}."
+    text = f"{node} is unreachable: it does not respond to {witness}."
     if is_running:
-        text = "{node} is unreachable: its process runs, but it does not respond to {leader}. Its disk may hang."
-    reason = _reason(evidence, text.format(node=node, leader=witness), Health.DEGRADED, node, contact.observation)
+        text = f"{node} is unreachable: its process runs, but it does not respond to {witness}. Its disk may hang."
+    reason = _reason(evidence, text, Health.DEGRADED, node, contact.observation)
     return MemberHealth(node, Role.UNKNOWN, Reachability.UNREACHABLE, reason, lost_ns)
 
 
@@ -454,7 +450,7 @@ def _is_isolated(observer: ObserverState, evidence: Evidence, leadership: _Leade
 def _reporting_member(
     node: str, role: Role, observer: ObserverState, evidence: Evidence, leadership: _Leadership
 ) -> MemberHealth:
-    """Assess a member of which only its own gateway reports anything."""
+    """Assess a member that only its own gateway reports on."""
     if role is Role.CANDIDATE:
         text = f"{node} is a candidate. Whether the others get its messages is unknown."
         reason = _reason(evidence, text, Health.UNKNOWN, node, _last_report(observer))
@@ -475,7 +471,7 @@ def _reporting_member(
         text = f"{node} is partitioned: it takes no part in the term of the leader."
         reason = _reason(evidence, text, Health.DEGRADED, node, _last_report(observer))
         return MemberHealth(node, role, Reachability.PARTITIONED, reason)
-    # Some gateways never report how the leader's RPCs go. Then a node's own status has to do.
+    # Some gateways never report how the leader's RPCs go. Then a node's own status is used.
     is_leader_silent = leader is not None and (
         leader.report.peer_latency is None
         or (
@@ -483,7 +479,7 @@ def _reporting_member(
             and all(contact.is_lost is None for contact in evidence.contacts(leader.node or "").values())
         )
     )
-    if leadership.exists is not False and not leadership.is_deaf and not is_leader_silent:
+    if leadership.exists is not False and not leadership.gets_no_responses and not is_leader_silent:
         # A follower that still gets heartbeats may be unable to send: only the leader knows.
         text = f"{node} runs. Whether the leader gets its responses is unknown."
         reason = _reason(evidence, text, Health.UNKNOWN, node, _last_report(observer))
@@ -507,17 +503,17 @@ def _is_replaced(node: str, evidence: Evidence) -> bool:
 # --- What does it mean for writes? ------------------------------------------------------------------------------------
 
 
-def _judge(evidence: Evidence, leadership: _Leadership, members: Mapping[str, MemberHealth]) -> ClusterHealth:
+def _assess_cluster(evidence: Evidence, leadership: _Leadership, members: Mapping[str, MemberHealth]) -> ClusterHealth:
     voters = [member.reachability for member in members.values() if member.role is not Role.LEARNER]
     left = sum(reachability not in LOST for reachability in voters)
     most, least = (max(0, n - evidence.quorum) for n in (left, voters.count(Reachability.REACHABLE)))
     tolerance = most if most == least else None
     if left < evidence.quorum:
         leadership = _Leadership(False)
-    if leadership.is_deaf:
+    if leadership.gets_no_responses:
         tolerance = 0  # writes are stopped
     reasons = [*_cluster_reasons(evidence, leadership), *(one.reason for one in members.values() if one.reason)]
-    reasons.sort(key=lambda reason: _ORDER.index(reason.level))
+    reasons.sort(key=lambda reason: _LEVEL_ORDER.index(reason.level))
     level, headline, detail = _headline(evidence, leadership, members, left=left, tolerance=tolerance)
     return ClusterHealth(
         level,
@@ -534,7 +530,7 @@ def _judge(evidence: Evidence, leadership: _Leadership, members: Mapping[str, Me
     )
 
 
-_ORDER: Final = (Health.CRITICAL, Health.DEGRADED, Health.UNKNOWN, Health.HEALTHY)
+_LEVEL_ORDER: Final = (Health.CRITICAL, Health.DEGRADED, Health.UNKNOWN, Health.HEALTHY)
 
 
 _Headline = tuple[Health, str, str]
@@ -587,12 +583,8 @@ def _critical_headline(evidence: Evidence, leadership: _Leadership, left: int) -
         return Health.CRITICAL, "Split brain", "Two nodes are leader in one term. Writes may be lost."
     if left < evidence.quorum:
         text = f"{left} of {len(state.voters)} members can be reached; a leader needs {evidence.quorum}."
-        return (
-            Health.CRITICAL,
-            "No quorum, writes are stopped",
-            text,
-        )
-    if leadership.is_deaf:
+        return Health.CRITICAL, "No quorum, writes are stopped", text
+    if leadership.gets_no_responses:
         text = f"{leadership.leader} is leader, but gets no responses from a majority."
         return Health.CRITICAL, "Writes are stopped", text
     if leadership.exists is False:
@@ -655,12 +647,12 @@ def _lost_text(members: Mapping[str, MemberHealth]) -> str:
     found = {state: [one.id for one in started if one.reachability is state] for state in LOST}
     partitioned, unreachable = found[Reachability.PARTITIONED], found[Reachability.UNREACHABLE]
     absent = [one.id for one in members.values() if one.reachability in LOST and not one.is_started]
-    texts = (
-        (partitioned, (("{nodes} is partitioned") if len(partitioned) == 1 else ("{nodes} are partitioned"))),
-        (unreachable, (("{nodes} is unreachable") if len(unreachable) == 1 else ("{nodes} are unreachable"))),
-        (absent, (("{nodes} was never started") if len(absent) == 1 else ("{nodes} were never started"))),
+    groups = (
+        (partitioned, "is partitioned", "are partitioned"),
+        (unreachable, "is unreachable", "are unreachable"),
+        (absent, "was never started", "were never started"),
     )
-    return ", ".join(text.format(nodes=names_text(nodes)) for nodes, text in texts if nodes)
+    return ", ".join(f"{names_text(nodes)} {one if len(nodes) == 1 else many}" for nodes, one, many in groups if nodes)
 
 
 def _writing_side(evidence: Evidence, members: Mapping[str, MemberHealth]) -> list[str]:
@@ -680,9 +672,7 @@ def _consequence(leadership: _Leadership, tolerance: int | None, side: Sequence[
     """Return what the state means for writes. `side` are the members that can write in spite of a partition."""
     if not leadership.exists:
         return "Whether writes work is unknown."
-    works = "Writes work"
-    if side:
-        works = f"Writes work on {side_text(side)}"
+    works = f"Writes work on {side_text(side)}" if side else "Writes work"
     if tolerance is None:
         return f"{works}."
     if not tolerance:
@@ -756,12 +746,7 @@ def _cluster_reasons(evidence: Evidence, leadership: _Leadership) -> Iterator[Re
         yield _reason(evidence, problem.text, level, problem.node, problem.evidence)
     for node in state.nodes.values():
         if node.lag is not None and node.lag >= HIGH_LAG and not node.is_stale:
-            text = (
-                f"{node.id} is {node.lag} entry behind."
-                if node.lag == 1
-                else f"{node.id} is {node.lag} entries behind."
-            )
-            yield Reason(text, Health.DEGRADED, node.id)
+            yield Reason(f"{node.id} is {node.lag} entries behind.", Health.DEGRADED, node.id)
 
 
 def disagreement_text(one: Disagreement) -> str:

@@ -63,7 +63,6 @@ RECONNECT_NS: Final = 35 * NS
 """After this time, a node's own gateway should be connected again, and has shown whether its process restarted."""
 START_NS: Final = 30 * NS
 """A member that was added is usually started within this time."""
-_TICK: Final = Kind.TICK
 
 
 def update_incidents(
@@ -85,11 +84,11 @@ def update_incidents(
                     updated = replace(updated, takeover=_takeover(updated, old, new, event, terms, after_ns))
                 updated = replace(updated, lost_ns=None)
     found: list[Event] = []
-    if observation.kind is _TICK and state.members:
+    if observation.kind is Kind.TICK and state.members:
         if updated.suspected:
             state, updated, found = _confirm_data_loss(state, updated, observation)
         health = assess(state)
-        updated, changes = _update(updated, state, health)
+        updated, changes = _update_at_tick(updated, state, health)
         found += [inferred(event_type, one.node, one, observation, None) for event_type, one in changes]
     if updated is not known:
         state = replace(state, open_incidents=updated)
@@ -97,18 +96,18 @@ def update_incidents(
 
 
 def suspect_data_loss(
-    state: ClusterState, before: ObserverState, after: ObserverState, observation: Observation, *, is_whole: bool
+    state: ClusterState, before: ObserverState, after: ObserverState, observation: Observation, *, is_cluster_wide: bool
 ) -> ClusterState:
     """Remember that a node reports a term below the one that it had on disk. A late message can look the same."""
     old, new, status = after.report.term_before_restart, after.report.term, after.report.status
     if old is None or new is None or new >= old or (before.report.term is not None and before.report.term < old):
         return state
     highest = before.report.max_commit_index
-    if is_whole and _has_all_data(after, (*state.observers.values(), before)):
+    if is_cluster_wide and _has_all_data(after, (*state.observers.values(), before)):
         return state
-    old_index = state.commit_index if is_whole or highest is None else highest.value
+    old_index = state.commit_index if is_cluster_wide or highest is None else highest.value
     new_index = None if status is None else status.value.commit_index
-    loss = DataLost("" if is_whole else after.node or "", old, new, old_index, new_index)
+    loss = DataLost("" if is_cluster_wide else after.node or "", old, new, old_index, new_index)
     known = state.open_incidents
     return replace(state, open_incidents=replace(known, suspected=(*known.suspected, Sourced(loss, observation))))
 
@@ -228,14 +227,14 @@ def _terms_between(spans: Sequence[LeadershipSpan], last: LeadershipSpan) -> int
 
 
 def _takeover(known: OpenIncidents, old: str, new: str, event: Event, terms: int, after_ns: int | None) -> Takeover:
-    """Return the takeover with the bounds of the time without a leader, whose both ends are uncertain."""
+    """Return the takeover with the bounds of the time without a leader, of which both ends are uncertain."""
     lost_after_ns, lost_until_ns = known.lost_ns or (_after_ns(event), event.at_ns)
     gap_ns = max(0, (after_ns or 0) - lost_until_ns), max(0, event.at_ns - lost_after_ns)
     return Takeover(old, new, event.at_ns, (lost_after_ns, lost_until_ns), gap_ns, terms)
 
 
 def open_incident_events(state: ClusterState) -> Iterator[Event]:
-    """Yield an event for each incident that lasts, as if it had been noticed only now."""
+    """Yield an event for each open incident, as if it had been noticed only now."""
     health = assess(state)
     for incident in state.open_incidents.incidents:
         if state.last_tick is not None:
@@ -251,34 +250,34 @@ def _event_type(incident: Incident, health: ClusterHealth) -> str:
     return "outage" if is_critical else "incident"
 
 
-def _update(
+def _update_at_tick(
     known: OpenIncidents, state: ClusterState, health: ClusterHealth
 ) -> tuple[OpenIncidents, list[tuple[str, Incident]]]:
     """Return the open incidents after a tick, and the incidents that began or ended, with the type of their events."""
     observers = observers_by_node(state.observers.values(), connected_only=True)
     if known.takeover is not None:
-        known = replace(known, takeover=_continue_takeover(known.takeover, state, health, observers))
+        known = replace(known, takeover=_update_takeover(known.takeover, state, health, observers))
     changes: list[tuple[str, Incident]] = []
-    lasting: list[Incident] = []
+    still_open: list[Incident] = []
     back_ns: dict[str, int] = {}
     ended_ns = known.ended_ns
     for incident in known.incidents:
-        ended = _continue(incident, known, state, health, observers.get(incident.node), back_ns)
+        ended = _update_incident(incident, known, state, health, observers.get(incident.node), back_ns)
         if ended.until_ns is None:
-            lasting.append(ended)
+            still_open.append(ended)
         else:
             changes.append(("incident_resolved", ended))
             if ended.cause not in PROBLEMS:
                 ended_ns = max(ended_ns or 0, ended.until_ns)
-    for incident in _new_incidents(lasting, known, state, health, observers):
-        lasting.append(incident)
+    for incident in _new_incidents(still_open, known, state, health, observers):
+        still_open.append(incident)
         changes.append((_event_type(incident, health), incident))
     takeover = known.takeover
     if takeover is not None and state.now_ns - takeover.at_ns > SETTLED_NS:
         old = observers.get(takeover.old_leader)
-        has_incident = any(one.node == takeover.old_leader and one.new_leader is not None for one in lasting)
+        has_incident = any(one.node == takeover.old_leader and one.new_leader is not None for one in still_open)
         # A node that was partitioned returns with a later term, and so ends the leadership of another one.
-        is_explained = any(one.cause not in PROBLEMS for one in lasting) or (
+        is_explained = any(one.cause not in PROBLEMS for one in still_open) or (
             ended_ns is not None and takeover.lost_ns[0] <= ended_ns + SETTLED_NS
         )
         member = health.members.get(takeover.old_leader)
@@ -297,16 +296,16 @@ def _update(
                 if transfer.cause is not IncidentCause.TRANSFERRED:
                     ended_ns = max(ended_ns or 0, transfer.until_ns or 0)
             takeover = None
-    incidents = tuple(lasting)
+    incidents = tuple(still_open)
     if incidents == known.incidents and back_ns == known.back_ns and takeover is known.takeover:
         return known, changes
     return replace(known, incidents=incidents, back_ns=back_ns, takeover=takeover, ended_ns=ended_ns), changes
 
 
-def _continue_takeover(
+def _update_takeover(
     takeover: Takeover, state: ClusterState, health: ClusterHealth, observers: Mapping[str, ObserverState]
 ) -> Takeover | None:
-    """Return the takeover with what is known now about the old leader; None if the new one has no majority."""
+    """Return the takeover with what is known now about the old leader; None if the new leader has no majority."""
     if health.is_quorum_lost:
         return None  # an etcd member that is stopped first transfers leadership, even if no majority is left then
     if takeover.cause is IncidentCause.TRANSFERRED:
@@ -318,18 +317,18 @@ def _continue_takeover(
 
 
 def _new_incidents(
-    lasting: list[Incident],
+    still_open: list[Incident],
     known: OpenIncidents,
     state: ClusterState,
     health: ClusterHealth,
     observers: dict[str, ObserverState],
 ) -> Iterator[Incident]:
-    open_causes = {incident.cause for incident in lasting}
+    open_causes = {incident.cause for incident in still_open}
     if health.duplicates and IncidentCause.DUPLICATE_ID not in open_causes:
         yield Incident(IncidentCause.DUPLICATE_ID, min(health.duplicates), state.now_ns)
     if health.duplicates or IncidentCause.DUPLICATE_ID in open_causes:
         return  # every other change can be a report about the wrong node
-    open_subjects = {incident.subject for incident in lasting}
+    open_subjects = {incident.subject for incident in still_open}
     for problem in health.problems:
         incident = Incident(problem.cause, problem.node, problem.since_ns, detail=problem.detail, value=problem.value)
         if incident.subject not in open_subjects:
@@ -343,7 +342,7 @@ def _new_incidents(
     if any(conflict.kind is ConflictKind.SPLIT_BRAIN for conflict in state.disagreements):
         if IncidentCause.SPLIT_BRAIN not in open_causes:
             yield Incident(IncidentCause.SPLIT_BRAIN, "", state.now_ns)
-    elif health.has_leader is False and not lost and all(incident.cause in PROBLEMS for incident in lasting):
+    elif health.has_leader is False and not lost and all(incident.cause in PROBLEMS for incident in still_open):
         since_ns = leaderless_since_ns(state)
         if since_ns is not None and state.now_ns - since_ns > NS:  # an election takes less
             yield Incident(IncidentCause.NO_LEADER, "", since_ns)
@@ -394,7 +393,7 @@ def _cause_of_loss(member: MemberHealth, observer: ObserverState | None, now_ns:
     return IncidentCause.UNREACHABLE, False
 
 
-def _continue(
+def _update_incident(
     incident: Incident,
     known: OpenIncidents,
     state: ClusterState,
@@ -424,11 +423,11 @@ def _continue(
     if incident.cause in PROBLEMS:
         if incident.cause is IncidentCause.SLOW_DISK:
             incident = _with_takeover(incident, known)
-        return _continue_problem(incident, state, health, observer)
-    return _continue_loss(_with_takeover(incident, known), known, state, health, observer, back_ns)
+        return _update_problem(incident, state, health, observer)
+    return _update_loss(_with_takeover(incident, known), known, state, health, observer, back_ns)
 
 
-def _continue_problem(
+def _update_problem(
     incident: Incident, state: ClusterState, health: ClusterHealth, observer: ObserverState | None
 ) -> Incident:
     """Return the incident of a member that takes part, with the worst value so far."""
@@ -455,7 +454,7 @@ def _continue_problem(
     return replace(incident, until_ns=latest.at_ns, detail=detail)
 
 
-def _continue_loss(
+def _update_loss(
     incident: Incident,
     known: OpenIncidents,
     state: ClusterState,
@@ -493,7 +492,7 @@ def _continue_loss(
 
 
 def _process_start(observer: ObserverState) -> tuple[int, int] | None:
-    """Return when the latest uptime was reported, and when the process started by that; None if it is unknown."""
+    """Return when the latest uptime was reported, and the start time that follows from it; None if it is unknown."""
     status, uptime = observer.report.status, observer.report.uptime
     reports = (
         None if status is None else (status.at_ns, uptime_ns(status.value)),

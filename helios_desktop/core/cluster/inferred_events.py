@@ -32,14 +32,14 @@ from helios_desktop.core.model.event import (
     TermChange,
 )
 from helios_desktop.core.model.formatting import age_text
-from helios_desktop.core.model.messages import CustomMetrics, StateChange, Status
+from helios_desktop.core.model.messages import CustomMetrics, Metric, StateChange, Status
 from helios_desktop.core.model.observation import Kind, Observation, clock_change
 from helios_desktop.core.model.topics import Topic
 
 T = TypeVar("T")
 SUSPENDED_AFTER_NS: Final = 10_000_000_000
 """There is a tick per second, and a busy machine delays it by less than this."""
-_RESTART_TOLERANCE_NS: Final = 1_500_000_000
+RESTART_TOLERANCE_NS: Final = 1_500_000_000
 """Uptimes are rounded to seconds, so a smaller step back means nothing."""
 _RAFT_ROLES: Final = frozenset({Role.LEADER, Role.FOLLOWER, Role.CANDIDATE, Role.LEARNER})
 
@@ -77,9 +77,8 @@ def monitor_suspended(state: ClusterState, observation: Observation) -> Event | 
     last = state.last_tick
     if last is None or observation.received_ns - last.received_ns < SUSPENDED_AFTER_NS:
         return None
-    return inferred(
-        "monitor_suspended", "", MonitorSuspended(last.received_ns, observation.received_ns), observation, last
-    )
+    body = MonitorSuspended(last.received_ns, observation.received_ns)
+    return inferred("monitor_suspended", "", body, observation, last)
 
 
 def clock_changed(observation: Observation) -> Event | None:
@@ -139,7 +138,7 @@ def from_report(
 
 
 def _report_of_all_observers(state: ClusterState, before: ObserverState, node: str | None) -> ObserverState:
-    """Return the latest values from all gateways of a node, so that two of them do not report one change twice."""
+    """Return the latest values from all observers of a node, so that two of them do not report one change twice."""
     each = [other for other in state.observers.values() if other is not before and other.node == node]
     if before.node == node:
         each.append(before)
@@ -164,7 +163,7 @@ def _state_change(node: str, before: ObserverState, after: ObserverState, observ
     old, new = before.report.role.value, after.report.role.value
     if old is not new and old in _RAFT_ROLES and new in _RAFT_ROLES:
         body = StateChange(old.value.capitalize(), new.value.capitalize(), after.report.term or 0)
-        yield inferred("state_change", node, body, observation, last_role_report(before))
+        yield inferred("state_change", node, body, observation, _last_role_report(before))
 
 
 def _new_snapshot(node: str, before: ObserverState, after: ObserverState, observation: Observation) -> Iterator[Event]:
@@ -190,63 +189,54 @@ def _changed_metrics(
     old, new = before.report.metrics, after.report.metrics
     if old is None or new is None or not (old.value.is_complete and new.value.is_complete):
         return
-    changed = {}
-    for name, metric in new.value.metrics.items():
-        known = old.value.metrics.get(name)
-        # Not `created_at` and `updated_at`, which change without a change of the metric.
-        if known is None or (known.type, known.value, known.help, known.labels) != (
-            metric.type,
-            metric.value,
-            metric.help,
-            metric.labels,
-        ):
-            changed[name] = metric
+    known = {name: _content(metric) for name, metric in old.value.metrics.items()}
+    changed = {name: metric for name, metric in new.value.metrics.items() if known.get(name) != _content(metric)}
     removed = tuple(sorted(old.value.metrics.keys() - new.value.metrics.keys()))
     if changed or removed:
         body = CustomMetrics(changed, removed=removed)
         yield inferred("custom_metrics", node, body, observation, old.observation)
 
 
-_UptimeStep = tuple[int | None, int | None, Observation]
-"""Uptime before and after in nanoseconds, and the observation that reported the first."""
+def _content(metric: Metric) -> tuple[object, ...]:
+    # Not `created_at` and `updated_at`, which change without a change of the metric.
+    return metric.type, metric.value, metric.help, metric.labels
 
 
 def _restart(node: str, before: ObserverState, after: ObserverState, observation: Observation) -> Iterator[Event]:
-    old, new = before.report.uptime, after.report.uptime
-    step: _UptimeStep | None = None
-    if after.is_go_gateway:
-        # From two status messages. REST responses come from another clock, and may arrive late.
-        last, status = before.report.status, after.report.status
-        if (
-            last is not None
-            and status is not None
-            and last is not status
-            and (last.value.uptime_stats is None) is (status.value.uptime_stats is None)
-        ):
-            step = uptime_ns(last.value), uptime_ns(status.value), last.observation
-    elif (
-        old is not None
-        and new is not None
-        and old.value.current_uptime != new.value.current_uptime
-        # The process's uptime and the tracker's are two clocks, which must not be compared with each other.
-        and (old.value.statistics is None) is (new.value.statistics is None)
-    ):
-        step = old.value.current_ns, new.value.current_ns, old.observation
-    if step is not None and (step[0] is None or step[1] is None):
-        step = None
-    is_measured = step is not None
-    if step is None or (step[1] or 0) >= (step[0] or 0) - _RESTART_TOLERANCE_NS:
+    """Yield `node_restarted` if the uptime fell, or the number of sessions rose."""
+    old_ns, new_ns, last = _comparable_uptimes(before, after) or (None, None, None)
+    is_measured = old_ns is not None and new_ns is not None
+    if old_ns is None or new_ns is None or new_ns >= old_ns - RESTART_TOLERANCE_NS:
+        old, new = before.report.uptime, after.report.uptime
         if old is None or new is None:
             return
         old_sessions, new_sessions = old.value.total_sessions, new.value.total_sessions
         if old_sessions is None or new_sessions is None or new_sessions <= old_sessions:
             return
-        step = old.value.current_ns, new.value.current_ns, old.observation
-    if is_measured and _is_session_known(before):
-        return
-    old_ns, new_ns, reported = step
-    if old_ns is not None and new_ns is not None:
-        yield inferred("node_restarted", node, NodeRestarted(node, old_ns, new_ns), observation, reported)
+        old_ns, new_ns, last = old.value.current_ns, new.value.current_ns, old.observation
+    if old_ns is not None and new_ns is not None and not (is_measured and _is_session_known(before)):
+        yield inferred("node_restarted", node, NodeRestarted(node, old_ns, new_ns), observation, last)
+
+
+def _comparable_uptimes(
+    before: ObserverState, after: ObserverState
+) -> tuple[int | None, int | None, Observation] | None:
+    """Return the old and the new uptime in nanoseconds, and the observation of the old one; None if they are unknown.
+
+    The process and the gateway's uptime tracker have different clocks, so both values must come from the same one.
+    """
+    if after.is_go_gateway:
+        # REST responses come from another clock, and may arrive late.
+        last, status = before.report.status, after.report.status
+        if last is None or status is None or last is status:
+            return None
+        is_same_clock = (last.value.uptime_stats is None) is (status.value.uptime_stats is None)
+        return (uptime_ns(last.value), uptime_ns(status.value), last.observation) if is_same_clock else None
+    old, new = before.report.uptime, after.report.uptime
+    if old is None or new is None or old.value.current_uptime == new.value.current_uptime:
+        return None
+    is_same_clock = (old.value.statistics is None) is (new.value.statistics is None)
+    return (old.value.current_ns, new.value.current_ns, old.observation) if is_same_clock else None
 
 
 def _is_session_known(observer: ObserverState) -> bool:
@@ -274,9 +264,9 @@ def from_cluster(before: ClusterState, after: ClusterState, observation: Observa
     """Infer events from a change of the merged view, each once, however many nodes report it."""
     events: list[Event] = []
     if before.term is not None and after.term is not None and after.term > before.term:
-        # That another node still reports the old term limits nothing: an isolated one stays there.
+        # Only this node's last report bounds the time, because an isolated node can stay in the old term.
         observer = before.observers.get(observation.observer)
-        last = None if observer is None or observer.report.term is None else last_role_report(observer)
+        last = None if observer is None or observer.report.term is None else _last_role_report(observer)
         events.append(inferred("term_change", "", TermChange(before.term, after.term), observation, last))
     if before.leaderships is not after.leaderships and after.leaderships[-1].until_ns is None:
         events.append(_leadership(before, after, observation))
@@ -300,7 +290,7 @@ def _leadership(before: ClusterState, after: ClusterState, observation: Observat
     return inferred("leader_lost", leader, LeaderLost(leader, term, reason), observation, last)
 
 
-def last_role_report(observer: ObserverState) -> Observation | None:
+def _last_role_report(observer: ObserverState) -> Observation | None:
     """Return the last observation that reported the role of the node."""
     return _latest(known.observation for known in (observer.report.status, observer.report.role) if known is not None)
 
@@ -311,7 +301,7 @@ def _last_report_before_leading(state: ClusterState, led: LeadershipSpan) -> Obs
     Other reports do not count, because an isolated old leader may claim leadership for a long time.
     """
     reports = [
-        last_role_report(observer)
+        _last_role_report(observer)
         for observer in state.observers.values()
         if observer.node == led.leader
         and observer.report.role is not None
@@ -327,10 +317,10 @@ def _last_report_of_leading(state: ClusterState, leader: str | None) -> Observat
     observers = [o for o in state.observers.values() if o.node == leader and o.report.role is not None]
     for observer in observers:
         if observer.report.has_role(Role.LEADER):
-            return last_role_report(observer)
+            return _last_role_report(observer)
     statuses = [observer.report.status for observer in state.observers.values()]
     named = _latest(s.observation for s in statuses if s is not None and s.value.leader_id == leader)
-    return named if named is not None or not observers else last_role_report(observers[0])
+    return named if named is not None or not observers else _last_role_report(observers[0])
 
 
 def _reachability(before: ClusterState, after: ClusterState, observation: Observation) -> Iterator[Event]:
@@ -340,7 +330,7 @@ def _reachability(before: ClusterState, after: ClusterState, observation: Observ
             last = _last_report_about(before, observation, node)
             yield inferred("node_unreachable", node, body, observation, last)
     for node, reason in before.unreachable.items():
-        # Without a report that it is reachable, there is merely no report that it is not.
+        # A node is only reachable again if a report says so. Otherwise it is unknown.
         if node not in after.unreachable and node in after.nodes and after.nodes[node].is_reachable is True:
             last = _last_report_about(before, observation, "") or reason.observation
             yield inferred("node_reachable", node, NodeReach(node, "", reason.at_ns), observation, last)

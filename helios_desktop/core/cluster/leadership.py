@@ -1,4 +1,4 @@
-"""Which node is leader, by the reports of all observers."""
+"""Finds the leader in the reports of all observers."""
 
 from collections.abc import Mapping
 
@@ -21,7 +21,7 @@ def find_leader(state: ClusterState, observers: Mapping[str, ObserverState]) -> 
 
     If two nodes claim the same term, the present leader stays; the conflict is reported separately. A claim about
     another node does not count if that node has denied it since. Without new reports the last known leader stays, until
-    itself, a majority or a later term shows otherwise.
+    its own report, a majority or a later term shows otherwise.
     """
     claims = [claim for observer in observers.values() if (claim := _claim(observer, observers)) is not None]
     best = max(
@@ -92,7 +92,7 @@ def _denies(observer: ObserverState, since_ns: int) -> bool:
 
 
 def why_lost(state: ClusterState, leader: str, observers: Mapping[str, ObserverState]) -> str:
-    """Return why `leader`, the last known one, lost leadership, as an English phrase; "" if it may still be leader."""
+    """Return why `leader`, the last known one, lost leadership, as a phrase; "" if it may still be leader."""
     old = observers.get(leader)
     if old is not None and old.is_down:
         if old.report.has_role(Role.UNREACHABLE):

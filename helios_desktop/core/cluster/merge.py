@@ -54,7 +54,7 @@ class Sources(Struct, frozen=True, gc=False):
 
 
 def members_after_peer_change(members: frozenset[str], change: PeerChange) -> frozenset[str]:
-    """Apply a pushed membership change. The same object if it is already known, or if there are too many members."""
+    """Apply a pushed membership change. Return the same object if it is known, or if there are too many members."""
     kind = change.event_type.lower()
     if kind == "added" and change.peer_id and change.peer_id not in members and len(members) < MAX_MEMBERS:
         return members | {change.peer_id}
@@ -243,7 +243,7 @@ def rpc_results(observer: ObserverState, role: Role) -> Mapping[str, PeerLatency
 
 
 def _merge_nodes(state: ClusterState, sources: Sources, observation: Observation) -> ClusterState:
-    unreachable = find_unreachable(state, sources.observers, sources.reports, observation)
+    unreachable = _find_unreachable(state, sources.observers, sources.reports, observation)
     if unreachable is not state.unreachable:
         state = replace(state, unreachable=unreachable)
     nodes, new_roles = {}, []
@@ -426,7 +426,7 @@ RPC_SENDERS: Final = frozenset({Role.LEADER, Role.CANDIDATE})
 """Roles that send RPCs to their peers, so that what they report about them is new (wire.md §3.1)."""
 
 
-def find_unreachable(
+def _find_unreachable(
     state: ClusterState, observers: Mapping[str, ObserverState], reports: Reports, observation: Observation
 ) -> Mapping[str, Sourced[str]]:
     """Return the reason for each unreachable member, as a phrase; the same object if these are the same members.
@@ -469,7 +469,7 @@ def _is_reachable_again(
 ) -> bool:
     """Return whether the source that reported the node as unreachable now reports it as reachable, or cannot know.
 
-    observer: that of the node
+    observer: the observer of the node
     """
     if report is not None and report.reachable is not None:
         return report.reachable

@@ -14,41 +14,42 @@ from helios_desktop.core.model.event import Incident, IncidentCause
 from helios_desktop.core.model.formatting import age_text, latency_text, size_text, two_digits, with_unit
 from helios_desktop.core.model.messages import DiskWrites
 from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS, format_timestamp
 
 STORAGE_VALID_NS: Final = 15 * NS
 """How long a report about the disk is evidence for the present. The next one comes after ten seconds at the latest."""
 DEFRAGMENTING_VALID_NS: Final = 7 * NS
-"""While a member is being defragmented, this is asked every four seconds."""
+"""How long a report of a defragmentation is valid. The member is polled every four seconds meanwhile."""
 MIN_SLOW_WRITES: Final = 3
-"""So many slow writes within the reports that are kept are a slow disk. One can also be a process that was frozen."""
+"""The number of recent slow writes that means a slow disk. A single one can also come from a frozen process."""
 NEARLY_FULL: Final = 0.8
 """A database that has reached this share of its quota is nearly full."""
-_HAS_SPACE: Final = 0.75
-"""Below this share, it is not any more."""
-NEW_NS: Final = 2 * NS
-"""Only a report that is not older shows that a database has become nearly full: it may have been defragmented since."""
+_ENOUGH_SPACE: Final = 0.75
+"""Below this share, the problem is resolved."""
+_FRESH_REPORT_NS: Final = 2 * NS
+"""An older report does not show that a database has become nearly full: it may have been defragmented since."""
 MIN_GROWTH_NS: Final = 300 * NS
 """A forecast needs to know the growth for at least this time."""
 _MAX_FORECAST_NS: Final = 60 * 86_400 * NS
 _DAY_NS: Final = 86_400 * NS
 EXPIRES_DAYS: Final = 30
-"""So many days before a certificate expires, that is worth a warning."""
+"""A certificate that expires in fewer days is a problem."""
 IN_FLIGHT_LAG: Final = 10
 """A member that is only this many entries behind has caught up: they are being sent."""
 CAUGHT_UP_NS: Final = 60 * NS
-"""Many tools promote a learner by themselves. Only after this time, someone has to."""
+"""Many tools promote a learner by themselves. The promotion is only suggested after this time."""
 
 
 class Problem(Struct, frozen=True, gc=False, kw_only=True):
     """Something that needs attention.
 
     node:        the member, "" for the cluster
-    headline:    the same as long as the problem lasts
-    word:        the same without the member, for a place that names it
+    headline:    a short text that stays the same as long as the problem lasts
+    word:        a label of a few words, without the name of the member
     text:        a sentence with what was measured
     consequence: a sentence about writes, if they are affected
-    detail:      what was measured in English, for the incident: `p99 WAL fsync 480 ms`
+    detail:      what was measured, for the incident: `p99 WAL fsync 480 ms`
     value:       the number in it, if it has one
     since_ns:    when it began, or the time of the last report before that
     is_critical: writes are refused, or data may be lost
@@ -87,7 +88,7 @@ def find_problems(state: ClusterState, now_ns: int) -> tuple[Problem, ...]:
 
 
 def _is_open(cause: IncidentCause, node: str, state: ClusterState) -> bool:
-    """Return whether the problem was there before. It then ends at another limit than the one where it begins."""
+    """Return whether the problem has an open incident. Its threshold is lower then, so that it does not flap."""
     return any((one.cause, one.node) == (cause, node) for one in state.open_incidents.incidents)
 
 
@@ -124,31 +125,28 @@ def _slow_disk(node: str, observer: ObserverState, name: str, state: ClusterStat
     found = [(report, writes) for report in reports for writes in report.value.writes if writes.name == name]
     slow = [(report, writes) for report, writes in found if writes.slow]
     count = sum(writes.slow for _report, writes in slow)
-    # One of a hundred, as in the 99th percentile that the documentation of sources recommends to watch.
+    # At least 1 % must be slow, because etcd's documentation recommends watching the 99th percentile.
     if count < MIN_SLOW_WRITES or 100 * count < sum(writes.stats.count for _report, writes in found):
         return None
-    # It is only slow again if the last report shows that, but it must have been fast for a while until it is not.
+    # The problem begins only if the last report has slow writes, and ends when too few of the kept reports have any.
     if slow[-1][0] is not reports[-1] and not _is_open(IncidentCause.SLOW_DISK, node, state):
         return None
     first = next((report for report, writes in slow if _are_slow(writes)), slow[0][0])
     p99_ms = max(_p99_ms(writes) for _report, writes in slow)
-    text = "The disk of {node} is slow: p99 {kind} {latency}, recommended is less than {recommended}."
-    late = sum(report.value.late_heartbeats for report in reports)
-    if late:
-        text += " " + (("It sent {n} heartbeat late.") if late == 1 else ("It sent {n} heartbeats late."))
-    recommended = latency_text(slow[0][1].recommended_ms)
+    p99, recommended = latency_text(two_digits(p99_ms)), latency_text(slow[0][1].recommended_ms)
+    text = f"The disk of {node} is slow: p99 {name} {p99}, recommended is less than {recommended}."
+    if late := sum(report.value.late_heartbeats for report in reports):
+        text += f" It sent {plural(late, 'heartbeat')} late."
     return Problem(
         cause=IncidentCause.SLOW_DISK,
         node=node,
         headline=f"{node} has a slow disk",
         word="Slow disk",
-        text=text.format(
-            node=node, kind=name, latency=latency_text(two_digits(p99_ms)), recommended=recommended, n=late
-        ),
+        text=text,
         consequence="Writes work, but the disk of the leader slows them down." if node == state.leader else "",
         evidence=slow[-1][0].observation,
         since_ns=reports[max(0, reports.index(first) - 1)].at_ns,
-        detail=f"p99 {name} {latency_text(two_digits(p99_ms))}",
+        detail=f"p99 {name} {p99}",
         value=p99_ms,
     )
 
@@ -234,26 +232,26 @@ def _find_low_space(members: Observers, state: ClusterState, now_ns: int) -> Ite
                 shares.append((storage.size_bytes / storage.quota_bytes, node))
     share, node = max(shares, default=(0.0, ""))
     is_open = _is_open(IncidentCause.LOW_SPACE, "", state)
-    if share < (_HAS_SPACE if is_open else NEARLY_FULL):
+    if share < (_ENOUGH_SPACE if is_open else NEARLY_FULL):
         return
     latest = members[node].report.storage[-1]
-    if not is_open and now_ns - latest.at_ns > NEW_NS:
+    if not is_open and now_ns - latest.at_ns > _FRESH_REPORT_NS:
         return
     sizes = size_text(latest.value.size_bytes or 0, latest.value.quota_bytes)
-    forecast = forecast_text(members[node].report)
-    text = "The database of {node} uses {percent} of its quota ({sizes})."
-    if forecast:
-        text = "The database of {node} uses {percent} of its quota ({sizes}). At its present growth, it is {when}."
+    percent = round(100 * share)
+    text = f"The database of {node} uses {with_unit(percent, '%')} of its quota ({sizes})."
+    if forecast := forecast_text(members[node].report):
+        text += f" At its present growth, it is {forecast}."
     yield Problem(
         cause=IncidentCause.LOW_SPACE,
         headline="The database is nearly full",
         word="Nearly full",
-        text=text.format(node=node, percent=with_unit(round(100 * share), "%"), sizes=sizes, when=forecast),
+        text=text,
         consequence="Writes work until it has reached its quota.",
         evidence=latest.observation,
         since_ns=latest.at_ns,
         detail=f"{sizes} on {node}",
-        value=round(100 * share),
+        value=percent,
     )
 
 
@@ -307,7 +305,7 @@ def _find_learners_to_promote(members: Observers, state: ClusterState, now_ns: i
 
 
 def _find_certificates(members: Observers, state: ClusterState, now_ns: int) -> Iterator[Problem]:
-    """Find the certificate that expires first. Often all members have certificates of the same day."""
+    """Find the certificate that expires first. Often all members have certificates that expire on the same day."""
     known = [
         (observer.report.certificate.value.expires_s * NS // _DAY_NS, node, observer.report.certificate)
         for node, observer in members.items()
@@ -320,13 +318,12 @@ def _find_certificates(members: Observers, state: ClusterState, now_ns: int) -> 
     if days >= EXPIRES_DAYS:
         return
     date = format_timestamp(certificate.value.expires_s * NS)[:10]
-    headline = "The certificate of {node} expires in {n}"
-    if days < 0:
-        headline = "The certificate of {node} has expired"
+    remaining = age_text(days * _DAY_NS) if days else "less than a day"
+    expiry = "has expired" if days < 0 else f"expires in {remaining}"
     yield Problem(
         cause=IncidentCause.CERTIFICATE,
         node=node,
-        headline=headline.format(node=node, n=age_text(days * _DAY_NS) if days else "less than a day"),
+        headline=f"The certificate of {node} {expiry}",
         word="Certificate expires",
         text=f"The certificate of {node} is valid until {date}.",
         evidence=certificate.observation,

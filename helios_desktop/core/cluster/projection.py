@@ -16,8 +16,8 @@ class ClusterProjection:
     """What is known about one cluster, live and in a replay alike.
 
     state:  replaced with every observation, so that it can be compared by identity
-    log:    the latest events; it grows
-    series: the data of the graphs; they grow
+    log:    the latest events; changed in place
+    series: the data of the graphs; changed in place
     """
 
     def __init__(self, state: ClusterState, log: EventLog, series: SeriesStore) -> None:

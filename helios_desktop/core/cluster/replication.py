@@ -33,11 +33,9 @@ class LinkHealth(StrEnum):
 
 
 class Link(Struct, frozen=True, gc=False):
-    """The RPCs from `source` to `target`, as `source` reports them.
+    """The RPCs from `source` to `target`, as `source` reports them. The source is a leader or a candidate.
 
-    is_vote:  `source` is a candidate and requests votes: nothing is replicated
     reason:   why the link is not healthy, as a phrase; "" if it is
-    since_ns: since when it is broken; None otherwise
     lag:      committed entries that the target is missing; lag_ns: when that was reported
     latency:  round trips from the source; latency_ns: when they were reported
     index:    how far the target's log is known to match; index_ns: when that was reported
@@ -48,8 +46,6 @@ class Link(Struct, frozen=True, gc=False):
     target: str
     health: LinkHealth
     reason: str = ""
-    is_vote: bool = False
-    since_ns: int | None = None
     lag: int | None = None
     lag_ns: int | None = None
     latency: Stats | None = None
@@ -80,23 +76,14 @@ def find_links(state: ClusterState) -> tuple[Link, ...]:
     while a deposed leader is cut off from the others.
     """
     observers = observers_by_node(state.observers.values(), connected_only=True)
-    leaders = {
-        node for node, observer in observers.items() if _has_role(observer, Role.LEADER) and node in state.members
-    }
+    current = {node: one.report for node, one in observers.items() if node in state.members and not one.is_stale}
+    leaders = {node for node, report in current.items() if report.has_role(Role.LEADER)}
     if state.leader is not None and state.leader in state.members:
         leaders.add(state.leader)
     if leaders:
         return tuple(link for leader in sorted(leaders) for link in _replication_links(leader, state, observers))
-    candidates = [
-        node for node, observer in observers.items() if _has_role(observer, Role.CANDIDATE) and node in state.members
-    ]
-    return tuple(
-        link for candidate in sorted(candidates) for link in _vote_links(candidate, state, observers[candidate])
-    )
-
-
-def _has_role(observer: ObserverState, role: Role) -> bool:
-    return not observer.is_stale and observer.report.has_role(role)
+    candidates = sorted(node for node, report in current.items() if report.has_role(Role.CANDIDATE))
+    return tuple(link for node in candidates for link in _vote_links(node, state, observers[node]))
 
 
 def commit_latency_ms(state: ClusterState) -> float | None:
@@ -106,8 +93,8 @@ def commit_latency_ms(state: ClusterState) -> float | None:
     """
     voters = state.voters - {state.leader}
     links = (link for link in find_links(state) if link.source == state.leader and link.target in voters)
-    fit = (LinkHealth.HEALTHY, LinkHealth.DEGRADED)
-    latencies = sorted(link.latency_ms for link in links if link.health in fit and link.latency_ms is not None)
+    working = (LinkHealth.HEALTHY, LinkHealth.DEGRADED)
+    latencies = sorted(link.latency_ms for link in links if link.health in working and link.latency_ms is not None)
     needed = len(state.voters) // 2
     return latencies[needed - 1] if 0 < needed <= len(latencies) else None
 
@@ -145,22 +132,21 @@ def _replication_links(leader: str, state: ClusterState, observers: Mapping[str,
 def _with_health(
     link: Link, node: NodeState, state: ClusterState, observer: ObserverState | None, report: PeerLatency | None
 ) -> Link:
-    """Return the link with its health. `gateway` is the source's, and `report` says how its RPCs went."""
+    """Return the link with its health. `observer` observes the source, and `report` says how its RPCs went."""
     lost = state.unreachable.get(link.target)
     if report is not None and report.reachable is False:
-        since_ns = None if lost is None else lost.at_ns
-        return replace(link, health=LinkHealth.BROKEN, reason=_errors_text(report), since_ns=since_ns)
+        return replace(link, health=LinkHealth.BROKEN, reason=_errors_text(report))
     if lost is not None and link.source == state.leader:
-        return replace(link, health=LinkHealth.BROKEN, reason=lost.value, since_ns=lost.at_ns)
+        return replace(link, health=LinkHealth.BROKEN, reason=lost.value)
     reason = ""
     if observer is None:
-        reason = "no gateway connected for {node}"
+        reason = f"no gateway connected for {link.source}"
     elif observer.is_stale:
-        reason = "no status from the gateway of {node}"
+        reason = f"no status from the gateway of {link.source}"
     elif report is None and node.lag is None:
-        reason = "not reported by {node}"
+        reason = f"not reported by {link.source}"
     if reason:
-        return replace(link, health=LinkHealth.UNKNOWN, reason=reason.format(node=link.source))
+        return replace(link, health=LinkHealth.UNKNOWN, reason=reason)
     if report is not None and report.consecutive_errors:
         reason = _errors_text(report)
     elif link.lag is not None and link.lag >= HIGH_LAG:
@@ -176,16 +162,11 @@ def _vote_links(candidate: str, state: ClusterState, observer: ObserverState) ->
         report = results.get(target)
         if report is None or report.reachable is None or observer.report.peer_latency is None:
             continue  # it is unknown whether the candidate sends RPCs to this node
-        link = Link(
-            candidate, target, LinkHealth.HEALTHY, is_vote=True, reachability_ns=observer.report.peer_latency.at_ns
-        )
+        link = Link(candidate, target, LinkHealth.HEALTHY, reachability_ns=observer.report.peer_latency.at_ns)
         if not report.reachable:
             link = replace(link, health=LinkHealth.BROKEN, reason=_errors_text(report))
         yield link
 
 
 def _errors_text(report: PeerLatency) -> str:
-    errors = report.consecutive_errors
-    if not errors:
-        return "no response"
-    return f"{plural(errors, 'RPC')} failed"
+    return f"{plural(report.consecutive_errors, 'RPC')} failed" if report.consecutive_errors else "no response"

@@ -14,9 +14,9 @@ from msgspec.structs import replace
 from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan, NodeState, Role, RoleSpan
 
 MAX_ROLE_SPANS: Final = 500
-"""Spans that are kept per node."""
+"""The maximum number of spans that are kept per node."""
 MAX_REMOVED: Final = 32
-"""Removed nodes whose role history is kept. The node that was removed first is dropped first."""
+"""The maximum number of removed nodes whose role history is kept. The one removed first is dropped first."""
 
 Spans = tuple[RoleSpan, ...]
 
@@ -99,7 +99,7 @@ def known_since_ns(state: ClusterState, node: str) -> int | None:
 
 
 def member_since_ns(state: ClusterState, node: str) -> int:
-    """Return since when `node` has been a member without a break; 0 if it is none."""
+    """Return since when `node` has been a member without a break; 0 if it is not a member."""
     latest = takewhile(lambda span: span.role is not None, reversed(state.role_spans.get(node, ())))
     return min((span.since_ns for span in latest), default=0)
 
@@ -132,11 +132,8 @@ def leaderless_since_ns(state: ClusterState) -> int | None:
 
 def leaderless_ns(state: ClusterState, since_ns: int, until_ns: int) -> int:
     """Return how long there was no leader in that period. Unknown time does not count."""
-    return sum(
-        _overlap_ns(lead, since_ns, until_ns)
-        for lead in leadership_intervals(state)
-        if lead.is_known and lead.leader is None
-    )
+    leaderless = (one for one in leadership_intervals(state) if one.is_known and one.leader is None)
+    return sum(_overlap_ns(interval, since_ns, until_ns) for interval in leaderless)
 
 
 def unknown_ns(state: ClusterState, since_ns: int, until_ns: int) -> int:

@@ -23,9 +23,9 @@ CAPACITY: Final = 14_400
 """Samples that are kept per series: four hours at one per second."""
 _FIRST_CAPACITY: Final = 256
 MAX_METRICS: Final = 128
-"""Custom metrics with a series, per gateway: the first ones that were reported."""
+"""The maximum number of series of custom metrics per cluster. The first ones that were reported are kept."""
 MAX_SERIES: Final = 2_000
-"""A server can invent a new kind of RPC, or a new peer, with each message."""
+"""The maximum number of series per cluster, because a server can invent a new peer with each message."""
 TREND_S: Final = 30.0
 """The period that the trend of a lag is computed from: six status messages."""
 _MIN_TREND_SAMPLES: Final = 3
@@ -36,7 +36,7 @@ _METRICS_VALID_NS: Final = STATUS_PERIOD_NS * 3 // 2
 """The Go gateway repeats its metrics in each status, and samples are taken at other times than these arrive."""
 _MAX_VALUE: Final = 1e200
 """Beyond this, the ticks of an axis or a sum could become infinite."""
-_STORED: Final = "<f8"
+_STORED_DTYPE: Final = "<f8"
 _FLOAT_BYTES: Final = 8
 
 Array = npt.NDArray[np.float64]
@@ -70,7 +70,7 @@ class SeriesKey(Struct, frozen=True, order=True):
 class SeriesTail(Struct, frozen=True, gc=False):
     """The latest samples of a series as little-endian floats.
 
-    period_s, origin: of the last sample; they decide whether the next one is connected to it
+    period_s, origin: as of the last sample; they decide whether the next sample begins a new segment
     """
 
     times: bytes
@@ -84,8 +84,8 @@ class SeriesTail(Struct, frozen=True, gc=False):
 
         Raises ValueError if the bytes are not floats.
         """
-        times, values = np.frombuffer(self.times, _STORED), np.frombuffer(self.values, _STORED)
-        count = 0 if known is None else int(np.count_nonzero(np.frombuffer(known.times, _STORED) == time_s))
+        times, values = np.frombuffer(self.times, _STORED_DTYPE), np.frombuffer(self.values, _STORED_DTYPE)
+        count = 0 if known is None else int(np.count_nonzero(np.frombuffer(known.times, _STORED_DTYPE) == time_s))
         begin = int(np.searchsorted(times, time_s, side="left"))
         begin = min(begin + count, int(np.searchsorted(times, time_s, side="right")))
         first_s = times[begin] if begin < len(times) else math.inf
@@ -98,7 +98,7 @@ class SeriesTail(Struct, frozen=True, gc=False):
 
     def with_leading_gap(self) -> "SeriesTail":
         """Return a copy with a gap before the first sample. Raises ValueError if the bytes are not floats."""
-        first_s = float(np.frombuffer(self.times, _STORED)[0])
+        first_s = float(np.frombuffer(self.times, _STORED_DTYPE)[0])
         breaks = sorted({first_s, *self.breaks_s})
         return SeriesTail(self.times, self.values, breaks, self.period_s, self.origin)
 
@@ -163,7 +163,11 @@ class Series:
         breaks = [break_s for break_s in self._breaks_s if count and break_s >= times[0]]
         values = self.values[self._count - count :]
         return SeriesTail(
-            times.astype(_STORED).tobytes(), values.astype(_STORED).tobytes(), breaks, self._period_s, self._origin
+            times.astype(_STORED_DTYPE).tobytes(),
+            values.astype(_STORED_DTYPE).tobytes(),
+            breaks,
+            self._period_s,
+            self._origin,
         )
 
     @classmethod
@@ -173,8 +177,8 @@ class Series:
         Raises ValueError if a value or the order of the times is not valid.
         """
         series = cls()
-        times = np.concatenate([np.frombuffer(tail.times, _STORED) for tail in tails])[-CAPACITY:]
-        values = np.concatenate([np.frombuffer(tail.values, _STORED) for tail in tails])[-CAPACITY:]
+        times = np.concatenate([np.frombuffer(tail.times, _STORED_DTYPE) for tail in tails])[-CAPACITY:]
+        values = np.concatenate([np.frombuffer(tail.values, _STORED_DTYPE) for tail in tails])[-CAPACITY:]
         is_in_order = bool(np.isfinite(times).all() and (np.diff(times) >= 0).all())
         if len(times) != len(values) or not is_in_order or not (np.abs(values) < _MAX_VALUE).all():
             raise ValueError("samples are invalid or not in order")
@@ -209,7 +213,7 @@ class Series:
                 self._grow()
             else:
                 self._drop_oldest()
-        # Without helpers, because each message that reports a value passes here.
+        # Inlined for speed: this runs for every sample.
         capacity = self._capacity
         slot = (self._start + self._count) % capacity
         self._times[slot] = self._times[slot + capacity] = time_s
@@ -299,20 +303,19 @@ class SeriesStore:
                     key = SeriesKey("lag", node.id, "value")
                     self._append(key, node.lag, after, None, observation.received_ns, str(after.leader))
         is_leader = observer.node is not None and observer.node == after.leader
-        view = "" if is_leader else _view_without_leader(after, observer)
-        if view is None:
+        key_observer = "" if is_leader else _follower_key_observer(after, observer)
+        if key_observer is None:
             return
         if latency is not None and has_latency:
-            self._add_latency(after, observer, view, latency.value, observation.received_ns)
+            self._add_latency(after, observer, key_observer, latency.value, observation.received_ns)
         if has_status and known is not None:
-            self._add_commit_rate(after, known, observer, view)
+            self._add_commit_rate(after, known, observer, key_observer)
 
     def _add_latency(
-        self, state: ClusterState, observer: ObserverState, view: str, latency: Latency, at_ns: int
+        self, state: ClusterState, observer: ObserverState, key_observer: str, latency: Latency, at_ns: int
     ) -> None:
-        measured: list[tuple[SeriesKind, str, str, Stats | None, str]] = []
-        for name, stats in (latency.aggregated or {}).items():
-            measured.append(("rpc", name, "", stats, ""))
+        measured: list[tuple[SeriesKind, str, str, Stats | None, str]]
+        measured = [("rpc", name, "", stats, "") for name, stats in (latency.aggregated or {}).items()]
         for name, peer in (latency.peers or {}).items():
             if peer.append_entries is not None and peer.append_entries.count:
                 measured.append(("peer", name, "", peer.append_entries, "append_entries"))
@@ -332,40 +335,41 @@ class SeriesStore:
             )
             for stat, value in percentiles:
                 if value is not None:
-                    self._append(SeriesKey(kind, name, stat, view, rpc), value, state, observer, at_ns, source)
+                    self._append(SeriesKey(kind, name, stat, key_observer, rpc), value, state, observer, at_ns, source)
 
     def _add_storage(self, state: ClusterState, known: ObserverState | None, observer: ObserverState) -> None:
-        """Add what a member reports about its own disk, if that is new. It is useful for each member."""
+        """Add what a member reports about its own disk, if that is new. Followers have these series as well."""
         if known is None or not observer.report.storage or observer.report.storage is known.report.storage:
             return
-        *before, (storage, observation) = ((report.value, report.observation) for report in observer.report.storage)
-        at_ns = observation.received_ns
+        *before, latest = observer.report.storage
+        storage, at_ns = latest.value, latest.at_ns
         for writes in storage.writes:
             if writes.stats.p99_value_ms is not None:
                 key = SeriesKey("disk", writes.name, "p99", observer.name)
                 self._append(key, writes.stats.p99_value_ms, state, observer, at_ns)
         if before:
             key = SeriesKey("late_heartbeats", "", "value", observer.name)
-            passed_s = max(_MIN_INTERVAL_S, (at_ns - before[-1][1].received_ns) / NS)
+            passed_s = max(_MIN_INTERVAL_S, (at_ns - before[-1].at_ns) / NS)
             self._append(key, storage.late_heartbeats / passed_s, state, observer, at_ns)
         if storage.size_bytes is not None and storage.quota_bytes:
             key = SeriesKey("quota", "", "value", observer.name)
             self._append(key, 100 * storage.size_bytes / storage.quota_bytes, state, observer, at_ns)
 
-    def _add_commit_rate(self, state: ClusterState, before: ObserverState, after: ObserverState, view: str) -> None:
+    def _add_commit_rate(
+        self, state: ClusterState, before: ObserverState, after: ObserverState, key_observer: str
+    ) -> None:
         first, last = before.report.status, after.report.status
         if first is None or last is None or first.observation.epoch != after.epoch:
             return
         old, new = first.value.commit_index, last.value.commit_index
-        at_ns = last.observation.received_ns
-        passed_s = (at_ns - first.observation.received_ns) / NS
+        passed_s = (last.at_ns - first.at_ns) / NS
         # The index falls if the node restarted.
         if old is None or new is None or new < old:
             return
         # Status messages that were delayed arrive together, and say nothing about the rate at present.
         if _MIN_INTERVAL_S <= passed_s <= _MISSED_PERIODS * STATUS_PERIOD_S:
-            key = SeriesKey("commit_rate", "", "value", view)
-            self._append(key, (new - old) / passed_s, state, after, at_ns)
+            key = SeriesKey("commit_rate", "", "value", key_observer)
+            self._append(key, (new - old) / passed_s, state, after, last.at_ns)
 
     def _add_term(self, state: ClusterState, now_ns: int) -> None:
         if state.term is not None:
@@ -409,7 +413,7 @@ class SeriesStore:
         at_ns: int,
         source: str = "",
     ) -> None:
-        """Add a value that one gateway reported; without `observer`, one of the merged view.
+        """Add a value that one gateway reported; without `observer`, one of the merged key_observer.
 
         source: what was measured, if that can change
         """
@@ -419,7 +423,7 @@ class SeriesStore:
                 return
             series = self._series[key] = Series()
         if observer is None:
-            # Only a time without any status is a gap in the merged view.
+            # Only a time without any status is a gap in the merged key_observer.
             blind = state.blind_spans[-1] if state.blind_spans else None
             is_after_gap = blind is not None and (blind.until_ns is None or blind.until_ns > series.last_s * NS)
         else:
@@ -431,8 +435,8 @@ class SeriesStore:
         series.append(at_ns / NS, value, origin=source, is_after_gap=is_after_gap)
 
 
-def _view_without_leader(state: ClusterState, observer: ObserverState) -> str | None:
-    """Return the `observer` of the keys for values from this gateway; None if the leader reports better ones."""
+def _follower_key_observer(state: ClusterState, observer: ObserverState) -> str | None:
+    """Return `SeriesKey.observer` for the values of a follower; None if the leader reports better ones."""
     has_leader = any(
         other.node is not None and other.node == state.leader and not other.is_stale
         for other in state.observers.values()
@@ -456,15 +460,15 @@ class SamplesError(ValueError):
     """The bytes are not samples."""
 
 
-def versions(book: SeriesStore) -> Versions:
+def versions(store: SeriesStore) -> Versions:
     """Return the version of each series, to pass to the next call of `new_samples`."""
-    return {key: series.version for key, series in book.items()}
+    return {key: series.version for key, series in store.items()}
 
 
-def new_samples(book: SeriesStore, since: Versions) -> bytes:
+def new_samples(store: SeriesStore, since: Versions) -> bytes:
     """Return the samples that were added since these versions, as far as they are kept."""
     return _encode(
-        [(key, series.tail(since.get(key, 0))) for key, series in book.items() if series.version > since.get(key, 0)]
+        [(key, series.tail(since.get(key, 0))) for key, series in store.items() if series.version > since.get(key, 0)]
     )
 
 
@@ -485,7 +489,7 @@ def split_samples(samples: bytes, at_ns: int, known: bytes = b"") -> tuple[bytes
 def longest_samples(samples: bytes, others: bytes) -> bytes:
     """Return the longer one of two series that end at the same time, for each key. Raises `SamplesError`.
 
-    If both are equally long, it is that of `samples`.
+    If both are equally long, the one in `samples` is returned.
     """
     try:
         longest = dict(_decode(samples))
@@ -514,12 +518,12 @@ def restore_series(samples: Iterable[bytes]) -> SeriesStore:
         for part in samples:
             for key, tail in _decode(part):
                 tails.setdefault(key, []).append(tail)
-        book = SeriesStore()
+        store = SeriesStore()
         for key, parts in tails.items():
-            book.put(key, Series.of_tails(parts))
+            store.put(key, Series.of_tails(parts))
     except (msgspec.MsgspecError, ValueError, IndexError) as error:
         raise SamplesError(str(error)) from None
-    return book
+    return store
 
 
 # --- What follows from a series ---------------------------------------------------------------------------------------

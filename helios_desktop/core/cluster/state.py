@@ -1,6 +1,6 @@
 """What is known about one cluster: frozen values, each with the observation that reported it.
 
-The state is kept per gateway and merged into one view. `fold.py` creates a new state from an old one and an
+The state is kept per observer and merged into one view. `fold.py` creates a new state from an old one and an
 observation. A part that did not change stays the same object, so that a widget can compare by identity.
 
 All `*_ns` are nanoseconds; times are those of this machine's clock, since the Unix epoch.
@@ -34,7 +34,7 @@ from helios_desktop.core.model.topics import Topic
 T = TypeVar("T")
 
 STALE_AFTER_NS: Final = 2 * STATUS_PERIOD_NS + NS
-"""After two missing status messages, and a second for the network, the last one must not look current."""
+"""A status is stale after two missed periods, plus a second for the network."""
 MAX_SPANS: Final = 2_000
 MAX_MESSAGE_TYPES: Final = 32
 NOT_CONNECTED: Final = frozenset({Phase.IDLE, Phase.CLOSED})
@@ -65,7 +65,7 @@ class Sourced(Struct, Generic[T], frozen=True, gc=False):
 
 
 class TopicState(Struct, frozen=True, gc=False):
-    """One of the seven subscriptions of one gateway.
+    """One subscription of an observer.
 
     requested:    what our last `subscribe` said; a client that never subscribed gets all topics
     requested_ns: when that was sent, None if it was not
@@ -91,7 +91,7 @@ class RateSample(Struct, frozen=True, gc=False):
 
 
 class MessageCounters(Struct, frozen=True, gc=False):
-    """Data quality of one gateway: counts since its session began.
+    """Data quality of one observer: counts since its session began.
 
     by_type:         messages by type; the types beyond `MAX_MESSAGE_TYPES` are counted together as "other"
     unknown:         messages of an unknown type
@@ -134,8 +134,8 @@ class NodeReport(Struct, frozen=True, gc=False):
     term_source, members: the term and the members of the last status, with the first status that reported them
     storage:             what it reported about its disk and its database in the last half minute, oldest first
     growth:              how many bytes of the database had data, once per minute in the last hour: time, size
-    certificate:         that of its server, if the connection is encrypted
-    data_hashes:         from the last comparisons of the data of all members, the oldest first
+    certificate:         the TLS certificate of its server, if the connection is encrypted
+    data_hashes:         its hashes from the last data comparisons, oldest first
     """
 
     status: Sourced[Status] | None = None
@@ -164,7 +164,7 @@ class NodeReport(Struct, frozen=True, gc=False):
         return self.role is not None and self.role.value is role
 
     def cannot_lead(self, term: int | None) -> bool:
-        """Return whether the node follows in that term or a later one. It would first have to begin a new one."""
+        """Return whether the node is a follower in `term` or a later one, so that it cannot be the leader of `term`."""
         return self.has_role(Role.FOLLOWER) and self.term is not None and self.term >= (term or 0)
 
 
@@ -180,7 +180,7 @@ class ObserverState(Struct, frozen=True, gc=False):
     rtt_ns:         round trip time of the last JSON ping
     clock_offset_ns: the server's clock minus ours, from the same ping
     status_period_ns: how often a status should arrive
-    is_member:      the server is the member itself, so that nothing else refuses connections if it is stopped
+    is_member:      the server is the member itself, so a refused connection means that the member is stopped
     context:        the response that names the members, for sources that report them by number
     is_stale:       not connected, or no status for `stale_after_ns`
     is_silent:      there was a `status_timeout` event, and no `status_resumed` since
@@ -188,7 +188,7 @@ class ObserverState(Struct, frozen=True, gc=False):
     boot, seq:      from the envelope of the demo gateway's last message on this connection
     previous_seq:   `seq` of the last connection, until the first message shows whether the gateway continues there
     is_catching_up: the gateway is sending what happened while there was no connection; a pong ends that
-    rate_samples:   at the last ticks, oldest first
+    rate_samples:   the message counts at the last ticks, oldest first
     login_path:     where the last login worked, "" before the first
     is_go_gateway:  its status has the Go gateway's form, so that most topics are never pushed (wire.md §3)
     is_simulated:   the gateway reports that its cluster is simulated
@@ -240,7 +240,7 @@ class ObserverState(Struct, frozen=True, gc=False):
 
     @property
     def server(self) -> str:
-        """What answers there, as a noun."""
+        """The kind of server, for messages: "member" or "gateway"."""
         return "member" if self.is_member else "gateway"
 
     @property
@@ -282,7 +282,7 @@ class NodeState(Struct, frozen=True, gc=False):
                         leader's match index; lag_ns: when the newer of the two reports arrived
     latency:            AppendEntries round trips from the leader to this node, None for the leader
     latency_ns:         when they were reported
-    uptime_ns:          of the running process, as reported at `uptime_reported_ns`
+    uptime_ns:          the uptime of the running process, as reported at `uptime_reported_ns`
     history:            starts, stops, crashes and elections in the past, if REST reported them
     is_reachable:       as its own gateway or the leader reports; None if neither does
     """
@@ -373,7 +373,7 @@ class Takeover(Struct, frozen=True, gc=False):
 
 
 class OpenIncidents(Struct, frozen=True, gc=False):
-    """The incidents that last, and what decides about their causes.
+    """The open incidents, and the evidence that is collected to find their causes.
 
     back_ns:   since when the members of open incidents are reachable again
     lost_ns:   when the last leader was lost: after the first time, and until the second
@@ -397,7 +397,7 @@ class ClusterState(Struct, frozen=True, gc=False):
     """The whole state of a cluster.
 
     now_ns:          when the last observation was made
-    observers:       the gateways by name, in the order in which they appeared
+    observers:       by name, in the order in which they appeared
     nodes:           members by id, sorted
     leader:          the leader, None if there is none or it is unknown
     leader_since_ns: since when that is known; None before the first leader
@@ -414,7 +414,7 @@ class ClusterState(Struct, frozen=True, gc=False):
     role_spans:      the latest roles of each node, oldest first, also of nodes that were removed lately
     pending_events:  the last events that another report may complete
     data_loss:       the last time that the whole cluster came back with older data or none
-    open_incidents:  those that last at present
+    open_incidents:  the incidents that are not resolved yet
     last_tick:       ticks come once per second, so missing seconds mean that the monitor was suspended
     """
 

@@ -15,7 +15,7 @@ from helios_desktop.core.model.event_types import Severity, severity_of
 from helios_desktop.core.model.formatting import age_text, duration_range_text, duration_text, plain_numbers
 from helios_desktop.core.model.messages import Body
 from helios_desktop.core.model.observation import Cause, ClockChange, Observation, Phase
-from helios_desktop.core.model.sentences import as_sentence
+from helios_desktop.core.model.sentences import as_sentence, plural
 from helios_desktop.core.model.timestamps import NS, format_timestamp
 from helios_desktop.core.model.topics import Topic
 
@@ -29,13 +29,13 @@ def _with_term(text: str, term: int | None) -> str:
     return text if term is None else f"{text}, term {term}"
 
 
-_PHASES: Final = {
+_PHASE_TEXTS: Final = {
     Phase.SYNCING: "connected, waiting for the first message",
     Phase.POLLING: "polling over REST",
     Phase.BACKOFF: "retrying",
     Phase.CLOSED: "disconnected",
 }
-_CAUSES: Final = {
+_CAUSE_TEXTS: Final = {
     Cause.REFUSED: "connection refused",
     Cause.NOT_ADMIN: "admin role required",
     Cause.SERVER_CLOSED: "closed by the server",
@@ -52,10 +52,10 @@ class ConnectionEvent(Struct, frozen=True, gc=False):
     retry_at_ns: int | None
 
     def summary(self, _event_type: str) -> str:
-        text = _PHASES.get(self.phase, self.phase.value)
+        text = _PHASE_TEXTS.get(self.phase, self.phase.value)
         if self.phase is Phase.BACKOFF and self.attempt:
             text += f" (attempt {self.attempt})"
-        cause = "" if self.cause is Cause.ASKED else _CAUSES.get(self.cause, self.cause.value.replace("_", " "))
+        cause = "" if self.cause is Cause.ASKED else _CAUSE_TEXTS.get(self.cause, self.cause.value.replace("_", " "))
         if not self.detail:
             return f"{text}: {cause}" if cause else text
         # The message of the system often contains the cause already.
@@ -93,7 +93,7 @@ class Gap(Struct, frozen=True, gc=False):
         if self.cause == "disconnected":
             return f"no connection{duration}" + (", no messages missed" if self.lost == 0 else "")
         if self.cause == "lost":
-            count = "at least 1 message" if self.lost is None else f"{self.lost} message(s)"
+            count = "at least 1 message" if self.lost is None else plural(self.lost, "message")
             return f"{count} dropped within {duration.removeprefix(' for ') or 'an unknown time'}"
         if self.cause == "topic_off":
             return f"{self.topic.value if self.topic else 'topic'} was turned off{duration}"
@@ -155,7 +155,7 @@ class TermChange(Struct, frozen=True, gc=False):
 
 
 class NodeReach(Struct, frozen=True, gc=False):
-    """`node_unreachable`, `node_reachable`, `status_timeout`, `status_resumed`."""
+    """`node_unreachable`, `node_reachable`, `status_timeout`, `status_resumed`: a node was lost, or is back."""
 
     node_id: str
     reason: str
@@ -230,7 +230,7 @@ class IncidentCause(StrEnum):
     STOPPED = "stopped"  # the process ended
     FROZEN = "frozen"  # it continued later, with the old uptime
     PARTITIONED = "partitioned"  # it ran, but did not take part
-    UNREACHABLE = "unreachable"  # one of these
+    UNREACHABLE = "unreachable"  # stopped, frozen or partitioned: it is unknown which
     SLOW = "slow"  # its responses came so late that another node took over
     TRANSFERRED = "leadership_transferred"
     NO_LEADER = "no_leader"  # although no member is known to be lost
@@ -258,7 +258,7 @@ LOSSES: Final = frozenset(
         IncidentCause.NOT_STARTED,
     }
 )
-"""A member takes no part in the cluster."""
+"""The causes for which a member takes no part in the cluster."""
 PROBLEMS: Final = frozenset(
     {
         IncidentCause.SLOW_DISK,
@@ -271,10 +271,10 @@ PROBLEMS: Final = frozenset(
         IncidentCause.OTHER_CLUSTER,
     }
 )
-"""A member takes part in the cluster, but needs attention. It can have several of them, and be lost as well."""
+"""The causes for which a member needs attention although it takes part. It can have several, and be lost as well."""
 
 
-_SENTENCES: Final = {
+_TEMPLATES: Final = {
     IncidentCause.NOT_STARTED: (
         "{node} was added, and has not been started{duration}",
         "{node} was added, and not started{duration}",
@@ -312,19 +312,19 @@ _SENTENCES: Final = {
         "{detail} belonged to another cluster{duration}",
     ),
 }
-"""While it lasts, and when it is over."""
+"""The templates for an open incident and for a resolved one."""
 
 
 class Incident(Struct, frozen=True, gc=False):
     """`incident`, `outage`, `incident_resolved`: events that belong together, in one sentence.
 
-    node:        the one that it happened to; "" for the cluster
+    node:        the affected node; "" for the cluster
     since_ns:    when it began, or the time of the last report before that
     until_ns:    when it was over; None while it lasts
     is_probable: another cause would look the same
     new_leader:  the node that took over, and after how long: at least `takeover_ns[0]`, at most `takeover_ns[1]`
-    elections:   of FLAPPING, how often the leader changed
-    detail:      of `PROBLEMS`, what was measured, such as `p99 WAL fsync 480 ms`: the worst, or the latest
+    elections:   for FLAPPING, how often the leader changed
+    detail:      for `PROBLEMS`, what was measured, such as `p99 WAL fsync 480 ms`: the worst, or the latest
     value:       the number in it, if it has one: milliseconds, percent of the quota, or days until it expires
     """
 
@@ -377,8 +377,8 @@ class Incident(Struct, frozen=True, gc=False):
                 text = f"split brain{duration}: two leaders in one term"
             case IncidentCause.DUPLICATE_ID:
                 text = f"configuration error{duration}: two nodes claim the id {self.node}"
-            case cause if cause in _SENTENCES:
-                sentence = _SENTENCES[cause][self.until_ns is not None]
+            case cause if cause in _TEMPLATES:
+                sentence = _TEMPLATES[cause][self.until_ns is not None]
                 text = sentence.format(node=self.node, duration=duration, detail=self.detail)
             case _:
                 who = self.node or "the network"
@@ -386,9 +386,8 @@ class Incident(Struct, frozen=True, gc=False):
         if self.new_leader is None:
             return text
         text += f"; {self.new_leader} took over"
-        if self.takeover_ns is None:
-            return text
-        if self.takeover_ns[1] < NS // 20:  # the old leader was lost only after the takeover, as far as it is known
+        # Below 50 ms, the old leader was lost only after the takeover, as far as it is known.
+        if self.takeover_ns is None or self.takeover_ns[1] < NS // 20:
             return text
         return f"{text} after {duration_range_text(*self.takeover_ns)}"
 
@@ -430,10 +429,9 @@ class NodeCrashed(Struct, frozen=True, gc=False):
     new_crashes: int
 
     def summary(self, _event_type: str) -> str:
-        more = self.new_crashes - self.old_crashes
-        return (
-            f"{self.node_id} started after {'a crash' if more == 1 else f'{more} crashes'}, {self.new_crashes} in total"
-        )
+        count = self.new_crashes - self.old_crashes
+        crashes = "a crash" if count == 1 else f"{count} crashes"
+        return f"{self.node_id} started after {crashes}, {self.new_crashes} in total"
 
     def record(self) -> dict[str, object]:
         return {"node_id": self.node_id, "old_crashes": self.old_crashes, "new_crashes": self.new_crashes}
@@ -472,7 +470,7 @@ class ConflictKind(StrEnum):
     COMMIT_INDEX_REGRESSED = "commit_index_regressed"  # the commit index of a node fell without a restart
 
 
-_CONFLICTS: Final = {
+_CONFLICT_TEXTS: Final = {
     ConflictKind.SPLIT_BRAIN: "split brain, two leaders in one term",
     ConflictKind.TERM_MISMATCH: "nodes are in different terms",
     ConflictKind.MEMBERSHIP_MISMATCH: "nodes list different members",
@@ -496,7 +494,7 @@ class Disagreement(Struct, frozen=True, gc=False):
     until_ns: int | None = None
 
     def summary(self, _event_type: str) -> str:
-        what = _CONFLICTS[self.kind]
+        what = _CONFLICT_TEXTS[self.kind]
         if self.until_ns is not None:
             return f"resolved after {duration_text(self.until_ns - self.since_ns)}: {what}"
         return f"{what}: " + "; ".join(f"{claim.node or claim.observer} reports {claim.text}" for claim in self.claims)
@@ -547,7 +545,7 @@ class Event(Struct, frozen=True, gc=False):
     timestamp:   the server's own text, "" if there is none
     observer:    the gateway that reported it
     node:        the node that it is about, "" for the cluster or the connection
-    observation: what showed it; the raw text is there
+    observation: the observation that showed it, with the raw text
     evidence:    for an inferred event, the observations that it follows from, oldest first: the last one that still
                  showed the old state, and the one that showed the new one. For a pushed event, those that completed it
     after_ns:    an inferred event happened after this time and until `at_ns`; None if there is no earliest time
@@ -605,22 +603,19 @@ def restore_fact(stored: StoredFact) -> Fact:
 
 
 MAX_CHARACTERS: Final = 300
-_MAX_READ: Final = 10 * MAX_CHARACTERS  # a frame can have millions of characters
-_NOT_ON_ONE_LINE: Final = re.compile(r"[\x00-\x20\x7f-\x9f\u2028\u2029\u200e\u200f\u202a-\u202e\u2066-\u2069]+")
+_MAX_SCANNED_CHARACTERS: Final = 10 * MAX_CHARACTERS  # a frame can have millions of characters
+_SPACES_AND_CONTROLS: Final = re.compile(r"[\x00-\x20\x7f-\x9f\u2028\u2029\u200e\u200f\u202a-\u202e\u2066-\u2069]+")
 
 
 def summary(event: Event) -> str:
     """Return what happened, in at most `MAX_CHARACTERS`, without control characters and changes of direction."""
-    text = event.body.summary(event.type)[:_MAX_READ]
-    text = _NOT_ON_ONE_LINE.sub(" ", text).strip()
+    text = event.body.summary(event.type)[:_MAX_SCANNED_CHARACTERS]
+    text = _SPACES_AND_CONTROLS.sub(" ", text).strip()
     return text if len(text) <= MAX_CHARACTERS else text[: MAX_CHARACTERS - 1] + "…"
 
 
 class RecordedObservation(Struct, frozen=True, gc=False):
-    """An observation, the events that it reported, and their numbers.
-
-    `gc=False`, because thousands of these can wait, and the garbage collector would visit each again and again.
-    """
+    """An observation, its events, and their numbers in the event log."""
 
     observation: Observation
     events: tuple[Event, ...]

@@ -1,4 +1,4 @@
-"""The event filter of timeline, exports and commands. It works for events in memory and in recordings."""
+"""The event filter of the timeline, exports and commands. It works for events in memory and in recordings."""
 
 import re
 from typing import TYPE_CHECKING, Final
@@ -12,11 +12,13 @@ from helios_desktop.core.model.formatting import plain_numbers
 if TYPE_CHECKING:
     import regex
 
-_MARKS: Final = "\u0300-\u0304\u0306-\u030c\u030f\u0311\u031b\u0323-\u0328\u032d\u032e\u0330\u0331"
-_TOKEN: Final = re.compile(rf"(?:[^\W_]|[\ue000-\uf8ff])(?:[^\W_]|[\ue000-\uf8ff{_MARKS}])*")
-_PLAIN: Final = str.maketrans({chr(code): chr(code).lower() if chr(code).isalnum() else " " for code in range(128)})
-"""Leaves only the tokens of an ASCII text. With `str.split`, this takes half as long as a pattern."""
-_FOLDED: Final = str.maketrans("µſςϐϑϕϖϰϱϵẛι", "μsσβθφπκρεṡι")
+_COMBINING_MARKS: Final = "\u0300-\u0304\u0306-\u030c\u030f\u0311\u031b\u0323-\u0328\u032d\u032e\u0330\u0331"
+_TOKEN: Final = re.compile(rf"(?:[^\W_]|[\ue000-\uf8ff])(?:[^\W_]|[\ue000-\uf8ff{_COMBINING_MARKS}])*")
+_ASCII_TOKENS: Final = str.maketrans(
+    {chr(code): chr(code).lower() if chr(code).isalnum() else " " for code in range(128)}
+)
+"""Turns separators in an ASCII text into spaces. With `str.split`, this is twice as fast as `_TOKEN`."""
+_CASE_FOLDING: Final = str.maketrans("µſςϐϑϕϖϰϱϵẛι", "μsσβθφπκρεṡι")
 """Lower-case letters that `str.lower` does not change, but Unicode's simple case folding does."""
 SEPARATOR: Final = "\n"
 """Separates the columns of a row, so that `^` and `$` in a pattern match the beginning and the end of a column."""
@@ -71,11 +73,6 @@ class EventFilter(Struct, frozen=True):
             and (self.severities is None or severity_of(event_type) in self.severities)
         )
 
-    @property
-    def has_times(self) -> bool:
-        """Whether there is a time range."""
-        return self.since_ns is not None or self.until_ns is not None
-
     def matches_time(self, at_ns: int) -> bool:
         """Return whether this time is in the time range."""
         return (self.since_ns is None or at_ns >= self.since_ns) and (self.until_ns is None or at_ns < self.until_ns)
@@ -87,8 +84,8 @@ def tokens(text: str) -> list[str]:
     The results differ only for characters that are newer than Unicode 6.1.
     """
     if text.isascii():
-        return text.translate(_PLAIN).split()
-    return _TOKEN.findall(text.lower().translate(_FOLDED))
+        return text.translate(_ASCII_TOKENS).split()
+    return _TOKEN.findall(text.lower().translate(_CASE_FOLDING))
 
 
 def phrases(text: str) -> Phrases:
@@ -105,23 +102,23 @@ def with_synonyms(phrase: tuple[str, ...]) -> Phrases:
     """Return the phrase, and the names of the event types that have it as a synonym: `quorum` finds `leader_lost`."""
     if len(phrase) > 1:
         return (phrase,)
-    types = types_by_synonym(phrase[0], is_beginning=matches_as_prefix(phrase[0]))
+    types = types_by_synonym(phrase[0], is_prefix=matches_as_prefix(phrase[0]))
     return (phrase, *(tuple(tokens(name)) for name in types))
 
 
 def has_phrases(wanted: tuple[Phrases, ...], *texts: list[str]) -> bool:
     """Return whether the tokens of the texts contain one of the alternatives for each searched phrase."""
-    return all(any(_has(phrase, text) for phrase in alternatives for text in texts) for alternatives in wanted)
+    return all(any(_has_phrase(phrase, text) for phrase in alternatives for text in texts) for alternatives in wanted)
 
 
-def _has(phrase: tuple[str, ...], text: list[str]) -> bool:
+def _has_phrase(phrase: tuple[str, ...], text: list[str]) -> bool:
     *whole, last = phrase
-    begins = matches_as_prefix(last)
+    is_prefix = matches_as_prefix(last)
     if not whole:
-        return last in text or (begins and any(token.startswith(last) for token in text))
+        return last in text or (is_prefix and any(token.startswith(last) for token in text))
     first, length = whole[0], len(whole)
     return any(
-        token == last or (begins and token.startswith(last))
+        token == last or (is_prefix and token.startswith(last))
         for at, token in enumerate(text[length:])
         if text[at] == first and text[at : at + length] == whole
     )
@@ -134,17 +131,17 @@ class PatternError(Exception):
 class TextMatcher:
     """Searches for the text and the pattern of a filter. Raises `PatternError` if the pattern is invalid."""
 
-    def __init__(self, condition: EventFilter) -> None:
-        self._phrases = tuple(with_synonyms(phrase) for phrase in phrases(condition.text))
-        self._pattern = _compile(condition.pattern) if condition.pattern else None
+    def __init__(self, event_filter: EventFilter) -> None:
+        self._phrases = tuple(with_synonyms(phrase) for phrase in phrases(event_filter.text))
+        self._pattern = _compile(event_filter.pattern) if event_filter.pattern else None
 
     @property
     def is_empty(self) -> bool:
         """Whether there is neither a text nor a pattern."""
         return not self._phrases and self._pattern is None
 
-    def _may_find(self, text: str) -> bool:
-        """Return False if some searched word is nowhere in the text. This is faster than to split it into words."""
+    def _may_match(self, text: str) -> bool:
+        """Return False if some searched word is nowhere in the text. This is faster than splitting it into words."""
         if not text.isascii():
             return True
         lower = text.lower()
@@ -153,10 +150,10 @@ class TextMatcher:
     def matches(self, row: str, raw: str) -> bool:
         """Return whether a row matches. `row` is its visible text (`visible_text`); only words are searched in `raw`.
 
-        Raises `PatternError` if the pattern takes too long: some never end.
+        Raises `PatternError` if the pattern takes too long.
         """
         if self._phrases and not (
-            self._may_find(f"{row}\n{raw}") and has_phrases(self._phrases, tokens(row), tokens(raw))
+            self._may_match(f"{row}\n{raw}") and has_phrases(self._phrases, tokens(row), tokens(raw))
         ):
             return False
         if self._pattern is None:
@@ -164,8 +161,8 @@ class TextMatcher:
         try:
             return self._pattern.search(plain_numbers(row), timeout=MATCH_TIMEOUT_S, concurrent=True) is not None
         except TimeoutError:
-            sentence = f"“{self._pattern.pattern}” takes too long. Simplify it: avoid nested repeats such as (a+)+."
-            raise PatternError(sentence) from None
+            message = f"“{self._pattern.pattern}” takes too long. Simplify it: avoid nested repeats such as (a+)+."
+            raise PatternError(message) from None
 
 
 def _compile(pattern: str) -> "regex.Pattern[str]":

@@ -35,19 +35,14 @@ class EventType(Struct, frozen=True):
     synonyms: str = ""
 
 
+_STATUS: Final = EventType(
+    Severity.INFO,
+    "The node's own view of the cluster, sent every 5 seconds: role, term, log position. No action needed. "
+    "If the applied index stays behind the commit index, {node} applies entries too slowly: check its CPU and disk.",
+)
 EVENT_TYPES: Final[dict[str, EventType]] = {
-    "status": EventType(
-        Severity.INFO,
-        "The node's own view of the cluster, sent every 5 seconds: role, term, log position. No action needed. "
-        "If the applied index stays behind the commit index, {node} applies entries too slowly: "
-        "check its CPU and disk.",
-    ),
-    "status_update": EventType(
-        Severity.INFO,
-        "The node's own view of the cluster, sent every 5 seconds: role, term, log position. No action needed. "
-        "If the applied index stays behind the commit index, {node} applies entries too slowly: "
-        "check its CPU and disk.",
-    ),
+    "status": _STATUS,
+    "status_update": _STATUS,
     "state_change": EventType(
         Severity.NOTICE,
         "A node changed role (Raft paper §5.1). A follower without a heartbeat for its election timeout becomes "
@@ -287,10 +282,10 @@ def explanation(event_type: str, node: str = "", at: str = "") -> str:
     return paragraph.format(node=node or "the node", at=at or "that time")
 
 
-def types_by_synonym(word: str, *, is_beginning: bool) -> list[str]:
+def types_by_synonym(word: str, *, is_prefix: bool) -> list[str]:
     """Return the names of the types that have this synonym, or one that begins with it."""
     return [
         name
         for name, known in EVENT_TYPES.items()
-        if any(synonym == word or (is_beginning and synonym.startswith(word)) for synonym in known.synonyms.split())
+        if any(synonym == word or (is_prefix and synonym.startswith(word)) for synonym in known.synonyms.split())
     ]

@@ -16,7 +16,7 @@ class IncidentRow(Struct, frozen=True):
     """An incident with the last event about it.
 
     begun:   the first event about it
-    at_ns:   the time in its line: when it began, or for the end of a live one when it was over
+    at_ns:   when it began
     last_ns: if it is not over, it lasted at least until then
     """
 

@@ -1,6 +1,6 @@
 """The bodies of all messages that a gateway sends (guide, "Message Types" and "Server Message Types").
 
-Each type has the documented fields. Where the Go gateway uses others (wire.md §3 and §4), these are optional fields of
+Each type has the documented fields. If the Go gateway uses others (wire.md §3 and §4), these are optional fields of
 the same type, and the documented ones are filled from them when a message is decoded. None means unknown. It is left
 out when a message is encoded, so a gateway that sets only the documented fields sends exactly these.
 
@@ -16,7 +16,8 @@ import msgspec
 from msgspec import Meta, Struct
 from msgspec.structs import replace
 
-from helios_desktop.core.model.formatting import latency_text, size_text
+from helios_desktop.core.model.formatting import UNKNOWN, latency_text, size_text
+from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import format_duration, parse_duration, parse_timestamp, parse_unix
 
 _NS_PER_MS: Final = 1_000_000
@@ -100,7 +101,7 @@ class Stats(Struct, frozen=True, gc=False, omit_defaults=True):
     def summary(self) -> str:
         """Return average, 99th percentile and maximum as text."""
         if not self.count:
-            return "—"  # without samples, the zeros are not measurements
+            return UNKNOWN  # without samples, the zeros are not measurements
         p99 = "" if self.p99_value_ms is None else f", p99 {latency_text(self.p99_value_ms)}"
         return f"avg {latency_text(self.avg_value_ms)}{p99}, max {latency_text(self.max_value_ms)}"
 
@@ -254,7 +255,7 @@ class Uptime(Struct, frozen=True, gc=False, omit_defaults=True):
     def current_ns(self) -> int | None:
         """Uptime of the running process in nanoseconds; None if the text is not a duration."""
         if self.statistics is not None:
-            return self.statistics.current_uptime_ms * 1_000_000
+            return self.statistics.current_uptime_ms * _NS_PER_MS
         return parse_duration(self.current_uptime)
 
     def summary(self, _event_type: str) -> str:
@@ -279,7 +280,7 @@ class UptimeHistory(Struct, frozen=True, gc=False, omit_defaults=True):
     recent_sessions: Annotated[tuple[UptimeSession, ...], Meta(max_length=MAX_ITEMS)] = ()
 
     def summary(self, _event_type: str) -> str:
-        return f"uptime history, {len(self.events)} event" + ("" if len(self.events) == 1 else "s")
+        return f"uptime history, {plural(len(self.events), 'event')}"
 
     def record(self) -> dict[str, object]:
         return {"events": len(self.events)}
@@ -402,7 +403,7 @@ class Status(Struct, frozen=True, gc=False, omit_defaults=True):
     """What one node knows about the cluster (guide, "Status Update"; wire.md §3.1).
 
     alarms, cluster_id: only from sources that are polled
-    revision: of the data of an etcd member; a restored snapshot keeps it, although its log begins again
+    revision: the revision of an etcd member's data. Restoring a snapshot keeps it, although the log begins again
     """
 
     node_id: Text = ""
@@ -449,9 +450,7 @@ class Status(Struct, frozen=True, gc=False, omit_defaults=True):
     def leader_id(self) -> str | None:
         """The leader's id; None if this node does not know it, which does not mean that there is no leader."""
         leader = self.leader
-        if leader is None or isinstance(leader, str):
-            return leader or None
-        return leader.id or None
+        return (leader.id if isinstance(leader, StatusLeader) else leader) or None
 
     @property
     def peer_ids(self) -> tuple[str, ...] | None:
@@ -478,7 +477,7 @@ class Status(Struct, frozen=True, gc=False, omit_defaults=True):
         if leader is not None and leader != self.node_id:
             parts.append(f"leader {leader}")
         if self.peers is not None:
-            parts.append(f"{len(self.peers)} peer" + ("" if len(self.peers) == 1 else "s"))
+            parts.append(plural(len(self.peers), "peer"))
         return ", ".join(parts)
 
     def record(self) -> dict[str, object]:
@@ -641,7 +640,7 @@ class DiskWrites(Struct, frozen=True, gc=False):
     """How long the writes of one kind took since the last report.
 
     slow:           how many of them took so long that they disturb the cluster
-    recommended_ms: the 99th percentile should be below this, by the documentation of the source
+    recommended_ms: the 99th percentile should be below this, according to the documentation of the source
     """
 
     name: Text
@@ -654,7 +653,7 @@ class StorageReport(Struct, frozen=True, gc=False, omit_defaults=True):
     """The disk and the database of one member, and its connections to the others.
 
     late_heartbeats:  how many heartbeats it sent late since the last report
-    size_bytes:       of the database file, which may not grow beyond `quota_bytes`
+    size_bytes:       the size of the database file, which cannot grow beyond `quota_bytes`
     used_bytes:       the part of it that has data. New data fills the rest first
     is_defragmenting: it rewrites the file, and responds to no other request until that is finished
     silent_peers:     the members from which it received nothing since the last report
@@ -672,7 +671,7 @@ class StorageReport(Struct, frozen=True, gc=False, omit_defaults=True):
 class Certificate(Struct, frozen=True, gc=False):
     """The TLS certificate that a server presents: until when it is valid, in seconds since the epoch.
 
-    Not in nanoseconds like other times: these end in 2262, and are moved if this machine's clock is corrected.
+    Fields in nanoseconds would not do: they end in 2262, and are shifted if this machine's clock is corrected.
     """
 
     expires_s: Annotated[int, Meta(ge=0, le=LAST_TIME_S)]
@@ -681,8 +680,8 @@ class Certificate(Struct, frozen=True, gc=False):
 class DataHash(Struct, frozen=True, gc=False):
     """The hash of all data of a member, from its last compaction up to a revision.
 
-    compact_revision: that of the compaction, as the member wrote it. Equal data has other hashes after another one
-    comparison:       the same number for the hashes that were asked for together, and higher for later ones
+    compact_revision: the revision of the last compaction. Hashes are only comparable if it is the same
+    comparison:       the same number for the hashes that were requested together, and higher for later ones
     """
 
     hash: Text
@@ -713,20 +712,6 @@ values, None if the server did not report them.
 
 PolledBody = Body | StorageReport | Certificate | DataHash
 """What a source that is polled can report. No gateway sends the additional types, and no event has them."""
-
-SERVER_MESSAGE_TYPES: Final = (
-    "status",
-    "status_update",
-    "state_change",
-    "peer_change",
-    "latency",
-    "uptime",
-    "snapshot",
-    "custom_metrics",
-    "error",
-    "pong",
-)
-"""The ten documented types, in the order of the guide."""
 
 
 class DecodedFrame(Struct, frozen=True, gc=False):

@@ -127,7 +127,7 @@ class ConnectionChange(Struct, frozen=True, gc=False, omit_defaults=True):
     is_member: bool = False
 
 
-_change = msgspec.json.Decoder(ConnectionChange).decode
+_decode_connection_change = msgspec.json.Decoder(ConnectionChange).decode
 _encode = msgspec.json.Encoder().encode
 
 
@@ -137,8 +137,8 @@ def connection_observation(observer: str, epoch: int, received_ns: int, change: 
 
 
 def connection_change(observation: Observation) -> ConnectionChange:
-    """Return the change in such an observation. Raises `msgspec.ValidationError` for another kind."""
-    return _change(observation.text)
+    """Decode a CONNECTION observation. Raises `msgspec.ValidationError` for another kind."""
+    return _decode_connection_change(observation.text)
 
 
 class ClockChange(Struct, frozen=True, gc=False):
@@ -157,7 +157,7 @@ class ClockChange(Struct, frozen=True, gc=False):
         return {"by_s": round(self.by_ns / NS, 3)}
 
 
-_clock_change = msgspec.json.Decoder(ClockChange).decode
+_decode_clock_change = msgspec.json.Decoder(ClockChange).decode
 
 
 def tick(at_ns: int, clock_change: ClockChange | None = None) -> Observation:
@@ -170,4 +170,4 @@ def tick(at_ns: int, clock_change: ClockChange | None = None) -> Observation:
 
 def clock_change(observation: Observation) -> ClockChange | None:
     """Return how the clock was corrected before a tick; None if it was not. Raises `msgspec.MsgspecError`."""
-    return _clock_change(observation.text) if observation.text else None
+    return _decode_clock_change(observation.text) if observation.text else None

@@ -60,10 +60,10 @@ def format_timestamp(at_ns: int, digits: int = 9) -> str:
 
 
 _UNITS_NS = {
-    "d": 86_400 * 10**9,
-    "h": 3_600 * 10**9,
-    "m": 60 * 10**9,
-    "s": 10**9,
+    "d": 86_400 * NS,
+    "h": 3_600 * NS,
+    "m": 60 * NS,
+    "s": NS,
     "ms": 10**6,
     "us": 10**3,
     "µs": 10**3,  # U+00B5, as Go writes it
@@ -73,10 +73,9 @@ _UNITS_NS = {
 _PART = r"(?:\d+(?:\.\d*)?|\.\d+)(?:ns|us|µs|μs|ms|d|h|m|s)"
 _DURATION = re.compile(rf"([+-]?)((?:{_PART})+)\Z", re.ASCII)
 _PARTS = re.compile(r"(\d+(?:\.\d*)?|\.\d+)(ns|us|µs|μs|ms|d|h|m|s)", re.ASCII)
-_USUAL = re.compile(
-    r"(?:(\d{1,6})h)?(?:(\d{1,6})m)?(?:(\d{1,6})s)?\Z", re.ASCII
-)  # the usual case of both forms, which is fast
-_BARE = re.compile(r"[+-]?\d+(?:\.\d*)?\Z", re.ASCII)
+_WHOLE_UNITS = re.compile(r"(?:(\d{1,6})h)?(?:(\d{1,6})m)?(?:(\d{1,6})s)?\Z", re.ASCII)
+"""The usual case of both forms, which can be parsed faster."""
+_PLAIN_NUMBER = re.compile(r"[+-]?\d+(?:\.\d*)?\Z", re.ASCII)
 
 
 @lru_cache(maxsize=64)  # each text is parsed several times: for its own message, and to compare it with the next one
@@ -85,12 +84,12 @@ def parse_duration(text: str) -> int | None:
 
     A number without a unit is in nanoseconds, like a `time.Duration` in JSON.
     """
-    usual = _USUAL.match(text)
+    usual = _WHOLE_UNITS.match(text)
     if usual is not None and text:
         hours, minutes, seconds = usual.groups("0")
-        return (int(hours) * 3_600 + int(minutes) * 60 + int(seconds)) * 10**9
+        return (int(hours) * 3_600 + int(minutes) * 60 + int(seconds)) * NS
     text = text.strip()
-    if _BARE.match(text):
+    if _PLAIN_NUMBER.match(text):
         return _in_range(int(Decimal(text)))
     match = _DURATION.match(text)
     if match is None:
@@ -113,12 +112,12 @@ def format_duration(duration_ns: int) -> str:
     if duration_ns == 0:
         return "0s"
     sign, rest = ("-", -duration_ns) if duration_ns < 0 else ("", duration_ns)
-    if rest < 10**9:
+    if rest < NS:
         unit, size = ("ns", 1) if rest < 10**3 else ("µs", 10**3) if rest < 10**6 else ("ms", 10**6)
         return f"{sign}{_fraction(rest, size)}{unit}"
-    minutes, rest = divmod(rest, 60 * 10**9)
+    minutes, rest = divmod(rest, 60 * NS)
     hours, minutes = divmod(minutes, 60)
-    seconds = _fraction(rest, 10**9)
+    seconds = _fraction(rest, NS)
     if hours:
         return f"{sign}{hours}h{minutes}m{seconds}s"
     return f"{sign}{minutes}m{seconds}s" if minutes else f"{sign}{seconds}s"
@@ -126,7 +125,7 @@ def format_duration(duration_ns: int) -> str:
 
 def format_duration_in_days(duration_ns: int) -> str:
     """Return the duration as `1d4h5s`: truncated to seconds, and without parts that are zero."""
-    seconds = max(0, duration_ns) // 10**9
+    seconds = max(0, duration_ns) // NS
     days, seconds = divmod(seconds, 86_400)
     hours, seconds = divmod(seconds, 3_600)
     minutes, seconds = divmod(seconds, 60)

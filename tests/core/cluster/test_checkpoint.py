@@ -127,7 +127,7 @@ def test_series_restored_from_tails_continues_unchanged(steps: list[tuple[float,
     assert grown.breaks_s.tolist() == whole.breaks_s.tolist()
 
 
-def test_broken_off_samples_begin_a_new_segment() -> None:
+def test_samples_with_a_leading_gap_begin_a_new_segment() -> None:
     book, key = SeriesStore(), SeriesKey("rpc", "append_entries", "p50")
     series = Series()
     book.put(key, series)

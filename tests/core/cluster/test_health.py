@@ -41,7 +41,8 @@ def watched(*gateways: str) -> Scene:
 def test_healthy_cluster() -> None:
     health = report(watched(*THREE))
     assert health.text == "Healthy. node1 is leader. Writes work, and the cluster tolerates 1 failure."
-    assert (health.leader, health.term, health.tolerance, health.doubts) == ("node1", 1, 1, ())
+    assert (health.leader, health.term, health.tolerance) == ("node1", 1, 1)
+    assert {reason.level for reason in health.reasons} == {Health.HEALTHY}
 
 
 def test_leader_alone_shows_the_whole_cluster() -> None:

@@ -80,7 +80,7 @@ def near(*borders: float) -> st.SearchStrategy[float]:
         (share_text(82.4), "82 %"),
     ],
 )
-def test_style(text: str, expected: str) -> None:
+def test_amounts_and_durations_have_one_format(text: str, expected: str) -> None:
     assert plain_numbers(text) == expected
 
 
@@ -129,7 +129,7 @@ def test_no_line_begins_with_a_unit_or_a_group_of_digits(amount: int, text: Call
     assert plain_numbers(text(amount)).replace("µ", "u").isascii()
 
 
-def test_times() -> None:
+def test_times_have_one_format() -> None:
     assert date_time_text(AT_NS, UTC, digits=9, with_zone=True) == "2024-01-15 10:30:00.123456789 UTC"
     assert date_time_text(AT_NS, ZoneInfo("Asia/Kolkata"), with_zone=True) == "2024-01-15 16:00:00 UTC+05:30"
     assert log_time_text(AT_NS, ZoneInfo("Europe/Berlin"), digits=3) == "2024-01-15 11:30:00.123+0100"

@@ -104,6 +104,6 @@ def test_duration_with_days_is_parsed_to_the_second(duration_ns: int) -> None:
 
 
 @given(st.text(alphabet="0123456789.dhmsnuµ+- ", max_size=30))
-def test_no_text_raises(text: str) -> None:
+def test_parser_never_raises_an_exception(text: str) -> None:
     read = parse_duration(text)
     assert read is None or isinstance(read, int)

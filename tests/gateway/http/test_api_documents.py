@@ -11,7 +11,6 @@ from hypothesis import strategies as st
 from jsonschema import Draft7Validator
 from openapi_spec_validator import OpenAPIV31SpecValidator
 
-from helios_desktop.core.model.messages import SERVER_MESSAGE_TYPES
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.helios.subscription import (
     PING_FRAME,
@@ -25,6 +24,7 @@ from helios_desktop.core.sources.helios.subscription import (
 from helios_gateway.http.asyncapi import CLOSE_CODES, asyncapi_document, server_object
 from helios_gateway.http.openapi import openapi_document
 from helios_gateway.websocket import frames
+from tests.core.model.documented import SERVER_MESSAGE_TYPES
 
 ASYNCAPI: Final = {**asyncapi_document("1.0.0"), "servers": server_object("127.0.0.1:8080", is_secure=False)}
 REQUESTS: Final = ("ping", "subscribe", "unsubscribe")

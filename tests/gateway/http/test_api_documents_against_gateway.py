@@ -14,7 +14,6 @@ from hypothesis import given
 from hypothesis import strategies as st
 from jsonschema import Draft7Validator, Draft202012Validator
 
-from helios_desktop.core.model.messages import SERVER_MESSAGE_TYPES
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.helios.subscription import PING_FRAME, UNSUBSCRIBE_FRAME, subscribe_frame
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
@@ -25,6 +24,7 @@ from helios_gateway.http.page import PAGE_FILES
 from helios_gateway.simulation.engine.faults import Add, AdvanceTime, Fault, TakeSnapshot, Transfer
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
+from tests.core.model.documented import SERVER_MESSAGE_TYPES
 from tests.gateway.served import Serve, Served, until
 
 Message = dict[str, Any]

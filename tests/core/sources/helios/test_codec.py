@@ -8,7 +8,6 @@ import pytest
 
 from helios_desktop.core.model.json_codec import decode_as, encode
 from helios_desktop.core.model.messages import (
-    SERVER_MESSAGE_TYPES,
     Body,
     CustomMetrics,
     Latency,
@@ -26,6 +25,7 @@ from helios_desktop.core.model.messages import (
     UptimeHistory,
 )
 from helios_desktop.core.sources.helios.codec import decode, decode_body
+from tests.core.model.documented import SERVER_MESSAGE_TYPES
 from tests.core.sources.helios.captured import captured_frames
 
 GUIDE: list[tuple[str, dict[str, Any], Body]] = [

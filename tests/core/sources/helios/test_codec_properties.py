@@ -13,9 +13,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from helios_desktop.core.model.json_codec import encode
-from helios_desktop.core.model.messages import SERVER_MESSAGE_TYPES, DecodedFrame, Malformed, Status
+from helios_desktop.core.model.messages import DecodedFrame, Malformed, Status
 from helios_desktop.core.sources.helios.codec import decode, decode_body
 from helios_desktop.core.sources.helios.rest import BODY_TYPES
+from tests.core.model.documented import SERVER_MESSAGE_TYPES
 from tests.core.sources.helios.captured import captured_frames
 from tests.examples import IS_FUZZING
 

@@ -6,7 +6,6 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from helios_desktop.core.model.messages import SERVER_MESSAGE_TYPES
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic, topic_of, types_of
 from helios_desktop.core.sources.helios.subscription import (
     PING_FRAME,
@@ -19,6 +18,7 @@ from helios_desktop.core.sources.helios.subscription import (
     decode_request,
     subscribe_frame,
 )
+from tests.core.model.documented import SERVER_MESSAGE_TYPES
 
 
 @given(st.frozensets(st.sampled_from(Topic)))

@@ -4,7 +4,7 @@ from helios_desktop.core.cluster.series import SeriesKey
 from helios_desktop.core.model.observation import Cause, Kind, Phase
 from helios_desktop.core.sources.helios.subscription import PING_FRAME
 from tests.core.cluster.scene import Scene
-from tests.core.cluster.test_fold_of_resuming import numbered_status
+from tests.core.cluster.test_connection_stats_resume import numbered_status
 
 RATE = SeriesKey("commit_rate", "", "value")
 

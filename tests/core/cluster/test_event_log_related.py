@@ -58,7 +58,7 @@ def test_related_events_are_sorted_and_distinct() -> None:
     assert not {"status", "connection"} & set(types)
 
 
-def test_related_events_are_found_in_a_flood() -> None:
+def test_related_events_are_found_among_many_others() -> None:
     scene = election()
     lost = scene.events.index(only(scene, "leader_lost"))
     others = [replace(only(scene, "term_change"), node=f"node{number}", observer=f"{number}") for number in range(30)]

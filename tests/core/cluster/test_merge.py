@@ -465,7 +465,7 @@ def test_go_gateway_status_has_the_latest_snapshot() -> None:
     assert (reported.value.index, reported.value.term, reported.value.size_bytes) == (90, 5, 7)
 
 
-def test_flood_keeps_unchanged_parts_the_same_objects() -> None:
+def test_repeated_messages_keep_unchanged_parts_the_same_objects() -> None:
     scene = three_live()
     before = scene.state
     scene.frame("node1", "pong", None)

@@ -98,7 +98,7 @@ def known_indices(state: ClusterState) -> dict[tuple[str, FactKind], int]:
 
 @given(states(), states(THEN_NS + PASSED_NS))
 @examples(50)
-def test_each_change_is_one_event_and_unknown_is_never_zero(before: ClusterState, after: ClusterState) -> None:
+def test_each_change_is_listed_once_and_unknown_is_never_zero(before: ClusterState, after: ClusterState) -> None:
     found = difference(before, after)
     keys = [change.key for change in found.changes]
     assert len(keys) == len(set(map(str, keys)))
