@@ -22,7 +22,7 @@ from helios_desktop.core.model.messages import (
 
 JsonObject = dict[str, Any]
 NO_STATUS: Final = ServerError("Failed to retrieve cluster status")
-"""The documented error (guide, "Error")."""
+"""The error that the documented API sends instead of the status of a stopped node."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,7 +66,7 @@ class StateInvalidated:
 
 @dataclass(frozen=True, slots=True)
 class Observed:
-    """What was observed of a real cluster, as a JSON value, for clients that draw their own conclusions.
+    """Observations of a real cluster, as a JSON value, for clients that compute the state themselves.
 
     is_checkpoint: it replaces everything that was sent before, like `checkpoint()`
     """
@@ -77,14 +77,14 @@ class Observed:
 
 @dataclass(frozen=True, slots=True)
 class SharedMessage:
-    """Several gateways apply the same messages in the same order, so all must send the same to their clients.
+    """Marks a message of the stream that several gateways share, so that all send the same to their clients.
 
-    It is sent twice: before the notices that follow from the message, and after them.
+    This notice is sent twice: before the notices that result from the message, and after them.
 
     stream:     identifies the stream of these messages
     number:     the number of the message in the stream
     is_applied: False the first time
-    since_ns, until_ns: the time that passed with it
+    since_ns, until_ns: the time of the state before and after the message
     """
 
     stream: str
@@ -103,7 +103,7 @@ class ClusterBackend(Protocol):
     `node` must be one of `members()`, and must be running for `latency`, `uptime` and `admin`. These methods return the
     bodies of the documented API; `admin` returns those of the Go gateway.
 
-    description: what it is, for the first lines of the output
+    description: one line about the cluster, printed at the start
     """
 
     description: str
@@ -124,7 +124,7 @@ class ClusterBackend(Protocol):
         """Run the cluster, or watch it, until cancelled."""
 
     def main_node(self) -> str:
-        """Return the node whose data clients get that do not ask for one; "" if there is none yet."""
+        """Return the default node, for clients that do not ask for one; "" if there is none yet."""
 
     def members(self) -> tuple[str, ...]:
         """Return the names of all nodes, running or not, in order."""

@@ -67,14 +67,14 @@ def main(arguments: Sequence[str] | None = None) -> int:
     metavar="SOURCE",
     help="A real cluster: an address such as etcd://10.0.0.1:2379, or the name of a saved cluster. Can be repeated.",
 )
-@click.option("--nats", metavar="ADDRESS", help="Share what is observed with other gateways, over NATS JetStream.")
+@click.option("--nats", metavar="ADDRESS", help="Share observations with other gateways, over NATS JetStream.")
 @click.option("--host", metavar="HOST", help="Address to listen on (default: 127.0.0.1).")
 @click.option("--port", type=int, metavar="PORT", help="First port; 0 selects a free one (default: 8080).")
 @click.option("--nodes", type=int, metavar="N", help="Number of nodes of the simulated cluster (default: 3).")
 @click.option(
     "--node",
     metavar="ID|all",
-    help="Node whose data clients get that ask for none (default: node1, or the leader of a real cluster). all: one "
+    help="Node for clients that do not ask for one (default: node1, or the leader of a real cluster). all: one "
     "port per node of the simulated cluster, with consecutive numbers.",
 )
 @click.option("--seed", type=int, metavar="N", help="Random seed, for a reproducible cluster.")

@@ -76,22 +76,21 @@ def create_app(
 ) -> web.Application:
     """Create the HTTP application of one port. Requests without `?node=` get the data of `node`.
 
-    hubs:  all clusters by name, if they have names. Each has the same paths below `/clusters/NAME`, too
+    hubs:  all clusters by name, if they have names. Each is served below `/clusters/NAME`
     paths: see `Gateway.paths`
     """
-    limits = client_limits.limits
-    admission = _admission(access, client_limits, health)
     app = web.Application(
-        middlewares=[admission, _counting(access, client_limits), _errors], client_max_size=limits.body_bytes
+        middlewares=[_admission(access, health), _counting(access, client_limits), _errors],
+        client_max_size=client_limits.limits.body_bytes,
     )
     login_routes = LoginRoutes(auth, access, client_limits)
-    recording_turn = asyncio.Lock()
+    recording_lock = asyncio.Lock()
 
     def add_routes(router: web.UrlDispatcher, hub: Hub) -> None:
         login_routes.add_to(router)
         if hub.cluster.admin is not None:
             AdminRoutes(hub.cluster, hub.cluster.admin, auth, access, node).add_to(router)
-        RecordingRoute(hub.cluster, auth, access, recording_turn).add_to(router)
+        RecordingRoute(hub.cluster, auth, access, recording_lock).add_to(router)
         SocketRoute(hub, auth, access, client_limits, node, is_deflating=is_deflating).add_to(router)
         ApiDocuments(is_simulated=hub.cluster.is_simulated).add_to(router)
 
@@ -115,7 +114,7 @@ def create_app(
     return app
 
 
-def _admission(access: AccessPolicy, client_limits: ClientLimits, health: HealthRoutes | None) -> Middleware:
+def _admission(access: AccessPolicy, health: HealthRoutes | None) -> Middleware:
     @web.middleware
     async def admit(request: web.Request, handler: Handler) -> web.StreamResponse:
         rejection = access.reject_proxy(request)
@@ -147,6 +146,7 @@ def _counting(access: AccessPolicy, client_limits: ClientLimits) -> Middleware:
 
 @web.middleware
 async def _errors(request: web.Request, handler: Handler) -> web.StreamResponse:
+    """Turn an `HTTPException` into a plain-text response, with the text in `_ERROR_TEXTS` or else its `reason`."""
     try:
         if any(coding.lower() not in _UNCOMPRESSED for coding in request.headers.getall(hdrs.CONTENT_ENCODING, ())):
             raise web.HTTPUnsupportedMediaType
@@ -196,7 +196,7 @@ class GatewayOptions:
     node: str | None = ""
     rules: AccessRules = field(default_factory=AccessRules)
     limits: Limits = field(default_factory=Limits)
-    lives: TokenLifetimes = field(default_factory=TokenLifetimes)
+    lifetimes: TokenLifetimes = field(default_factory=TokenLifetimes)
     is_deflating: bool = False
     tls: ssl.SSLContext | None = field(default=None, repr=False)
     now_ns: Callable[[], int] = time.time_ns
@@ -205,19 +205,20 @@ class GatewayOptions:
 class Gateway:
     """Serves clusters while the context manager `serving` is active.
 
-    cluster: the one that clients get without a name in the path; hub: its clients
-    ports:  the open ports by node
-    failed: set when a task has failed; the error is logged, and all sockets are closed
+    cluster: the default cluster, whose paths have no prefix
+    hub:     the hub of that cluster
+    ports:   the open ports by node
+    failed:  set when a task has failed; the error is logged, and all sockets are closed
     """
 
     def __init__(self, clusters: Mapping[str, ClusterBackend], options: GatewayOptions) -> None:
-        """`clusters` are by name, which is in their paths. The first one also has the paths without a name."""
+        """`clusters` maps names to clusters. Each name is a path prefix; the first cluster is the default one."""
         now_ns = options.now_ns
         self.cluster = next(iter(clusters.values()))
         self.metrics = Metrics()
         self._options = options
         self._auth = AuthService(
-            options.accounts, now_s=lambda: now_ns() / 1e9, lives=options.lives, metrics=self.metrics
+            options.accounts, now_s=lambda: now_ns() / 1e9, lifetimes=options.lifetimes, metrics=self.metrics
         )
         self._hubs = {
             name: Hub(
@@ -255,9 +256,9 @@ class Gateway:
         tasks = Tasks(self._on_task_failed)
         try:
             await self._open_ports()
-            reviews = self._auth.run(self._options.limits.sweep_s / 2)
+            account_checks = self._auth.run(self._options.limits.sweep_s / 2)
             runs = (run() for hub in self._hubs.values() for run in (hub.run, hub.cluster.run))
-            for coroutine in (*runs, reviews):
+            for coroutine in (*runs, account_checks):
                 tasks.start(coroutine)
             if self._options.node is None:
                 self.cluster.listen(self._on_notice)
@@ -340,7 +341,7 @@ class Gateway:
             self._members_changed.clear()
             running = [node for node in self.cluster.members() if self.cluster.is_running(node)]
             for node in [node for node in self.ports if node not in running]:
-                self.hub.end_all_at(node, f"{node} stopped")
+                self.hub.end_all_on_port(node, f"{node} stopped")
                 await self.ports[node].close()
             for node in running:
                 await self._reopen(node)
@@ -363,7 +364,7 @@ class Gateway:
             for node in hub.cluster.members()
         }
         return Gauges(
-            sockets={label: hub.audience(node) for label, (hub, node) in nodes.items()},
+            sockets={label: hub.client_count(node) for label, (hub, node) in nodes.items()},
             connections=len(self.client_limits.connections),
             running={label: hub.cluster.is_running(node) for label, (hub, node) in nodes.items()},
             is_ready=not self.health.not_ready_reason(),

@@ -274,7 +274,7 @@ def _options(config: Config, accounts: DemoOrStoredAccounts, certificates: Certi
         node=None if server.node == "all" else server.node,
         rules=access_rules(config),
         limits=config.limits,
-        lives=config.tokens,
+        lifetimes=config.tokens,
         is_deflating=config.websocket.deflate,
         tls=None if certificates is None else certificates.context,
     )

@@ -1,4 +1,4 @@
-"""What the tests of the gateway are given."""
+"""Fixtures for the tests of the gateway."""
 
 from collections.abc import AsyncIterator
 
@@ -22,6 +22,6 @@ def until() -> Until:
 
 @pytest.fixture
 async def served() -> AsyncIterator[Served]:
-    """A gateway whose cadences never come, so that only what the test does is sent."""
+    """A gateway that sends no periodic messages."""
     async with serving() as one:
         yield one

@@ -25,22 +25,22 @@ class FakeTransport:
         self.is_read = is_read
 
     def write(self, data: bytes) -> None:
-        """As asyncio's."""
+        """See `asyncio.Transport`."""
         self.writes.append(data)
         if not self.is_read:
             self.waiting += len(data)
             self.most_waiting = max(self.most_waiting, self.waiting)
 
     def read(self, size: int) -> None:
-        """Take so many bytes off what waits."""
+        """Remove this many bytes from the write buffer."""
         self.waiting = max(0, self.waiting - size)
 
     def get_write_buffer_size(self) -> int:
-        """As asyncio's."""
+        """See `asyncio.Transport`."""
         return self.waiting
 
     def messages(self) -> list[dict[str, Any]]:
-        """All that were written so far."""
+        """Return all messages written so far."""
         return messages_in(b"".join(self.writes))
 
 
@@ -80,14 +80,14 @@ class FakeClients:
         ), transport
 
     def joined(self, *, is_read: bool = True) -> tuple[Client, FakeTransport]:
-        """A client that takes part."""
+        """Return a client that has joined."""
         client, transport = self.newcomer(is_read=is_read)
         self.channel.join(client)
         return client, transport
 
 
 def messages_in(data: bytes, inflate: Callable[[bytes], bytes] = bytes) -> list[dict[str, Any]]:
-    """Cut frames apart by their own lengths; `inflate` reads the compressed ones."""
+    """Split data into frames. `inflate` decompresses the compressed ones."""
     found = []
     while data:
         assert data[0] in {0x81, 0xC1}

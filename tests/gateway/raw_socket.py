@@ -1,4 +1,4 @@
-"""A WebSocket client by hand: it reads when the test says so, and sees each frame as it came."""
+"""A minimal WebSocket client that reads only on request, and returns raw frames."""
 
 import asyncio
 import json

@@ -1,4 +1,4 @@
-"""A gateway of the test's own, with its cadences shortened, and a client that is logged in."""
+"""A gateway for one test, with a client that is logged in."""
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
@@ -16,11 +16,11 @@ from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 
 SLOW = Limits(status_s=3600, latency_s=3600, uptime_s=3600, sweep_s=0.02)
-"""Cadences that never come, so that only what the test does is sent."""
+"""Periods so long that no periodic message is sent during a test."""
 
 
 class Clock:
-    """The wall clock: real time goes on in it only when the test says so."""
+    """A wall clock that only the test advances."""
 
     def __init__(self) -> None:
         self.now_ns = 1_800_000_000_000_000_000
@@ -58,12 +58,12 @@ class Served:
         return opened
 
     async def fault(self, **body: Any) -> None:
-        """Make one, which must succeed."""
+        """Inject a fault, which must succeed."""
         async with self.http.post(f"{self.url}/api/demo/faults", json=body, headers=self.headers) as answer:
             assert (answer.status, await answer.json()) == (200, {"ok": True})
 
     async def next_of(self, socket: aiohttp.ClientWebSocketResponse[bool], message_type: str) -> dict[str, Any]:
-        """The next message of that type; others are passed over."""
+        """Return the next message of that type, and skip others."""
         async with asyncio.timeout(60):
             while True:
                 message: dict[str, Any] = await socket.receive_json()
@@ -72,7 +72,7 @@ class Served:
 
 
 async def until(holds: Callable[[], bool | Awaitable[bool]]) -> None:
-    """Wait until it holds; fail where it never does."""
+    """Wait until the condition is true. Fail on timeout."""
     async with asyncio.timeout(60):
         while True:
             result = holds()
@@ -96,7 +96,7 @@ async def serving(
     is_logged_in: bool = True,
     **options: Any,
 ) -> AsyncIterator[Served]:
-    """Serve a simulation; what else it is given are `AccessRules` and `GatewayOptions`."""
+    """Serve a simulation; other arguments are fields of `AccessRules` and `GatewayOptions`."""
     clock = Clock()
     rules = AccessRules(**{name: options.pop(name) for name in [*options] if name in AccessRules.__slots__})
     cluster = SimulatedCluster(Simulation(seed=seed, is_calm=is_calm), now_ns=clock, speed=speed)

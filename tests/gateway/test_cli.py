@@ -1,4 +1,4 @@
-"""The command line of `helios-gateway`: what it refuses, in one sentence each."""
+"""The command line of `helios-gateway`, and its errors."""
 
 import os
 import socket

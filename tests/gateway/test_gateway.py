@@ -1,4 +1,4 @@
-"""One port a node, the embedded gateway, and how all of it ends."""
+"""One port per node, the embedded gateway, and shutdown."""
 
 import asyncio
 import os

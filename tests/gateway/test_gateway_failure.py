@@ -1,4 +1,4 @@
-"""A part of the gateway that breaks down must not leave sockets that look alive."""
+"""A failed task of the gateway must not leave sockets that look alive."""
 
 import asyncio
 

@@ -1,4 +1,4 @@
-"""How the gateway logs: one line a record, in text or in JSON."""
+"""How the gateway logs: one line per record, in text or in JSON."""
 
 import json
 import logging

@@ -52,7 +52,7 @@ class Manager:
         return True
 
     def close(self) -> None:
-        """Listen no more."""
+        """Close the socket."""
         self._socket.close()
 
 
@@ -68,7 +68,7 @@ class Running:
 
     @property
     def url(self) -> str:
-        """Where node1 is."""
+        """The URL of node1."""
         return self.gateway.ports["node1"].url
 
     async def open(self, account: dict[str, str] = ADMIN) -> aiohttp.ClientWebSocketResponse[bool]:
@@ -81,7 +81,7 @@ class Running:
         return opened
 
     async def frame_that_ends(self, opened: aiohttp.ClientWebSocketResponse[bool]) -> Any:
-        """The first frame that is no message."""
+        """Return the first frame that is not a message."""
         async with asyncio.timeout(60):
             while (frame := await opened.receive()).type is aiohttp.WSMsgType.TEXT:
                 pass
@@ -285,7 +285,7 @@ async def test_systemd_is_notified_of_start_reload_and_stop(manager: Manager) ->
         one.service.stop()
         stopping, status, patience = await manager.result()
         assert (stopping, status) == ("STOPPING=1", "STATUS=waiting for clients to disconnect")
-        # Else it would be killed by the unit's own timeout while clients may still leave.
+        # Otherwise the unit's timeout would kill it while clients are still disconnecting.
         assert int(patience.removeprefix("EXTEND_TIMEOUT_USEC=")) > 60_000_000
         await one.ending
 

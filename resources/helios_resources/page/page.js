@@ -10,7 +10,7 @@ const PATHS = {
 const LOST = ["unreachable", "partitioned"];
 const REFRESH = "helios-refresh-token";
 const TIME = { day: "numeric", month: "short", hour: "2-digit", minute: "2-digit", second: "2-digit", hour12: false };
-const FORBIDDEN = "This account may not watch the clusters of this gateway.";
+const FORBIDDEN = "This account is not allowed to watch the clusters of this gateway.";
 // The gateway sends an overview every second. This also limits an attempt to connect, and each request.
 const TIMEOUT_MS = 10_000;
 
@@ -21,7 +21,7 @@ let failures = 0;
 let retry = 0;
 // Counts the connections that were given up, so that a late response to one of them is ignored.
 let epoch = 0;
-// By `Date`, which goes on while the machine sleeps: when the last overview came, and when the socket last made progress.
+// When the last overview arrived, and when the socket last made progress. `Date` advances while the machine sleeps.
 let dataAt = 0;
 let aliveAt = 0;
 
@@ -101,20 +101,23 @@ async function start() {
     if (error.status === 403) return askForLogin(FORBIDDEN);
     throw error;
   }
-  $("clusters").replaceChildren(...clusters.map(({ name, path }) => {
-    const option = document.createElement("option");
-    option.textContent = name;
-    option.value = path;
-    return option;
-  }));
+  $("clusters").replaceChildren(...clusters.map(({ name, path }) => new Option(name, path)));
   $("clusters").disabled = clusters.length < 2;
   $("login").hidden = true;
   $("cluster").hidden = false;
   choose();
 }
 
+function clusterInFragment() {
+  try {
+    return decodeURIComponent(location.hash.slice(1));
+  } catch {
+    return ""; // such as "#100%"
+  }
+}
+
 function choose() {
-  const wanted = decodeURIComponent(location.hash.slice(1));
+  const wanted = clusterInFragment();
   const options = [...$("clusters").options];
   (options.find((option) => option.textContent === wanted) ?? options[0]).selected = true;
   // What is known about the previous cluster must not stay under the name of this one.
@@ -192,29 +195,26 @@ function onLost() {
 }
 
 async function reconnect() {
-  const begun = epoch;
+  const startEpoch = epoch;
   let next = connect;
   try {
     // A refused WebSocket has no reason, so ask whether the token is valid. It is renewed only at a gateway that responds:
     // a frozen one would use up the refresh token when it wakes up, and the next attempt would end the session.
     await listClusters().catch(async (error) => {
       if (error.status === 403) next = () => askForLogin(FORBIDDEN);
-      else if (error.status !== 401 || begun !== epoch) throw error;
+      else if (error.status !== 401 || startEpoch !== epoch) throw error;
       else if (!(await renew())) next = () => askForLogin("The session has ended. Sign in again.");
     });
   } catch {
     next = onLost;
   }
-  if (begun === epoch) next();
+  if (startEpoch === epoch) next();
 }
 
 // What is shown
 
 function element(tag, text, className = "") {
-  const made = document.createElement(tag);
-  made.textContent = text;
-  made.className = className;
-  return made;
+  return Object.assign(document.createElement(tag), { textContent: text, className });
 }
 
 function symbol(name) {
@@ -230,12 +230,12 @@ function symbol(name) {
 function member({ id, role, reachability, term, lag }) {
   const isLost = LOST.includes(reachability);
   const item = element("li", "", isLost ? "lost" : role);
-  const words = element("div", "");
+  const label = element("div", "");
   const state = isLost ? reachability : role;
-  words.append(element("strong", id), " ", element("span", state[0].toUpperCase() + state.slice(1)));
+  label.append(element("strong", id), " ", element("span", state[0].toUpperCase() + state.slice(1)));
   const details = [term === null ? "" : `term ${term}`, lag ? `lag ${lag}` : ""].filter(Boolean);
-  words.append(element("small", details.join(" · ")));
-  item.append(symbol(isLost ? "lost" : role), words);
+  label.append(element("small", details.join(" · ")));
+  item.append(symbol(isLost ? "lost" : role), label);
   return item;
 }
 

@@ -113,18 +113,18 @@ class AccountDatabase:
 
     def list_accounts(self) -> list[StoredAccount]:
         """Return all accounts, sorted by name."""
-        with self._using() as connection:
+        with self._locked_connection() as connection:
             return [_stored_account(row) for row in connection.execute(f"{_SELECT} ORDER BY username")]
 
     def find(self, username: str) -> StoredAccount | None:
         """Return one account, or None."""
-        with self._using() as connection:
+        with self._locked_connection() as connection:
             row = connection.execute(f"{_SELECT} WHERE username = ?", (username,)).fetchone()
         return None if row is None else _stored_account(row)
 
     def read_if_changed(self) -> list[StoredAccount] | None:
         """Return all accounts if another process has changed the file since the last call, otherwise None."""
-        with self._using() as connection:
+        with self._locked_connection() as connection:
             (version,) = connection.execute("PRAGMA data_version").fetchone()
             if version == self._version_seen:
                 return None
@@ -135,7 +135,7 @@ class AccountDatabase:
     def add(self, username: str, password_hash: str, role: AccountRole) -> None:
         """Add an account. The first one creates the file."""
         self._create()
-        with self._using() as connection:
+        with self._locked_connection() as connection:
             try:
                 connection.execute(
                     "INSERT INTO account (username, hash, role) VALUES (?, ?, ?)", (username, password_hash, role.value)
@@ -157,17 +157,17 @@ class AccountDatabase:
 
     def replace_hash(self, username: str, old: str, new: str) -> None:
         """Replace the hash by another one of the same password, unless the password was changed in the meantime."""
-        with self._using() as connection:
+        with self._locked_connection() as connection:
             connection.execute("UPDATE account SET hash = ? WHERE username = ? AND hash = ?", (new, username, old))
 
     def logins(self) -> list[tuple[str, str]]:
         """Return username and address of earlier logins, oldest first."""
-        with self._using() as connection:
+        with self._locked_connection() as connection:
             return connection.execute("SELECT username, address FROM login ORDER BY rowid").fetchall()
 
     def save_login(self, username: str, address: str) -> None:
         """Save the address of a login. The last `MAX_ADDRESSES` addresses of each user are kept."""
-        with self._using() as connection:
+        with self._locked_connection() as connection:
             connection.execute("BEGIN IMMEDIATE")
             with connection:
                 connection.execute("INSERT OR REPLACE INTO login VALUES (?, ?)", (username, address))
@@ -183,16 +183,16 @@ class AccountDatabase:
             self._disconnect()
 
     def _change(self, assignment: str, username: str, value: str | int) -> None:
-        with self._using() as connection:
+        with self._locked_connection() as connection:
             cursor = connection.execute(
-                f"UPDATE account SET {assignment}, revision = revision + 1 WHERE username = ?",  # noqa: S608  # of the three above
+                f"UPDATE account SET {assignment}, revision = revision + 1 WHERE username = ?",  # noqa: S608 - a constant
                 (value, username),
             )
         if cursor.rowcount == 0:
             raise AccountFileError(f"{self.path} has no account {username}")
 
     @contextlib.contextmanager
-    def _using(self) -> Iterator[sqlite3.Connection]:
+    def _locked_connection(self) -> Iterator[sqlite3.Connection]:
         with self._lock:
             try:
                 yield self._connected()
@@ -204,8 +204,8 @@ class AccountDatabase:
                 raise AccountFileError(f"cannot open {self.path}: {error.strerror}") from None
             except sqlite3.Error as error:
                 # Errors that this module raises have no code. The lowest byte of a code is the category.
-                is_not_ours = getattr(error, "sqlite_errorcode", 0) & 0xFF in _PERMISSION_ERRORS
-                hint = ": the file and its folder must belong to the user who runs this" if is_not_ours else ""
+                is_denied = getattr(error, "sqlite_errorcode", 0) & 0xFF in _PERMISSION_ERRORS
+                hint = ": the file and its folder must belong to the user who runs this" if is_denied else ""
                 raise AccountFileError(f"cannot use {self.path} as an account file: {error}{hint}") from None
 
     def _connected(self) -> sqlite3.Connection:
@@ -321,15 +321,15 @@ class AccountFile:
         self.path = path
         self._database = AccountDatabase(path)
         self._passwords = Passwords() if passwords is None else passwords
-        self._known: dict[str, Account] = {}
+        self._enabled: dict[str, Account] = {}
         self._hashers = ThreadPoolExecutor(_MAX_HASHING_THREADS, thread_name_prefix="argon2")
         # If two reads overlapped, the older result could overwrite the newer one.
-        self._reading = asyncio.Lock()
+        self._reload_lock = asyncio.Lock()
         self._last_error = ""
 
     def __bool__(self) -> bool:
         """Return whether any account was enabled at the last `load` or `reload`."""
-        return bool(self._known)
+        return bool(self._enabled)
 
     def exists(self) -> bool:
         """Return whether the file exists."""
@@ -347,7 +347,7 @@ class AccountFile:
             loop = asyncio.get_running_loop()
             result = await loop.run_in_executor(self._hashers, self._verify, username, password)
         except AccountFileError as error:
-            self._report(str(error))
+            self._log_error(str(error))
             return LoginFailure.BUSY
         if isinstance(result, Account) and self.find(result.username) != result:
             # The account is new, or was changed or disabled while its password was checked.
@@ -357,15 +357,15 @@ class AccountFile:
 
     def find(self, username: str) -> Account | None:
         """Return the account as of the last `reload`, or None."""
-        return self._known.get(username)
+        return self._enabled.get(username)
 
     async def reload(self) -> None:
         """Load changes. If the file cannot be read, the accounts stay as they are, and the error is logged once."""
-        async with self._reading:
+        async with self._reload_lock:
             try:
                 self._update(await asyncio.to_thread(self._database.read_if_changed))
             except AccountFileError as error:
-                self._report(str(error))
+                self._log_error(str(error))
             else:
                 self._last_error = ""
 
@@ -393,12 +393,12 @@ class AccountFile:
 
     def _update(self, accounts: list[StoredAccount] | None) -> None:
         if accounts is not None:
-            self._known = {stored.account.username: stored.account for stored in accounts if not stored.is_disabled}
+            self._enabled = {stored.account.username: stored.account for stored in accounts if not stored.is_disabled}
 
     def _verify(self, username: str, password: str) -> Account | LoginFailure:
         stored = None if username_error(username) else self._database.find(username)
-        is_right = self._passwords.is_correct(password, None if stored is None else stored.hash)
-        if stored is None or not is_right:
+        is_correct = self._passwords.is_correct(password, None if stored is None else stored.hash)
+        if stored is None or not is_correct:
             return LoginFailure.WRONG
         if stored.is_disabled:
             return LoginFailure.DISABLED
@@ -408,7 +408,7 @@ class AccountFile:
                 self._database.replace_hash(username, stored.hash, self._passwords.hash(password))
         return stored.account
 
-    def _report(self, error: str) -> None:
+    def _log_error(self, error: str) -> None:
         if error != self._last_error:
             self._last_error = error
             _log.error("%s: open sessions continue, but new logins fail", error)

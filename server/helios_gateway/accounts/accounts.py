@@ -22,7 +22,7 @@ def username_error(username: str) -> str:
     """Return why a username is invalid, as the end of a sentence, or "" if it is valid."""
     if not 1 <= len(username) <= MAX_USERNAME_LENGTH:
         return f"a username must have 1 to {MAX_USERNAME_LENGTH} characters, not {len(username)}"
-    if not all(sign.isprintable() and not sign.isspace() for sign in username):
+    if not all(character.isprintable() and not character.isspace() for character in username):
         return "a username cannot contain spaces or control characters"
     if username.startswith("-"):
         return "a username cannot begin with '-', because it would look like an option"
@@ -143,8 +143,8 @@ class FixedAccounts:
 
     async def verify(self, username: str, password: str) -> Account | LoginFailure:
         """Check a password."""
-        is_right = hmac.compare_digest(self._digest(password), self._digests.get(username, self._no_digest))
-        return self._accounts[username] if is_right else LoginFailure.WRONG
+        is_correct = hmac.compare_digest(self._digest(password), self._digests.get(username, self._no_digest))
+        return self._accounts[username] if is_correct else LoginFailure.WRONG
 
     def find(self, username: str) -> Account | None:
         """Return the account, or None."""
@@ -162,7 +162,7 @@ class FixedAccounts:
 
     def _digest(self, password: str) -> bytes:
         # A keyed hash has a fixed length for a constant-time comparison, and cannot be looked up in a table.
-        return hashlib.blake2b(password.encode("utf-8", "surrogatepass"), key=self._key).digest()
+        return hashlib.blake2b(_bytes(password), key=self._key).digest()
 
 
 DEMO_ACCOUNTS: Final = FixedAccounts(

@@ -87,9 +87,9 @@ class SigningKeys:
 class TokenLifetimes(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """The section [tokens]: lifetimes in seconds."""
 
-    life_s: Annotated[PositiveInt, setting_info("Of an access token")] = 900
-    refresh_life_s: Annotated[PositiveInt, setting_info("Of a refresh token, which can be used once")] = 12 * 3600
-    key_life_s: Annotated[PositiveInt, setting_info("Of a signing key, which still verifies afterwards")] = 24 * 3600
+    life_s: Annotated[PositiveInt, setting_info("Access token")] = 900
+    refresh_life_s: Annotated[PositiveInt, setting_info("Refresh token, which can be used once")] = 12 * 3600
+    key_life_s: Annotated[PositiveInt, setting_info("Signing key, which still verifies afterwards")] = 24 * 3600
 
 
 class SessionState(enum.Enum):
@@ -129,8 +129,8 @@ class _LoginSession:
 
     account: Account
     refresh_count: int = 0
-    expires_at_s: float = field(default=0.0)
-    refresh_expires_at_s: float = field(default=0.0)
+    expires_at_s: float = 0.0
+    refresh_expires_at_s: float = 0.0
 
 
 class AuthService:
@@ -141,16 +141,16 @@ class AuthService:
         accounts: Accounts,
         *,
         now_s: Callable[[], float],
-        lives: TokenLifetimes | None = None,
+        lifetimes: TokenLifetimes | None = None,
         metrics: Metrics | None = None,
         max_sessions: int = MAX_SESSIONS,
     ) -> None:
         self._accounts = accounts
         self._now_s = now_s
-        self._lives = TokenLifetimes() if lives is None else lives
+        self._lifetimes = TokenLifetimes() if lifetimes is None else lifetimes
         self._metrics = Metrics() if metrics is None else metrics
         self._max_sessions = max_sessions
-        self._keys = SigningKeys(now_s=now_s, life_s=self._lives.key_life_s, grace_s=self._lives.life_s)
+        self._keys = SigningKeys(now_s=now_s, life_s=self._lifetimes.key_life_s, grace_s=self._lifetimes.life_s)
         self._refresh_key = secrets.token_bytes(32)
         self._sessions: dict[str, _LoginSession] = {}
         """By `sid`; the session that was refreshed last comes last."""
@@ -189,12 +189,12 @@ class AuthService:
             _log.warning(
                 "a refresh token of %s was used twice: session %s is revoked", session.account.username, sid[:8]
             )
-            self._end([sid])
+            self._revoke([sid])
             return None
         if session.refresh_expires_at_s <= self._now_s():
             return None
         if self._is_account_changed(session):
-            self._end([sid])
+            self._revoke([sid])
             return None
         session.refresh_count += 1
         return self._issue(sid, self._sessions.pop(sid))
@@ -221,26 +221,26 @@ class AuthService:
 
     def log_out(self, sid: str) -> None:
         """Revoke one session."""
-        self._end([sid])
+        self._revoke([sid])
 
     def revoke_user(self, username: str) -> int:
         """Revoke all sessions of a user, and return their number."""
-        return self._end([sid for sid, session in self._sessions.items() if session.account.username == username])
+        return self._revoke([sid for sid, session in self._sessions.items() if session.account.username == username])
 
     def revoke_all_but_admins(self) -> int:
         """Revoke all sessions of users who are not admins, and return their number."""
-        return self._end(
+        return self._revoke(
             [sid for sid, session in self._sessions.items() if session.account.role is not AccountRole.ADMIN]
         )
 
     def revoke_all(self) -> int:
         """Revoke all sessions, and return their number."""
-        return self._end(list(self._sessions))
+        return self._revoke(list(self._sessions))
 
     async def check_accounts(self) -> None:
         """Revoke the sessions of accounts that were changed, disabled or deleted, and remove expired sessions."""
         await self._accounts.reload()
-        self._end([sid for sid, session in self._sessions.items() if self._is_account_changed(session)])
+        self._revoke([sid for sid, session in self._sessions.items() if self._is_account_changed(session)])
         self._remove_expired()
 
     async def run(self, period_s: float) -> None:
@@ -273,8 +273,8 @@ class AuthService:
     def _issue(self, sid: str, session: _LoginSession) -> LoginAnswer:
         now_s = self._now_s()
         issued_at_s = int(now_s)
-        session.expires_at_s = issued_at_s + self._lives.life_s
-        session.refresh_expires_at_s = now_s + self._lives.refresh_life_s
+        session.expires_at_s = issued_at_s + self._lifetimes.life_s
+        session.refresh_expires_at_s = now_s + self._lifetimes.refresh_life_s
         self._sessions[sid] = session
         claims = {
             "iss": _NAME,
@@ -289,11 +289,11 @@ class AuthService:
         key = self._keys.current()
         token = jwt.encode(claims, key.secret, algorithm=_ALGORITHM, headers={"kid": key.kid})
         return LoginAnswer(
-            token, expires_in=self._lives.life_s, refresh_token=self._refresh_token(sid, session.refresh_count)
+            token, expires_in=self._lifetimes.life_s, refresh_token=self._refresh_token(sid, session.refresh_count)
         )
 
     def _refresh_token(self, sid: str, number: int) -> str:
-        # The token proves itself, so that used ones are recognised without being stored.
+        # The token contains its own MAC, so that used ones are recognised without being stored.
         identifier = f"{sid}.{number}"
         return f"{identifier}.{hashlib.blake2b(identifier.encode(), key=self._refresh_key, digest_size=32).hexdigest()}"
 
@@ -308,7 +308,7 @@ class AuthService:
             return
         # A user who logs in repeatedly must not end the sessions of others.
         ((busiest, _),) = Counter(session.account.username for session in self._sessions.values()).most_common(1)
-        self._end([next(sid for sid, session in self._sessions.items() if session.account.username == busiest)])
+        self._revoke([next(sid for sid, session in self._sessions.items() if session.account.username == busiest)])
 
     def _remove_expired(self) -> None:
         removal_limit_s = self._now_s() - _KEEP_EXPIRED_S
@@ -318,9 +318,9 @@ class AuthService:
             if max(session.expires_at_s, session.refresh_expires_at_s) > removal_limit_s
         }
 
-    def _end(self, sids: Collection[str]) -> int:
-        ended = frozenset(sid for sid in sids if self._sessions.pop(sid, None) is not None)
-        if ended:
+    def _revoke(self, sids: Collection[str]) -> int:
+        revoked = frozenset(sid for sid in sids if self._sessions.pop(sid, None) is not None)
+        if revoked:
             for listener in self._listeners:
-                listener(ended)
-        return len(ended)
+                listener(revoked)
+        return len(revoked)

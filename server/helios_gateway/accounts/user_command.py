@@ -180,7 +180,7 @@ def _read_password(path: Path) -> str:
     except UnicodeDecodeError:
         raise click.ClickException(f"the password file {path} is not valid UTF-8") from None
     password = text.removesuffix("\n").removesuffix("\r")
-    if not all(sign.isprintable() for sign in password):
+    if not all(character.isprintable() for character in password):
         raise click.ClickException(f"the password file {path} has more than one line, or control characters")
     return password
 

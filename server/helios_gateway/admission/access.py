@@ -12,7 +12,7 @@ from helios_gateway.admission import http_protocol
 from helios_gateway.admission.addresses import forwarded_for, is_loopback, rate_key
 from helios_gateway.admission.rejection_log import RejectionLog
 
-METHODS: Final = "GET, POST, OPTIONS"
+_METHODS: Final = "GET, POST, OPTIONS"
 _BEARER: Final = "Bearer "
 _PROXY_HEADER_PREFIX: Final = "x-forwarded"
 _PROXY_HEADERS: Final = frozenset(
@@ -53,27 +53,27 @@ def header_token(request: web.Request) -> str:
     return request.headers.get(hdrs.AUTHORIZATION, "").removeprefix(_BEARER)
 
 
-def require_admin(request: web.Request, auth: AuthService) -> TokenClaims | web.Response:
-    """Return the claims of an admin's token, or the response that rejects the request."""
-    return authorize(request, auth, lambda grant: grant.is_admin)
+def require_admin(request: web.Request, auth: AuthService) -> TokenClaims:
+    """Return the claims of an admin's token. Raises like `authorize`."""
+    return authorize(request, auth, lambda claims: claims.is_admin)
 
 
 def authorize(
-    request: web.Request, auth: AuthService, may: Callable[[TokenClaims], bool]
-) -> TokenClaims | web.Response:
-    """Return the claims of a REST request's token, or the response that rejects the request.
+    request: web.Request, auth: AuthService, is_allowed: Callable[[TokenClaims], bool] = lambda _claims: True
+) -> TokenClaims:
+    """Return the claims of a REST request's token. Raises an `HTTPException` with status 401 or 403.
 
     The checks and their order are those of wire.md §1: header, token, permission. The query's token is ignored.
     """
     token = header_token(request)
     if not token:
-        return http_protocol.text(401, "Missing authorization")
-    grant = auth.check(token)
-    if grant is None:
-        return http_protocol.text(401, "Invalid token")
-    if not may(grant):
-        return http_protocol.text(403, "Forbidden")
-    return grant
+        raise web.HTTPUnauthorized(reason="Missing authorization")
+    claims = auth.check(token)
+    if claims is None:
+        raise web.HTTPUnauthorized(reason="Invalid token")
+    if not is_allowed(claims):
+        raise web.HTTPForbidden
+    return claims
 
 
 @dataclass(frozen=True, slots=True)
@@ -120,9 +120,9 @@ class AccessPolicy:
         """Return whether the client runs on this machine. Behind a proxy that is unknown, so the answer is False."""
         return not self._rules.is_proxied and is_loopback(request.remote or "")
 
-    def can_watch(self, grant: TokenClaims) -> bool:
+    def can_watch(self, claims: TokenClaims) -> bool:
         """Return whether the user can open the socket and read `/admin`."""
-        return grant.is_admin or self._rules.readonly_may_watch
+        return claims.is_admin or self._rules.readonly_may_watch
 
     def reject_proxy(self, request: web.Request) -> web.Response | None:
         """Return a response that rejects the request if it came through a proxy and none is configured, otherwise None.
@@ -178,7 +178,7 @@ class AccessPolicy:
         return web.Response(
             status=204,
             headers={
-                hdrs.ACCESS_CONTROL_ALLOW_METHODS: METHODS,
+                hdrs.ACCESS_CONTROL_ALLOW_METHODS: _METHODS,
                 hdrs.ACCESS_CONTROL_ALLOW_HEADERS: "Authorization, Content-Type",
                 hdrs.ACCESS_CONTROL_MAX_AGE: "600",
             },

@@ -97,7 +97,7 @@ class Connections:
     def close(self) -> None:
         """Close the rejected connections that are still open."""
         for connection in tuple(self._lingering):
-            connection.end()
+            connection.abort()
 
     def _accept(self, server: web.Server, transport: asyncio.Transport, *, is_admitted: bool) -> None:
         """Assign the protocol of a new connection: HTTP, or a rejection."""
@@ -211,7 +211,7 @@ class _RejectedConnection(asyncio.Protocol):
             self._transport.abort()
             return
         self._lingering.add(self)
-        self._timer = asyncio.get_running_loop().call_later(_LINGER_S, self.end)
+        self._timer = asyncio.get_running_loop().call_later(_LINGER_S, self.abort)
 
     def connection_lost(self, _error: Exception | None) -> None:
         """Stop the timer."""
@@ -219,7 +219,7 @@ class _RejectedConnection(asyncio.Protocol):
         if self._timer is not None:
             self._timer.cancel()
 
-    def end(self) -> None:
+    def abort(self) -> None:
         """Disconnect the client."""
         if self._transport is not None:
             self._transport.abort()
@@ -282,9 +282,9 @@ class TlsAcceptor:
                 _log.warning("cannot accept connections: %s", error.strerror)
                 await asyncio.sleep(_ACCEPT_RETRY_S)
                 continue
-            self._take(client, str(peer[0]))
+            self._start_handshake(client, str(peer[0]))
 
-    def _take(self, client: socket.socket, host: str) -> None:
+    def _start_handshake(self, client: socket.socket, host: str) -> None:
         if not self._connections.begin_handshake(host):
             client.close()
             return
@@ -345,14 +345,10 @@ class Port:
         if self._server is not None or self._accepting is not None:
             return
         listener = _listen(self.host, self.number)
-        runner = web.AppRunner(
-            self._app,
-            handle_signals=False,
-            shutdown_timeout=0.25,
-        )
+        runner = web.AppRunner(self._app, handle_signals=False, shutdown_timeout=0.25)
         try:
             await runner.setup()
-            await self._accept(listener, cast("web.Server", runner.server))  # `setup` has made it
+            await self._accept(listener, cast("web.Server", runner.server))  # `setup` created it
         except BaseException:
             listener.close()
             raise
@@ -418,17 +414,9 @@ def _port_error(error: OSError, host: str, port: int) -> str:
 class ClientLimits:
     """All objects that apply the limits on clients, shared by the ports of a gateway. `now_s` is a monotonic clock."""
 
-    def __init__(
-        self,
-        limits: Limits,
-        metrics: Metrics,
-        accounts: Accounts,
-        *,
-        is_proxied: bool = False,
-        now_s: Callable[[], float] = time.monotonic,
-    ) -> None:
+    def __init__(self, limits: Limits, metrics: Metrics, accounts: Accounts, *, is_proxied: bool = False) -> None:
         self.limits = limits
-        self.now_s = now_s
+        self.now_s = now_s = time.monotonic
         self.rejections = RejectionLog(metrics, now_s)
         self.connections = Connections(limits, self.rejections, now_s, is_proxied=is_proxied)
         self.socket_quota = SocketQuota(limits, self.rejections, now_s)

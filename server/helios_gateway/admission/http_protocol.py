@@ -12,7 +12,7 @@ from helios_gateway.logs import REQUEST_LOG, AccessLog
 
 RETRY_WHEN_FULL_S: Final = 5.0
 """The wait to suggest if all connections or sockets are in use. When one will be closed is unknown."""
-SETTINGS: Final[dict[str, Any]] = {
+_HANDLER_OPTIONS: Final[dict[str, Any]] = {
     "logger": REQUEST_LOG,
     "access_log_class": AccessLog,
     "keepalive_timeout": 75.0,
@@ -42,6 +42,15 @@ def retry_later(status: int, message: str, wait_s: float) -> web.Response:
     response = text(status, f"{message}: try again in {seconds} s")
     response.headers[hdrs.RETRY_AFTER] = str(seconds)
     return response
+
+
+def require_method(request: web.Request, method: str) -> None:
+    """Raise an `HTTPException` with status 405 for any other method.
+
+    This is for routes that check the token before the method, as the Go gateway does.
+    """
+    if request.method != method:
+        raise web.HTTPMethodNotAllowed(request.method, [method])
 
 
 def json(body: Any, status: int = 200) -> web.Response:
@@ -91,7 +100,7 @@ class HttpConnection(web.RequestHandler):
         on_header_timeout: "Callable[[HttpConnection], None]",
         on_close: "Callable[[HttpConnection], None]",
     ) -> None:
-        super().__init__(server, loop=asyncio.get_running_loop(), **SETTINGS)
+        super().__init__(server, loop=asyncio.get_running_loop(), **_HANDLER_OPTIONS)
         self._header_s = header_s
         self._response_s = response_s
         self._on_header_timeout = on_header_timeout

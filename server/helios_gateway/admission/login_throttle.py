@@ -16,14 +16,14 @@ from helios_gateway.admission.rates import BackoffPolicy, FailureBackoff, Rate, 
 from helios_gateway.admission.rejection_log import RejectionLog
 
 _MAX_CONCURRENT_LOGINS: Final = 2
-"""As many as passwords are checked at the same time, so that the result of an attempt is known before the next one."""
+"""The number of hashing threads, so that each queued attempt is checked against the results of earlier ones."""
 _MAX_GUESSING_ADDRESSES: Final = 20
 """After this many new addresses have used up their free attempts for one user, all new addresses must wait."""
 
 
 @dataclass(slots=True)
 class _LoginQueue:
-    turns: asyncio.Semaphore = field(default_factory=lambda: asyncio.Semaphore(_MAX_CONCURRENT_LOGINS))
+    semaphore: asyncio.Semaphore = field(default_factory=lambda: asyncio.Semaphore(_MAX_CONCURRENT_LOGINS))
     waiting: int = 0
 
 
@@ -45,9 +45,9 @@ class LoginThrottle:
         self._max_waiting = limits.logins_waiting
         self._queues = {True: _LoginQueue(), False: _LoginQueue()}
         self._login_rate: RateLimiter[str] = RateLimiter(Rate(limits.logins_per_s, limits.logins_burst), limits.keys)
-        wait = BackoffPolicy(limits.login_free, limits.login_wait_s, limits.login_longest_wait_s)
-        self._backoff_by_address: FailureBackoff[str] = FailureBackoff(wait, limits.keys)
-        self._backoff_by_user_and_address: FailureBackoff[tuple[str, str]] = FailureBackoff(wait, limits.keys)
+        policy = BackoffPolicy(limits.login_free, limits.login_wait_s, limits.login_longest_wait_s)
+        self._backoff_by_address: FailureBackoff[str] = FailureBackoff(policy, limits.keys)
+        self._backoff_by_user_and_address: FailureBackoff[tuple[str, str]] = FailureBackoff(policy, limits.keys)
         # An address that pauses whenever its free attempts are used up can continue at this rate forever.
         rate_per_address = limits.login_free / limits.login_longest_wait_s
         self._new_address_failures: RateLimiter[str] = RateLimiter(
@@ -70,14 +70,14 @@ class LoginThrottle:
         if rejection is not None:
             return rejection
         queue = self._queues[self._is_known(name, address)]
-        if queue.turns.locked() and queue.waiting >= self._max_waiting:
+        if queue.semaphore.locked() and queue.waiting >= self._max_waiting:
             self._rejections.count_rejected_login(
                 "busy", address, f"{self._max_waiting} logins are waiting, so this one was rejected"
             )
             return http_protocol.retry_later(503, "Too many concurrent logins", 1.0)
         queue.waiting += 1
         try:
-            await queue.turns.acquire()
+            await queue.semaphore.acquire()
         finally:
             queue.waiting -= 1
         try:
@@ -89,7 +89,7 @@ class LoginThrottle:
             response = await log_in()
             self._count(name, address, response)
         finally:
-            queue.turns.release()
+            queue.semaphore.release()
         if isinstance(response, LoginAnswer):
             await self._save_address(name, address)
         return response

@@ -50,14 +50,14 @@ class RateLimiter(Generic[K]):
     def __init__(self, rate: Rate, max_keys: int) -> None:
         self._rate = rate
         self._max_keys = max_keys
-        self._meters: OrderedDict[K, LeakyBucket] = OrderedDict()
+        self._buckets: OrderedDict[K, LeakyBucket] = OrderedDict()
 
     def wait_s(self, key: K, now_s: float) -> float:
         """Return how long the key must wait before its next request; 0 if it need not wait. Nothing is counted."""
-        meter = self._meters.get(key)
-        if meter is None:
+        bucket = self._buckets.get(key)
+        if bucket is None:
             return 0.0
-        excess = meter.level(now_s) + 1.0 - self._rate.burst
+        excess = bucket.level(now_s) + 1.0 - self._rate.burst
         return excess / self._rate.per_s if excess > _ROUNDING_ERROR else 0.0
 
     def acquire(self, key: K, now_s: float) -> float:
@@ -65,13 +65,13 @@ class RateLimiter(Generic[K]):
         wait_s = self.wait_s(key, now_s)
         if wait_s:
             return wait_s
-        meter = self._meters.get(key)
-        if meter is None:
-            meter = self._meters[key] = LeakyBucket(self._rate)
-        meter.add(now_s)
-        self._meters.move_to_end(key)
-        if len(self._meters) > self._max_keys:
-            self._meters.popitem(last=False)
+        bucket = self._buckets.get(key)
+        if bucket is None:
+            bucket = self._buckets[key] = LeakyBucket(self._rate)
+        bucket.add(now_s)
+        self._buckets.move_to_end(key)
+        if len(self._buckets) > self._max_keys:
+            self._buckets.popitem(last=False)
         return 0.0
 
 
@@ -103,37 +103,37 @@ class FailureBackoff(Generic[K]):
     Failures are forgotten if there is no new one for `longest_s` after the end of the wait.
     """
 
-    def __init__(self, wait: BackoffPolicy, max_keys: int) -> None:
-        self._wait = wait
+    def __init__(self, policy: BackoffPolicy, max_keys: int) -> None:
+        self._policy = policy
         self._max_keys = max_keys
-        self._failed: OrderedDict[K, _Failures] = OrderedDict()
+        self._failures: OrderedDict[K, _Failures] = OrderedDict()
 
     def wait_s(self, key: K, now_s: float) -> float:
         """Return how long the key must still wait; 0 if it can try now."""
-        failed = self._failed.get(key)
+        failed = self._failures.get(key)
         return 0.0 if failed is None else max(0.0, failed.until_s - now_s)
 
     def add_failure(self, key: K, now_s: float) -> None:
         """Count a failed attempt."""
-        failed = self._failed.get(key)
-        if failed is None or now_s - failed.until_s > self._wait.longest_s:
-            failed = self._failed[key] = _Failures(0, now_s)
+        failed = self._failures.get(key)
+        if failed is None or now_s - failed.until_s > self._policy.longest_s:
+            failed = self._failures[key] = _Failures(0, now_s)
         failed.count += 1
-        failed.until_s = now_s + self._wait.after(failed.count)
-        self._failed.move_to_end(key)
-        if len(self._failed) > self._max_keys:
-            self._failed.popitem(last=False)
+        failed.until_s = now_s + self._policy.after(failed.count)
+        self._failures.move_to_end(key)
+        if len(self._failures) > self._max_keys:
+            self._failures.popitem(last=False)
 
     def forget_failures(self, key: K, failures: int | None = None) -> int:
         """Forget this number of failures, or all, and return how many there were.
 
         A wait that has begun is not shortened.
         """
-        failed = self._failed.get(key)
+        failed = self._failures.get(key)
         if failed is None:
             return 0
         count = failed.count
         failed.count -= count if failures is None else failures
         if failed.count <= 0:
-            del self._failed[key]
+            del self._failures[key]
         return count

@@ -50,7 +50,7 @@ def check_exposure(loaded: LoadedConfig, accounts: Path, *, has_accounts: bool) 
             f"refusing to serve {where}: the demo passwords are public. Add an account ({add_account}), or use a "
             "loopback address, such as --host 127.0.0.1",
         )
-    if is_local or server.behind_proxy:
+    if server.behind_proxy:
         return
     if not loaded.config.tls.certificate:
         raise loaded.error(
@@ -91,7 +91,7 @@ def _server_problems(loaded: LoadedConfig) -> Iterator[_Problem]:
 
 
 def _site_problems(
-    name: str, entries: tuple[str, ...], normalize: Callable[[str], str], unit: str, loaded: LoadedConfig
+    name: str, entries: tuple[str, ...], normalize: Callable[[str], str], noun: str, loaded: LoadedConfig
 ) -> Iterator[_Problem]:
     """Yield entries that would never match a request, because browsers and clients write them differently."""
     key = "server", name
@@ -101,9 +101,9 @@ def _site_problems(
         except ValueError:
             normalized = ""
         if "*" in entry:
-            yield key, f"{loaded.name(key)} does not support “*”: list each {unit}"
+            yield key, f"{loaded.name(key)} does not support “*”: list each {noun}"
         elif not normalized or entry.lower() != normalized:
-            yield key, f"{loaded.name(key)}: “{entry}” is not a valid {unit}{normalized and f': write “{normalized}”'}"
+            yield key, f"{loaded.name(key)}: “{entry}” is not a valid {noun}{normalized and f': write “{normalized}”'}"
 
 
 def _as_host(text: str) -> str:

@@ -39,7 +39,7 @@ class ConfigArgument:
 class LoadedConfig:
     """The configuration, and for error messages where its values come from.
 
-    text:      that of `file`
+    text:      the content of `file`
     overrides: the names of the options and variables that set a key
     """
 
@@ -68,7 +68,7 @@ def read_config(
     for path, argument in (*_variables(environment), *arguments.items()):
         setting = settings_of(Config)[path]
         try:
-            # Not strict, because variables are texts.
+            # Not strict, because environment variables are strings.
             value = setting.of(msgspec.convert({path[0]: {path[1]: argument.value}}, Config, strict=False))
         except msgspec.ValidationError:
             raise ConfigError(f"{argument.name} must be {setting.wanted}.") from None

@@ -26,7 +26,7 @@ class ServerSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tr
     node: Annotated[
         str,
         setting_info(
-            "Node whose data clients get that ask for none",
+            "Node for clients that do not ask for one",
             "By default node1, or the leader of a real cluster. With “all”, each simulated node has its own port.",
         ),
     ] = ""
@@ -63,7 +63,7 @@ class ClusterSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
         str,
         setting_info(
             "Address of NATS JetStream",
-            "Such as nats://10.0.0.1:4222. Gateways share there what they observe of real clusters.",
+            "Such as nats://10.0.0.1:4222. Gateways share their observations of real clusters there.",
         ),
     ] = ""
     nodes: Annotated[int, Meta(ge=1, le=MAX_NODES), setting_info("Number of nodes of the simulated cluster")] = 3

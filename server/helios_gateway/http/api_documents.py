@@ -1,6 +1,6 @@
 """The routes of the API documents: `/openapi.json` for HTTP, and `/asyncapi.json` for the WebSocket."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from functools import cached_property
 from typing import Any, Final
 
@@ -28,34 +28,27 @@ class ApiDocuments:
 
     def add_to(self, router: web.UrlDispatcher) -> None:
         """Register the routes."""
-        router.add_route("*", OPENAPI_PATH, self._handler(self._openapi))
-        router.add_route("*", ASYNCAPI_PATH, self._handler(self._asyncapi))
+        router.add_get(OPENAPI_PATH, self._openapi, allow_head=False)
+        router.add_get(ASYNCAPI_PATH, self._asyncapi, allow_head=False)
 
-    def _handler(self, document: Callable[[web.Request], dict[str, Any]]) -> Callable[[web.Request], Any]:
-        async def handle(request: web.Request) -> web.StreamResponse:
-            if request.method != "GET":
-                return http_protocol.text(405, "Method not allowed")
-            return http_protocol.json(document(request))
-
-        return handle
-
-    def _openapi(self, request: web.Request) -> dict[str, Any]:
-        """Return the document with the paths that this cluster has: a real one has none below `/admin`."""
+    async def _openapi(self, request: web.Request) -> web.StreamResponse:
+        """Send the document with the paths that this cluster has: a real one has none below `/admin`."""
         prefix = request.rel_url.path_safe.removesuffix(OPENAPI_PATH)
         served = {resource.canonical for resource in request.app.router.resources()}
         document = self._openapi_document
         paths = {path: methods for path, methods in document["paths"].items() if prefix + path in served}
-        return {**document, "servers": [{"url": _prefix(request, OPENAPI_PATH) or "/"}], "paths": paths}
+        servers = [{"url": _prefix(request, OPENAPI_PATH) or "/"}]
+        return http_protocol.json({**document, "servers": servers, "paths": paths})
 
     @cached_property
     def _openapi_document(self) -> dict[str, Any]:
         return _with_extensions(openapi_document(VERSION), self._extensions)
 
-    def _asyncapi(self, request: web.Request) -> dict[str, Any]:
+    async def _asyncapi(self, request: web.Request) -> web.StreamResponse:
         # Behind a proxy, the gateway does not know its own name, nor whether clients use TLS.
         is_secure = request.secure or request.headers.get(hdrs.X_FORWARDED_PROTO) == "https"
         servers = server_object(request.host, is_secure, _prefix(request, ASYNCAPI_PATH))
-        return {**self._asyncapi_document, "servers": servers}
+        return http_protocol.json({**self._asyncapi_document, "servers": servers})
 
     @cached_property
     def _asyncapi_document(self) -> dict[str, Any]:

@@ -91,9 +91,7 @@ class HealthRoutes:
 
     async def _get_metrics(self, request: web.Request) -> web.StreamResponse:
         if not self._access.is_local(request):
-            claims = authorize(request, self._auth, lambda _anyone: True)
-            if isinstance(claims, web.Response):
-                return claims
+            authorize(request, self._auth)
         if self._exposition is None:
             from helios_gateway.metrics.prometheus import Exposition  # noqa: PLC0415 - slow, and rarely needed
 

@@ -41,7 +41,7 @@ from helios_gateway.http.rest import CLUSTERS_PATH, FAULTS_PATH, LOGOUT_PATHS, R
 from helios_gateway.simulation.engine.faults import Fault
 
 Schema = dict[str, Any]
-REFERENCE: Final = "#/components/schemas/{name}"
+_REFERENCE: Final = "#/components/schemas/{name}"
 _INTERNAL_REFERENCE: Final = re.compile(r" ?\(wire\.md[^)]*\)|; wire\.md[^)]*")
 _NULL: Final[Schema] = {"type": "null"}
 OPENAPI_PATH: Final = "/openapi.json"
@@ -56,7 +56,6 @@ _BODY_ERRORS: Final = {
 }
 _GET_ERRORS: Final = {**_TOKEN_ERRORS, 404: "Node not found", 503: "The node is stopped"}
 _RATE_LIMITED: Final = {429: "Rate limit exceeded: wait as long as Retry-After says"}
-_LIMIT: Final = "Maximum number of"
 _DESCRIPTION: Final = """\
 Log in, then open the WebSocket at /ws/cluster, whose messages /asyncapi.json describes. Errors are plain text. Those
 with 429 have a Retry-After header, in seconds. Every request can also get 403 if its Host or Origin is not allowed, and
@@ -65,19 +64,19 @@ with 429 have a Retry-After header, in seconds. Every request can also get 403 i
 
 def components_of(kinds: Iterable[Any]) -> dict[str, Schema]:
     """Return the schemas of the given types, and of all types that they contain, by name."""
-    _, components = msgspec.json.schema_components(tuple(kinds), ref_template=REFERENCE)
+    _, components = msgspec.json.schema_components(tuple(kinds), ref_template=_REFERENCE)
     return {name: _schema_as_sent(schema) for name, schema in components.items()}
 
 
 def schema_of(kind: Any) -> Schema:
     """Return the schema of a type for the place where it is used. `components_of` must include the type as well."""
-    (schema,), _ = msgspec.json.schema_components((kind,), ref_template=REFERENCE)
+    (schema,), _ = msgspec.json.schema_components((kind,), ref_template=_REFERENCE)
     return schema
 
 
 def reference(name: str) -> Schema:
     """Return a reference to the schema with this name."""
-    return {"$ref": REFERENCE.format(name=name)}
+    return {"$ref": _REFERENCE.format(name=name)}
 
 
 def _schema_as_sent(schema: Schema) -> Schema:
@@ -98,7 +97,7 @@ def _without_null(schema: Schema) -> Schema:
 
 
 def _public_description(docstring: str) -> str:
-    """Remove references to notes that are not published."""
+    """Remove references to the project's documentation, which clients of the API do not have."""
     return " ".join(_INTERNAL_REFERENCE.sub("", docstring).split())
 
 
@@ -334,16 +333,16 @@ OPERATIONS: Final = (
         "/admin/cluster/uptime/history",
         "Starts, stops and other events, and sessions between them",
         UptimeHistory,
-        max_events=f"{_LIMIT} events: 100 by default, 1000 at most.",
-        max_sessions=f"{_LIMIT} sessions: 50 by default, 1000 at most.",
+        max_events="Maximum number of events: 100 by default, 1000 at most.",
+        max_sessions="Maximum number of sessions: 50 by default, 1000 at most.",
     ),
     _get("/admin/cluster/snapshot", "Statistics of the node's snapshots", SnapshotStatistics),
     _get(
         "/admin/cluster/snapshot/history",
         "The node's snapshots, and their events",
         SnapshotHistory,
-        events=f"{_LIMIT} events: 100 by default, 1000 at most.",
-        snapshots=f"{_LIMIT} snapshots: 10 by default, 100 at most.",
+        events="Maximum number of events: 100 by default, 1000 at most.",
+        snapshots="Maximum number of snapshots: 10 by default, 100 at most.",
     ),
     _get("/admin/cluster/metrics", "The custom metrics", MetricsTable, Metric, name="Return only this metric."),
     _get("/admin/metrics", "The constant response of the Go gateway; for metrics use /metrics", ConstantResponse),

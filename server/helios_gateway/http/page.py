@@ -1,4 +1,4 @@
-"""The web page at `/`, for those who do not have the desktop app: plain files without a build step."""
+"""The web page at `/`, for users without the desktop app: plain files without a build step."""
 
 from collections.abc import Mapping
 from importlib.resources import files
@@ -31,7 +31,7 @@ _HEADERS: Final = {
 
 
 class PageRoutes:
-    """The page, which everyone can load, and the list of clusters, for those who can watch them.
+    """The page, which needs no token, and the list of clusters, for users who can watch them.
 
     paths: the prefix of each cluster's paths, by its name
     """
@@ -49,11 +49,8 @@ class PageRoutes:
         router.add_route("*", CLUSTERS_PATH, self._list_clusters)
 
     async def _list_clusters(self, request: web.Request) -> web.StreamResponse:
-        claims = authorize(request, self._auth, self._access.can_watch)
-        if isinstance(claims, web.Response):
-            return claims
-        if request.method != "GET":
-            return http_protocol.text(405, "Method not allowed")
+        authorize(request, self._auth, self._access.can_watch)
+        http_protocol.require_method(request, "GET")
         return http_protocol.json({"clusters": self._clusters})
 
 

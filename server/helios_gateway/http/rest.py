@@ -1,4 +1,4 @@
-"""The REST API: logins (wire.md §1), the Go gateway's reads under `/admin` (wire.md §5), and fault injection."""
+"""The REST API: logins (wire.md §1), fault injection, recordings, and the routes under `/admin` (wire.md §5)."""
 
 import asyncio
 import logging
@@ -41,7 +41,7 @@ _MAX_CHUNKS: Final = 256
 """Parsing a chunk of one byte takes as long as parsing a large one."""
 T = TypeVar("T")
 _log = logging.getLogger(__name__)
-_decode = msgspec.json.Decoder(Fault).decode
+_decode_fault = msgspec.json.Decoder(Fault).decode
 _MAX_ERROR_LENGTH: Final = 200
 _ERROR_PATH: Final = re.compile(r" - at `\$\.?([^`]*)`\Z")
 _MISSING_FIELD: Final = re.compile(r"missing required field `([^`]+)`")
@@ -75,10 +75,10 @@ class LoginRoutes:
     def add_to(self, router: web.UrlDispatcher) -> None:
         """Register the routes. Login and logout have the documented path and that of the Go gateway."""
         for path in LOGIN_PATHS:
-            router.add_route("*", path, self._log_in)
-        router.add_route("*", REFRESH_PATH, self._refresh)
+            router.add_post(path, self._log_in)
+        router.add_post(REFRESH_PATH, self._refresh)
         for path in LOGOUT_PATHS:
-            router.add_route("*", path, self._log_out)
+            router.add_post(path, self._log_out)
         router.add_route("*", REVOKE_PATH, self._revoke)
 
     async def _log_in(self, request: web.Request) -> web.StreamResponse:
@@ -108,39 +108,28 @@ class LoginRoutes:
         return http_protocol.text(401, "Invalid token") if response is None else http_protocol.json(response)
 
     async def _log_out(self, request: web.Request) -> web.StreamResponse:
-        # Only for login and logout, the Go gateway checks the method before the token (wire.md §1).
-        if request.method != "POST":
-            return http_protocol.text(405, "Method not allowed")
-        claims = authorize(request, self._auth, lambda _anyone: True)
-        if isinstance(claims, web.Response):
-            return claims
-        self._auth.log_out(claims.sid)
+        self._auth.log_out(authorize(request, self._auth).sid)
         return http_protocol.json({"ok": True})
 
     async def _revoke(self, request: web.Request) -> web.StreamResponse:
         claims = require_admin(request, self._auth)
-        if isinstance(claims, web.Response):
-            return claims
-        if request.method != "POST":
-            return http_protocol.text(405, "Method not allowed")
-        match decode_as(RevokeRequest, await read_body(request, self._body_s)):
+        http_protocol.require_method(request, "POST")
+        match decode_as(RevokeRequest, await _read_body(request, self._body_s)):
             case RevokeRequest(username=None, all=True):
-                ended = self._auth.revoke_all()
+                revoked = self._auth.revoke_all()
             case RevokeRequest(username=str() as username, all=False):
-                ended = self._auth.revoke_user(username)
+                revoked = self._auth.revoke_user(username)
             case _:
                 return http_protocol.text(400, 'Invalid request: send {"username": …} or {"all": true}')
-        _log.info("%s revoked %d logins", claims.username, ended)
-        return http_protocol.json({"ok": True, "logins": ended})
+        _log.info("%s revoked %d logins", claims.username, revoked)
+        return http_protocol.json({"ok": True, "logins": revoked})
 
     async def _read(self, request: web.Request, body_type: type[T]) -> T | web.Response:
-        if request.method != "POST":
-            return http_protocol.text(405, "Method not allowed")
-        body = decode_as(body_type, await read_body(request, self._body_s))
+        body = decode_as(body_type, await _read_body(request, self._body_s))
         return http_protocol.text(400, "Invalid request") if isinstance(body, Malformed) else body
 
 
-async def read_body(request: web.Request, within_s: float) -> bytes:
+async def _read_body(request: web.Request, timeout_s: float) -> bytes:
     """Return the body of a request.
 
     The client gets 408 if the body does not arrive in time, 413 if it is too large or has too many chunks, and 400 if
@@ -148,7 +137,7 @@ async def read_body(request: web.Request, within_s: float) -> bytes:
     """
     body, chunks = bytearray(), 0
     try:
-        async with asyncio.timeout(within_s):
+        async with asyncio.timeout(timeout_s):
             async for chunk, _is_end in request.content.iter_chunks():
                 body += chunk
                 chunks += 1
@@ -158,7 +147,7 @@ async def read_body(request: web.Request, within_s: float) -> bytes:
     except TimeoutError:
         raise web.HTTPRequestTimeout from None
     except (web.RequestPayloadError, ConnectionError):
-        # The body does not match its Content-Encoding, or the client has disconnected.
+        # The chunked encoding is invalid, or the client has disconnected.
         raise web.HTTPBadRequest from None
 
 
@@ -176,16 +165,13 @@ class FaultRoutes:
         router.add_route("*", FAULTS_PATH, self._apply)
 
     async def _apply(self, request: web.Request) -> web.StreamResponse:
-        claims = require_admin(request, self._auth)
-        if isinstance(claims, web.Response):
-            return claims
+        require_admin(request, self._auth)
         if not self._access.is_local(request):
             return http_protocol.text(403, "Forbidden")
-        if request.method != "POST":
-            return http_protocol.text(405, "Method not allowed")
-        raw = await read_body(request, self._body_s)
+        http_protocol.require_method(request, "POST")
+        raw = await _read_body(request, self._body_s)
         try:
-            fault: Any = _decode(raw)
+            fault: Any = _decode_fault(raw)
         except DECODE_ERRORS as error:
             return _fault_error(*_field_and_reason(str(error)))
         try:
@@ -221,34 +207,31 @@ def _field_and_reason(text: str) -> tuple[str, str]:
 class RecordingRoute:
     """The route for parts of the recording of a real cluster, for everyone who can watch it.
 
-    Creating a part takes the processor for a moment, so there is one at a time.
+    Creating a part is CPU-intensive, so all routes of a port share `lock`, and create one part at a time.
     """
 
-    def __init__(self, cluster: ClusterBackend, auth: AuthService, access: AccessPolicy, turn: asyncio.Lock) -> None:
+    def __init__(self, cluster: ClusterBackend, auth: AuthService, access: AccessPolicy, lock: asyncio.Lock) -> None:
         self._cluster = cluster
         self._auth = auth
         self._access = access
-        self._turn = turn
+        self._lock = lock
 
     def add_to(self, router: web.UrlDispatcher) -> None:
         """Register the route."""
         router.add_route("*", RECORDING_PATH, self._send)
 
     async def _send(self, request: web.Request) -> web.StreamResponse:
-        claims = authorize(request, self._auth, self._access.can_watch)
-        if isinstance(claims, web.Response):
-            return claims
-        if request.method != "GET":
-            return http_protocol.text(405, "Method not allowed")
+        authorize(request, self._auth, self._access.can_watch)
+        http_protocol.require_method(request, "GET")
         times = [request.query.get(name, "") for name in ("since", "until")]
         since_ns, until_ns = (int(text) if _TIME.fullmatch(text) else 0 for text in times)
         if not 0 < until_ns - since_ns <= MAX_RECORDING_NS:
             return http_protocol.text(400, "since and until must be nanoseconds since the epoch, at most an hour apart")
-        if self._turn.locked():
+        if self._lock.locked():
             return http_protocol.retry_later(503, "Another part of a recording is being created", 1.0)
         with tempfile.TemporaryDirectory(prefix="helios-gateway-") as folder:
             target = Path(folder) / "part.helios"
-            async with self._turn:
+            async with self._lock:
                 try:
                     has_data = await self._cluster.write_recording(target, since_ns, until_ns)
                 except OSError as error:
@@ -301,16 +284,13 @@ class AdminRoutes:
 
     def _handler(self, read: _Read) -> Callable[[web.Request], Any]:
         async def handle(request: web.Request) -> web.StreamResponse:
-            claims = authorize(request, self._auth, self._access.can_watch)
-            if isinstance(claims, web.Response):
-                return claims
+            authorize(request, self._auth, self._access.can_watch)
             node = request.query.get("node") or self._node or self._cluster.main_node()
             if node not in self._cluster.members():
                 return http_protocol.text(404, f"Node not found: {node}")
             if not self._cluster.is_running(node):
                 return http_protocol.text(503, f"Raft not enabled: {node} is stopped")
-            if request.method != "GET":
-                return http_protocol.text(405, "Method not allowed")
+            http_protocol.require_method(request, "GET")
             response = read(request, node)
             return response if isinstance(response, web.Response) else http_protocol.json(response)
 
@@ -345,9 +325,9 @@ class AdminRoutes:
         return http_protocol.text(404, f"metric {name} not found") if response is None else response
 
 
-def _count_parameter(request: web.Request, name: str, default: int, most: int) -> int:
+def _count_parameter(request: web.Request, name: str, default: int, maximum: int) -> int:
     """Return the limit in the query. As in the Go gateway, an invalid value means the default."""
     text = request.query.get(name, "")
     if not (text.isascii() and text.isdigit() and len(text) < 10):
         return default
-    return min(int(text), most) or default
+    return min(int(text), maximum) or default

@@ -79,7 +79,7 @@ class SourceError(Exception):
 async def open_clusters(settings: ClusterSettings, environment: Mapping[str, str]) -> Mapping[str, ClusterBackend]:
     """Return the clusters by name, or the simulated one if there are no sources. Raises `SourceError`.
 
-    While real clusters are served, they are recorded, and alerts are sent, as the settings of this user say.
+    While real clusters are served, they are recorded, and alerts are sent, according to the settings of this user.
     """
     if not settings.sources:
         return {"": _simulated(settings)}
@@ -166,7 +166,7 @@ class ObservedCluster:
             return self._stream is None or self._stream.is_holder or self._has_failed
 
         async with notifying(settings.alerts, is_sending) as alerting:
-            waiting = Tasks()
+            idle_tasks = Tasks()
             idle_task: asyncio.Task[None] | None = None
 
             def follow(monitor: Monitor) -> None:
@@ -184,7 +184,7 @@ class ObservedCluster:
                 follow(idle)
                 self._has_failed, self._last_tick_s = True, math.inf
                 self._update_members()
-                idle_task = waiting.start(idle.run(), "idle monitor")
+                idle_task = idle_tasks.start(idle.run(), "idle monitor")
 
             try:
                 await keep_running(
@@ -195,7 +195,7 @@ class ObservedCluster:
                     on_failure,
                 )
             finally:
-                await waiting.close()
+                await idle_tasks.close()
 
     @property
     def last_tick_s(self) -> float:
@@ -224,11 +224,11 @@ class ObservedCluster:
         self._listeners.append(listener)
 
     def status(self, node: str) -> Status | ServerError:
-        """Return the last status of the node, or since when there is none."""
+        """Return the last status of the node, or an error that says why there is none."""
         if self._stream is not None and self._stream.problem:
             return ServerError(self._stream.problem)
-        reporter = self._reporter(node)
-        report = None if reporter is None else reporter.report
+        observer = self._observer(node)
+        report = None if observer is None else observer.report
         if report is None or report.status is None:
             return ServerError(f"{node} has not reported a status yet")
         if not self.is_running(node):
@@ -247,15 +247,15 @@ class ObservedCluster:
 
     def latency(self, node: str) -> Latency | None:
         """Return the latency that the node reported last."""
-        reporter = self._reporter(node)
-        latency = None if reporter is None else reporter.report.latency
+        observer = self._observer(node)
+        latency = None if observer is None else observer.report.latency
         return latency.value if latency is not None and (latency.value.aggregated or latency.value.peers) else None
 
     def uptime(self, node: str) -> Uptime | None:
-        """Return the uptime that the node reported last, and what has passed since."""
-        reporter = self._reporter(node)
-        uptime = None if reporter is None else reporter.report.uptime
-        if reporter is None or uptime is None or uptime.value.current_ns is None or self._monitor is None:
+        """Return the uptime that the node reported last, plus the time since then."""
+        observer = self._observer(node)
+        uptime = None if observer is None else observer.report.uptime
+        if uptime is None or uptime.value.current_ns is None or self._monitor is None:
             return None
         current_ns = uptime.value.current_ns + self._monitor.state.now_ns - uptime.at_ns
         return replace(uptime.value, current_uptime=format_duration(current_ns), statistics=None)
@@ -264,7 +264,7 @@ class ObservedCluster:
         """Return the state, and the latest samples of the graphs."""
         if self._monitor is None:
             return None
-        # What waits to be sent is part of the state already.
+        # Unsent observations are already part of the state, so they must be sent before it.
         self._flush()
         checkpoint = self._monitor.checkpoint()
         since_ns = self._monitor.state.now_ns - SAMPLES_NS
@@ -294,7 +294,7 @@ class ObservedCluster:
         except RecordingError as error:
             raise OSError(str(error)) from None
 
-    def _reporter(self, node: str) -> ObserverState | None:
+    def _observer(self, node: str) -> ObserverState | None:
         if self._monitor is None:
             return None
         return observers_by_node(self._monitor.state.observers.values()).get(node)
@@ -307,7 +307,7 @@ class ObservedCluster:
         self._monitor = monitor
         monitor.listen(self._on_observation)
         monitor.listen_to_jumps(self._on_jump)
-        # Clients can connect before there is a monitor, and stay if another one follows.
+        # Clients can connect before there is a monitor, and stay connected if it is replaced.
         self._notify(Observed(self.checkpoint(), is_checkpoint=True))
 
     def _on_jump(self) -> None:
@@ -351,8 +351,8 @@ class ObservedCluster:
         was_running = self._running
         self._running = frozenset(
             node
-            for node, reporter in observers_by_node(state.observers.values()).items()
-            if node in state.nodes and not reporter.is_stale and not reporter.is_down
+            for node, observer in observers_by_node(state.observers.values()).items()
+            if node in state.nodes and not observer.is_stale and not observer.is_down
         )
         for node in before:
             if node not in state.nodes:

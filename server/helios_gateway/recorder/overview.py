@@ -26,10 +26,10 @@ from helios_gateway.backend import NodeEvent, NodeStarted, NodeStopped, Notice
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from helios_gateway.websocket.envelopes import Envelopes
 
-MAX_EVENTS: Final = 200
-"""The last beginnings and ends of incidents that are kept."""
+_MAX_EVENTS: Final = 200
+"""How many events about the start or end of an incident are kept."""
 MAX_INCIDENTS: Final = 50
-PAUSE_NS: Final = 5 * NS
+_MAX_IDLE_NS: Final = 5 * NS
 
 
 class Overview:
@@ -38,10 +38,10 @@ class Overview:
     def __init__(self, name: str, environment: str) -> None:
         self._name = name
         self._environment = environment
-        self._events: deque[Event] = deque(maxlen=MAX_EVENTS)
+        self._events: deque[Event] = deque(maxlen=_MAX_EVENTS)
 
     def add(self, events: Iterable[Event]) -> None:
-        """Keep what these events say about incidents."""
+        """Keep the events that are about incidents."""
         self._events.extend(event for event in events if isinstance(event.body, Incident))
 
     def describe(self, state: ClusterState, now_ns: int) -> dict[str, Any]:
@@ -90,20 +90,20 @@ def _connection_problem(state: ClusterState) -> str:
 
 
 class WatchedSimulation(SimulatedCluster):
-    """A simulated cluster whose nodes report to a fold in this process while a page is open."""
+    """A simulated cluster that also computes its overview, while the web page is open."""
 
-    _reports: "_Reports | None" = None
+    _monitor: "_SimulationMonitor | None" = None
 
     def overview(self) -> dict[str, Any]:
         """Return what the web page shows."""
-        if self._reports is None:
-            self._reports = _Reports(self)
-            self.listen(self._reports.on_notice)
-        return self._reports.describe()
+        if self._monitor is None:
+            self._monitor = _SimulationMonitor(self)
+            self.listen(self._monitor.on_notice)
+        return self._monitor.describe()
 
 
-class _Reports:
-    """What the nodes of a simulated cluster would send to a client, folded."""
+class _SimulationMonitor:
+    """Computes the state of a simulated cluster from the messages that its nodes would send to a client."""
 
     def __init__(self, cluster: SimulatedCluster) -> None:
         self._cluster = cluster
@@ -114,7 +114,7 @@ class _Reports:
     def describe(self) -> dict[str, Any]:
         """Return the page's data. Every node reports its status first."""
         now_ns = time.time_ns()
-        if now_ns - self._state.now_ns > PAUSE_NS:
+        if now_ns - self._state.now_ns > _MAX_IDLE_NS:
             # No page was open, so what happened meanwhile is unknown.
             self._state = ClusterState(now_ns=now_ns)
             self._envelopes.clear()
@@ -124,7 +124,7 @@ class _Reports:
         return self._overview.describe(self._state, now_ns)
 
     def on_notice(self, notice: Notice) -> None:
-        """Pass on what a node would push."""
+        """Apply the message that a node would push for this notice."""
         match notice:
             case NodeEvent(node, StateChange() as change) if node in self._envelopes:
                 self._send(node, "state_change", change)

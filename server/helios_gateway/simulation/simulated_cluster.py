@@ -257,7 +257,7 @@ def _cluster_health(view: NodeView, now_s: float) -> StatusClusterHealth | None:
 
 
 class SimulatedCluster:
-    """Implements `Cluster` with a simulation, which advances while `run` is running.
+    """Implements `ClusterBackend` with a simulation, which advances while `run` is running.
 
     now_ns:      returns the wall-clock time in nanoseconds since the epoch
     speed:       simulated seconds per second
@@ -312,14 +312,14 @@ class SimulatedCluster:
         return response_bodies.uptime(self._view(node).uptime, self._simulation.now_s)
 
     def overview(self) -> Any:
-        """Return nothing: only a monitor knows how a cluster is, and this package has none."""
+        """Return None. `WatchedSimulation` has an overview."""
 
     async def write_recording(self, _target: Path, _since_ns: int, _until_ns: int) -> bool:
         """Return False: a simulation is not recorded."""
         return False
 
     def checkpoint(self) -> None:
-        """Return nothing: a simulation is not observed."""
+        """Return None, because a simulation has no observations."""
 
     async def run(self) -> None:
         """Advance the simulation in real time until cancelled."""

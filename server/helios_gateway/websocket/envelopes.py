@@ -8,10 +8,10 @@ from helios_desktop.core.model.timestamps import format_timestamp
 from helios_desktop.core.model.topics import Topic, topic_of
 
 _REPORTED: Final = frozenset({"status", "status_update", "error", "pong"})
-"""What a real node reports itself. All other messages about a real cluster are inferred from that."""
+"""The message types that a real node reports itself. All others are marked as inferred."""
 
 _PER_SHARED_MESSAGE: Final = 1_000_000
-"""How many numbers each message of a shared stream has. What a gateway sends on its own gets one of the upper half."""
+"""Sequence numbers reserved per message of a shared stream. The upper half is for what only one gateway sends."""
 
 
 class EncodedMessage(NamedTuple):
@@ -34,7 +34,7 @@ class Envelopes:
 
     boot:         identifies the run
     last:         number of the newest message
-    is_simulated: sent as `simulated` in each message; those about a real cluster are marked as `inferred` if they are
+    is_simulated: sent as `simulated` in each message; if False, inferred messages are marked with `inferred`
     """
 
     def __init__(self, boot: str, now_ns: Callable[[], int], *, is_simulated: bool = False) -> None:
@@ -53,7 +53,7 @@ class Envelopes:
         self._inferred = self._boot if self._is_simulated else self._boot + b',"inferred":true'
 
     def begin_shared(self, stream: str, number: int, at_ns: int) -> None:
-        """Number the following messages as those that follow from this message of a stream, until `end_shared`."""
+        """Until `end_shared`, use the sequence numbers and the time of this message of a shared stream."""
         if stream != self.boot:
             self._set_boot(stream)
         self._published = self.last = number * _PER_SHARED_MESSAGE

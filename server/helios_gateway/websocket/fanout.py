@@ -87,8 +87,8 @@ class ReplayBuffer:
 class Client:
     """The WebSocket of a client that watches `node`.
 
-    port_node:   the node whose port it is; if one port serves all nodes of a real cluster, the node that the client
-                 asked for, or ""
+    port_node:   the node of the port that the client connected to; if one port serves all nodes of a real cluster,
+                 the node that the client asked for, or ""
     sid:         its login session
     pinged_at, ponged_at: by the clock of the event loop, in seconds
     is_deflated: long messages are sent compressed
@@ -104,7 +104,7 @@ class Client:
     is_deflated: bool = False
     topics: frozenset[Topic] = ALL_TOPICS
     is_ended: bool = False
-    _cut: asyncio.TimerHandle | None = field(default=None, repr=False)
+    _abort_timer: asyncio.TimerHandle | None = field(default=None, repr=False)
 
     def end(self, code: int, reason: str, grace_s: float) -> None:
         """Send a close frame after the waiting data. Disconnect the client if it does not respond within `grace_s`."""
@@ -112,7 +112,7 @@ class Client:
             return
         self.is_ended = True
         self.transport.write(close_frame(code, reason))
-        self._cut = asyncio.get_running_loop().call_later(grace_s, self.transport.abort)
+        self._abort_timer = asyncio.get_running_loop().call_later(grace_s, self.transport.abort)
 
     def confirm_close(self, code: int, grace_s: float) -> None:
         """Respond to the client's close frame, and close the socket as soon as everything is written."""
@@ -127,8 +127,8 @@ class Client:
 
     def leave(self) -> None:
         """Handle the end of the connection. If data is still unsent, it has the rest of the grace period."""
-        if self._cut is not None and not self.transport.get_write_buffer_size():
-            self._cut.cancel()
+        if self._abort_timer is not None and not self.transport.get_write_buffer_size():
+            self._abort_timer.cancel()
 
 
 class SlowClientHandler(Protocol):
@@ -304,14 +304,12 @@ class Channel:
         for client, lag in lagging.items():
             self._remove_from_group(client)
             self._lagging[client] = lag
-        if self._lagging:
-            self._check_slow_clients()
+        self._check_slow_clients()
 
     def check_slow_clients(self) -> None:
         """Resume sending to clients that have caught up, and report those that have lagged for too long."""
         self.flush()
-        if self._lagging:
-            self._check_slow_clients()
+        self._check_slow_clients()
 
     def dropped_count(self, client: Client) -> int:
         """Return the number of dropped messages that have not been reported to the client yet."""
@@ -352,11 +350,11 @@ class Channel:
 
     def _write(self, data: bytes, clients: set[Client]) -> list[Client]:
         """Write to all clients except those that lag, and return these."""
-        bound = self._limits.unsent_bytes
+        max_unsent = self._limits.unsent_bytes
         slow_clients = []
         for client in clients:
             transport = client.transport
-            if transport.get_write_buffer_size() > bound:
+            if transport.get_write_buffer_size() > max_unsent:
                 slow_clients.append(client)
             else:
                 transport.write(data)

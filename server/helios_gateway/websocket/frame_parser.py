@@ -100,7 +100,7 @@ class FrameParser:
         self._is_stopped = False
         self._unread = bytearray()
         self._opcode = Opcode.TEXT
-        """That of the first fragment of the present message."""
+        """The opcode of the first fragment of the current message."""
         self._message = bytearray()
         self._fragments = 0
         self.ended: asyncio.Future[None] = asyncio.get_running_loop().create_future()

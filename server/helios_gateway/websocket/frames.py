@@ -25,7 +25,7 @@ TOO_SLOW: Final = 4408
 NO_PONG: Final = 4409
 TOO_MANY: Final = 4429
 """The client exceeded its message rate."""
-FLUSH_MARKER: Final = b"\x00\x00\xff\xff"
+_FLUSH_MARKER: Final = b"\x00\x00\xff\xff"
 """The end of flushed data, which compressed messages leave out (RFC 7692 §7.2.1)."""
 _TEXT: Final = 0x81
 _DEFLATED_TEXT: Final = 0xC1
@@ -51,11 +51,6 @@ _BITS: Final = re.compile(r"[89]|1[0-5]", re.ASCII)
 def text_frame(payload: bytes) -> bytes:
     """Return a frame that contains a complete text message."""
     return _data_frame(_TEXT, payload)
-
-
-def deflated_text_frame(payload: bytes) -> bytes:
-    """Return a frame that contains a complete text message, compressed."""
-    return _data_frame(_DEFLATED_TEXT, payload)
 
 
 def ping_frame() -> bytes:
@@ -100,7 +95,7 @@ def compressed_frame(text: bytes) -> bytes:
         return text_frame(text)
     compressor = zlib.compressobj(_LEVEL, zlib.DEFLATED, -_WINDOW_BITS, _MEMORY_LEVEL)
     compressed = compressor.compress(text) + compressor.flush(zlib.Z_SYNC_FLUSH)
-    return deflated_text_frame(compressed.removesuffix(FLUSH_MARKER))
+    return _data_frame(_DEFLATED_TEXT, compressed.removesuffix(_FLUSH_MARKER))
 
 
 def _is_acceptable_offer(offer: str) -> bool:

@@ -42,7 +42,7 @@ OVERVIEW: Final = "/overview"
 """The `node` of the web page. No node can have this name, because it could not be in a URL."""
 _OVERVIEW_PERIOD_S: Final = 1.0
 _CATCH_UP_S: Final = 5.0
-"""How long a client waits until this gateway has applied what the client knows already from another one."""
+"""How long a client that comes from another gateway waits for this one to catch up."""
 _log = logging.getLogger(__name__)
 
 
@@ -64,10 +64,10 @@ class Hub:
             (limits.uptime_s, self._publish_uptimes),
         )
         self._is_shared = False
-        """Whether other gateways send the same messages. Then the observations say when the periodic ones are due."""
+        """Whether other gateways send the same messages. If so, the time of the stream triggers the periodic ones."""
         self._applied = asyncio.Event()
         cluster.listen(self.publish)
-        auth.listen(self.end_logins)
+        auth.listen(self.end_sessions)
 
     def add(self, client: Client, since: ResumePoint | None = None) -> None:
         """Add a new client, and send it the status, whatever its subscription will be.
@@ -110,7 +110,7 @@ class Hub:
         if Topic.STATUS in topics and not had_status:
             self._send_status(client, "status_update")
 
-    def pong(self, client: Client) -> None:
+    def send_pong(self, client: Client) -> None:
         """Respond to the client's JSON ping."""
         self._channel(client.node).send(client, "pong", None)
 
@@ -147,18 +147,18 @@ class Hub:
         )
         self.end(client, TOO_SLOW, "too slow")
 
-    def audience(self, node: str) -> int:
+    def client_count(self, node: str) -> int:
         """Return the number of clients that watch this node."""
         return len(self._channels.get(node, ()))
 
-    def end_all_at(self, port_of: str, reason: str) -> None:
+    def end_all_on_port(self, port_node: str, reason: str) -> None:
         """Close all sockets on the port of this node, whichever node they watch."""
         for channel in self._channels.values():
             for client in channel:
-                if client.port_node == port_of:
+                if client.port_node == port_node:
                     self.end(client, GOING_AWAY, reason)
 
-    def end_logins(self, sids: Collection[str]) -> None:
+    def end_sessions(self, sids: Collection[str]) -> None:
         """Close all sockets of the sessions `sids`."""
         for channel in self._channels.values():
             for client in channel:
@@ -173,7 +173,7 @@ class Hub:
             case NodeStopped(node) | NodeStarted(node):
                 self._publish_status(node, "status_update")
                 if isinstance(notice, NodeStopped) and self.cluster.main_node() != node:
-                    self._move_clients(node)
+                    self._disconnect_default_clients(node)
             case NodeRemoved(node):
                 for client in self._channel(node):
                     self.end(client, NODE_REMOVED, f"{node} was removed from the cluster")
@@ -198,7 +198,7 @@ class Hub:
         ]
         async with asyncio.TaskGroup() as group:
             for period_s, action in actions:
-                # What one cluster reports must not stop the gateway, which serves others, too.
+                # An error in one cluster must not stop the gateway, which serves other clusters too.
                 group.create_task(keep_running(partial(_repeat, period_s, action), "a periodic task of the gateway"))
 
     def start_drain(self, within_s: float) -> None:
@@ -207,14 +207,12 @@ class Hub:
         Those that have not responded after `within_s` seconds are disconnected.
         """
         for channel in self._channels.values():
-            channel.flush()
             for client in channel:
                 self.end(client, GOING_AWAY, "the gateway is stopping", within_s)
 
     def close(self) -> None:
         """Close all sockets, and disconnect clients that do not respond shortly after."""
         for channel in self._channels.values():
-            channel.flush()
             for client in channel:
                 self.end(client, GOING_AWAY, "the gateway is stopping", grace_s=0.2)
                 client.close()
@@ -231,7 +229,7 @@ class Hub:
                 publish()
         self._envelopes.end_shared()
         for node in self.cluster.members():
-            self._channel(node)  # from here on, it can send what a client has missed
+            self._channel(node)  # creates its replay buffer
         self._applied.set()
 
     def _channel(self, node: str) -> Channel:
@@ -271,34 +269,34 @@ class Hub:
     def _publish_statuses(self) -> None:
         # All nodes at the same time, so that their statuses can be compared.
         for node in self.cluster.members():
-            if self._has_audience(node):
+            if self._has_clients(node):
                 self._publish_status(node, "status")
 
     def _publish_latencies(self) -> None:
-        for node, channel in self._running():
+        for node, channel in self._running_channels():
             if latency := self.cluster.latency(node):
                 channel.publish("latency", latency)
 
     def _publish_uptimes(self) -> None:
-        for node, channel in self._running():
+        for node, channel in self._running_channels():
             if uptime := self.cluster.uptime(node):
                 channel.publish("uptime", uptime)
 
     def _publish_overview(self) -> None:
         # Also if nothing has changed: otherwise a calm cluster looks like a silent gateway to the page.
-        if self.audience(OVERVIEW):
+        if self.client_count(OVERVIEW):
             self._channel(OVERVIEW).publish("overview", self.cluster.overview())
 
-    def _running(self) -> list[tuple[str, Channel]]:
+    def _running_channels(self) -> list[tuple[str, Channel]]:
         running = (node for node in self.cluster.members() if self.cluster.is_running(node))
-        return [(node, self._channel(node)) for node in running if self._has_audience(node)]
+        return [(node, self._channel(node)) for node in running if self._has_clients(node)]
 
-    def _has_audience(self, node: str) -> bool:
-        """Return whether somebody needs the periodic messages, who may come from another gateway."""
-        return self._is_shared or self.audience(node) > 0
+    def _has_clients(self, node: str) -> bool:
+        """Return whether to publish periodic messages. A client of another gateway may resume here and need them."""
+        return self._is_shared or self.client_count(node) > 0
 
-    def _move_clients(self, node: str) -> None:
-        """Make the clients of a stopped node reconnect, unless they asked for it: they get the main node then."""
+    def _disconnect_default_clients(self, node: str) -> None:
+        """Disconnect the clients of a stopped node that did not ask for it, so that they reconnect to the main node."""
         for client in self._channel(node):
             if not client.port_node:
                 self.end(client, GOING_AWAY, f"{node} stopped reporting")

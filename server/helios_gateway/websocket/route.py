@@ -59,22 +59,20 @@ class SocketRoute:
         self._limits = client_limits.limits
         self._is_deflating = is_deflating
         self._queue = ParseQueue()
-        self._views = {OVERVIEW_PROTOCOL: OVERVIEW}
+        self._node_by_protocol = {OVERVIEW_PROTOCOL: OVERVIEW}
         if self._cluster.observations_protocol:
-            self._views[self._cluster.observations_protocol] = WHOLE_CLUSTER
+            self._node_by_protocol[self._cluster.observations_protocol] = WHOLE_CLUSTER
 
     def add_to(self, router: web.UrlDispatcher) -> None:
         """Register the route."""
         router.add_route("*", SOCKET_PATH, self._serve)
 
     async def _serve(self, request: web.Request) -> web.StreamResponse:
-        claims = self._admin_of(request)
-        if isinstance(claims, web.Response):
-            return claims
-        protocol = next((name for name in _protocols(request) if name in self._views), "")
+        claims = self._authorize(request)
+        protocol = next((name for name in _protocols(request) if name in self._node_by_protocol), "")
         node = request.query.get("node") or self._node or self._cluster.main_node()
         if protocol:
-            node = self._views[protocol]
+            node = self._node_by_protocol[protocol]
         elif not node or not self._cluster.members():
             return http_protocol.retry_later(503, "The cluster has not reported its nodes yet", 1.0)
         elif node not in self._cluster.members():
@@ -139,19 +137,21 @@ class SocketRoute:
             client.leave()
         return response
 
-    def _admin_of(self, request: web.Request) -> TokenClaims | web.Response:
-        """Return the claims of the token, or a response that rejects the request.
+    def _authorize(self, request: web.Request) -> TokenClaims:
+        """Return the claims of the token. Raises an `HTTPException` with status 401 or 403.
 
-        The token in the query takes precedence over the header, even if it is invalid. The web page can set neither
-        without a trace in logs, so it sends the token as a subprotocol.
+        The token in the query takes precedence over the header, even if it is invalid. Browsers cannot set the
+        header, and URLs appear in logs, so the web page sends the token as a subprotocol.
         """
         token = request.query.get("token") or header_token(request) or _protocol_token(request)
         if not token:
-            return http_protocol.text(401, "Authentication required")
+            raise web.HTTPUnauthorized(reason="Authentication required")
         claims = self._auth.check(token)
         if claims is None:
-            return http_protocol.text(401, "Invalid token")
-        return claims if self._access.can_watch(claims) else http_protocol.text(403, "Admin permission required")
+            raise web.HTTPUnauthorized(reason="Invalid token")
+        if not self._access.can_watch(claims):
+            raise web.HTTPForbidden(reason="Admin permission required")
+        return claims
 
     def _on_frame(self, client: Client, message_limits: MessageLimits, opcode: Opcode, payload: bytes) -> None:
         # Messages count even after a close frame was sent, because the client could flood the gateway until it
@@ -178,7 +178,7 @@ class SocketRoute:
     def _handle_request(self, client: Client, message_limits: MessageLimits, frame: bytes) -> None:
         match decode_request(frame):
             case Ping():
-                self._hub.pong(client)
+                self._hub.send_pong(client)
             case Subscribe(topics):
                 self._subscribe(client, message_limits, topics)
             case Unsubscribe():

@@ -1,4 +1,4 @@
-"""Accounts: in memory, in a file that other processes change, and the demo's until there are others."""
+"""Accounts in memory, accounts in a file that other processes change, and the demo accounts."""
 
 import asyncio
 import contextlib
@@ -44,7 +44,7 @@ SECRET = "correct horse"
 
 
 class Counting(Passwords):
-    """Cheap ones that count how often they were asked, and by which threads."""
+    """Fast password hashing that records its calls and their threads."""
 
     def __init__(self) -> None:
         super().__init__(CHEAP)
@@ -78,7 +78,7 @@ def database(tmp_path: Path) -> Iterator[AccountDatabase]:
 
 @pytest.fixture
 def file(database: AccountDatabase, passwords: Counting) -> Iterator[AccountFile]:
-    """What a gateway reads of it."""
+    """The gateway's view of the account file."""
     file = AccountFile(database.path, passwords)
     yield file
     file.close()
@@ -234,7 +234,7 @@ async def test_account_disabled_during_login_cannot_log_in(
         await file.reload()
     passwords.may_go.set()
     assert await verifying == (LoginFailure.WRONG if is_seen else Account("ada", AccountRole.ADMIN, 1))
-    # The next review ends the login that was let in.
+    # The next check of the accounts revokes that session.
     await file.reload()
     assert file.find("ada") is None
 

@@ -1,4 +1,4 @@
-"""Access tokens, refresh tokens, and what ends a login: by a clock of the test's own."""
+"""Access tokens, refresh tokens and the revocation of sessions, with a fake clock."""
 
 import asyncio
 import base64
@@ -19,7 +19,7 @@ from helios_gateway.accounts.auth import MAX_CLOCK_SKEW_S, AuthService, SessionS
 from helios_gateway.metrics.counters import Metrics
 from tests.gateway.seconds_clock import SecondsClock
 
-LIVES = TokenLifetimes(life_s=10, refresh_life_s=30, key_life_s=15)
+LIFETIMES = TokenLifetimes(life_s=10, refresh_life_s=30, key_life_s=15)
 
 
 class Changing:
@@ -58,12 +58,12 @@ def clock() -> SecondsClock:
 
 
 @pytest.fixture
-def authority(clock: SecondsClock) -> AuthService:
+def auth(clock: SecondsClock) -> AuthService:
     return AuthService(DEMO_ACCOUNTS, now_s=clock)
 
 
-async def log_in(authority: AuthService, username: str = "admin", password: str = "admin123") -> LoginAnswer:  # noqa: S107 - the guide's demo login
-    answer = await authority.log_in(username, password)
+async def log_in(auth: AuthService, username: str = "admin", password: str = "admin123") -> LoginAnswer:  # noqa: S107 - the guide's demo login
+    answer = await auth.log_in(username, password)
     assert isinstance(answer, LoginAnswer)
     return answer
 
@@ -72,18 +72,18 @@ def sid_of(answer: LoginAnswer) -> str:
     return str(jwt.decode(answer.token, options={"verify_signature": False})["sid"])
 
 
-def refreshed(authority: AuthService, answer: LoginAnswer) -> LoginAnswer | None:
+def refreshed(auth: AuthService, answer: LoginAnswer) -> LoginAnswer | None:
     assert answer.refresh_token is not None
-    return authority.refresh(answer.refresh_token)
+    return auth.refresh(answer.refresh_token)
 
 
-async def test_access_token_has_user_session_and_expiry(authority: AuthService) -> None:
-    answer = await log_in(authority)
+async def test_access_token_has_user_session_and_expiry(auth: AuthService) -> None:
+    answer = await log_in(auth)
     claims = jwt.decode(answer.token, options={"verify_signature": False})
     assert set(claims) == {"iss", "aud", "exp", "iat", "nbf", "sub", "jti", "sid"}
     assert claims["sub"] == "admin"
     assert claims["exp"] - claims["iat"] == 900 == answer.expires_in
-    grant = authority.check(answer.token)
+    grant = auth.check(answer.token)
     assert grant is not None
     assert (grant.username, grant.role, grant.is_admin, grant.sid) == ("admin", AccountRole.ADMIN, True, claims["sid"])
 
@@ -91,70 +91,68 @@ async def test_access_token_has_user_session_and_expiry(authority: AuthService) 
 @pytest.mark.parametrize(
     ("username", "password"), [("admin", "admin12"), ("nobody", "admin123"), ("", ""), ("é", "\ud800")]
 )
-async def test_failed_login_returns_no_token(authority: AuthService, username: str, password: str) -> None:
-    assert await authority.log_in(username, password) is LoginFailure.WRONG
+async def test_failed_login_returns_no_token(auth: AuthService, username: str, password: str) -> None:
+    assert await auth.log_in(username, password) is LoginFailure.WRONG
 
 
-async def test_readonly_user_is_not_an_admin(authority: AuthService) -> None:
-    grant = authority.check((await log_in(authority, "viewer", "viewer123")).token)
+async def test_readonly_user_is_not_an_admin(auth: AuthService) -> None:
+    grant = auth.check((await log_in(auth, "viewer", "viewer123")).token)
     assert grant is not None
     assert (grant.role, grant.is_admin) == (AccountRole.READONLY, False)
 
 
 async def test_logins_are_counted_by_outcome(clock: SecondsClock) -> None:
     metrics = Metrics()
-    authority = AuthService(DEMO_ACCOUNTS, now_s=clock, metrics=metrics)
-    await log_in(authority)
-    await authority.log_in("admin", "x")
-    answer = await log_in(authority)
-    refreshed(authority, answer)
-    refreshed(authority, answer)
+    auth = AuthService(DEMO_ACCOUNTS, now_s=clock, metrics=metrics)
+    await log_in(auth)
+    await auth.log_in("admin", "x")
+    answer = await log_in(auth)
+    refreshed(auth, answer)
+    refreshed(auth, answer)
     assert metrics.logins == {"ok": 2, "wrong": 1, "reused": 1}
 
 
-async def test_access_token_expires_with_its_session(authority: AuthService, clock: SecondsClock) -> None:
-    answer = await log_in(authority)
-    grant = authority.check(answer.token)
+async def test_access_token_expires_with_its_session(auth: AuthService, clock: SecondsClock) -> None:
+    answer = await log_in(auth)
+    grant = auth.check(answer.token)
     assert grant is not None
     clock.now_s += 899
-    assert authority.check(answer.token) == grant
-    assert authority.session_state(grant.sid) is SessionState.ALIVE
+    assert auth.check(answer.token) == grant
+    assert auth.session_state(grant.sid) is SessionState.ALIVE
     clock.now_s += 1
-    assert authority.check(answer.token) is None
-    assert authority.session_state(grant.sid) is SessionState.EXPIRED
+    assert auth.check(answer.token) is None
+    assert auth.session_state(grant.sid) is SessionState.EXPIRED
 
 
-async def test_refresh_token_works_once_and_keeps_the_session(authority: AuthService, clock: SecondsClock) -> None:
-    first = await log_in(authority)
-    before = authority.check(first.token)
+async def test_refresh_token_works_once_and_keeps_the_session(auth: AuthService, clock: SecondsClock) -> None:
+    first = await log_in(auth)
+    before = auth.check(first.token)
     clock.now_s += 800
-    second = refreshed(authority, first)
+    second = refreshed(auth, first)
     assert second is not None
     clock.now_s += 200
-    after = authority.check(second.token)
+    after = auth.check(second.token)
     assert after == before
     assert after is not None
-    assert authority.session_state(after.sid) is SessionState.ALIVE
-    assert authority.check(first.token) is None
-    assert refreshed(authority, first) is None
+    assert auth.session_state(after.sid) is SessionState.ALIVE
+    assert auth.check(first.token) is None
+    assert refreshed(auth, first) is None
 
 
-async def test_refresh_token_reuse_revokes_the_session(
-    authority: AuthService, caplog: pytest.LogCaptureFixture
-) -> None:
+async def test_refresh_token_reuse_revokes_the_session(auth: AuthService, caplog: pytest.LogCaptureFixture) -> None:
     ended: list[Any] = []
-    authority.listen(ended.append)
-    first, other = await log_in(authority), await log_in(authority)
-    second = refreshed(authority, first)
+    auth.listen(ended.append)
+    first, other = await log_in(auth), await log_in(auth)
+    second = refreshed(auth, first)
     assert second is not None
-    third = refreshed(authority, second)
+    third = refreshed(auth, second)
     assert third is not None
-    assert refreshed(authority, first) is None
+    assert refreshed(auth, first) is None
     assert ended == [{sid_of(first)}]
-    assert [authority.check(answer.token) for answer in (first, second, third)] == [None] * 3
-    assert refreshed(authority, third) is None
-    assert authority.session_state(sid_of(first)) is SessionState.REVOKED
-    assert authority.check(other.token) is not None
+    assert [auth.check(answer.token) for answer in (first, second, third)] == [None] * 3
+    assert refreshed(auth, third) is None
+    assert auth.session_state(sid_of(first)) is SessionState.REVOKED
+    assert auth.check(other.token) is not None
     (record,) = caplog.records
     assert (record.levelno, record.getMessage()) == (
         logging.WARNING,
@@ -162,8 +160,8 @@ async def test_refresh_token_reuse_revokes_the_session(
     )
 
 
-async def test_forged_refresh_token_revokes_nothing(authority: AuthService) -> None:
-    answer = await log_in(authority)
+async def test_forged_refresh_token_revokes_nothing(auth: AuthService) -> None:
+    answer = await log_in(auth)
     token = answer.refresh_token
     assert token is not None
     sid, number, proof = token.split(".")
@@ -182,17 +180,17 @@ async def test_forged_refresh_token_revokes_nothing(authority: AuthService) -> N
         f"{sid}.{'9' * 5000}.{proof}",
         f"{sid}.{number}.{proof[:-1]}\ud800",
     ):
-        assert authority.refresh(forged) is None, forged
-    assert authority.check(answer.token) is not None
-    assert authority.refresh(token) is not None
+        assert auth.refresh(forged) is None, forged
+    assert auth.check(answer.token) is not None
+    assert auth.refresh(token) is not None
 
 
-async def test_refresh_token_expires(authority: AuthService, clock: SecondsClock) -> None:
-    answer = await log_in(authority)
+async def test_refresh_token_expires(auth: AuthService, clock: SecondsClock) -> None:
+    answer = await log_in(auth)
     clock.now_s += 12 * 3600
-    assert refreshed(authority, answer) is None
-    await log_in(authority)
-    assert authority.check(answer.token) is None
+    assert refreshed(auth, answer) is None
+    await log_in(auth)
+    assert auth.check(answer.token) is None
 
 
 def encoded(part: Any) -> str:
@@ -219,21 +217,21 @@ def encoded(part: Any) -> str:
     ],
     ids=range(13),
 )
-def test_invalid_tokens_are_rejected(authority: AuthService, token: str) -> None:
-    assert authority.check(token) is None
+def test_invalid_tokens_are_rejected(auth: AuthService, token: str) -> None:
+    assert auth.check(token) is None
 
 
-async def test_token_of_another_gateway_is_rejected(authority: AuthService, clock: SecondsClock) -> None:
+async def test_token_of_another_gateway_is_rejected(auth: AuthService, clock: SecondsClock) -> None:
     other = await log_in(AuthService(DEMO_ACCOUNTS, now_s=clock))
-    assert authority.check(other.token) is None
+    assert auth.check(other.token) is None
 
 
 @pytest.mark.parametrize("cut", ["header", "claims", "signature", "end", "swapped"])
-async def test_modified_token_is_rejected(authority: AuthService, cut: str) -> None:
-    token = (await log_in(authority)).token
+async def test_modified_token_is_rejected(auth: AuthService, cut: str) -> None:
+    token = (await log_in(auth)).token
     header, claims, signature = token.split(".")
-    other_claims = (await log_in(authority, "viewer", "viewer123")).token.split(".")[1]
-    assert authority.check(token) is not None
+    other_claims = (await log_in(auth, "viewer", "viewer123")).token.split(".")[1]
+    assert auth.check(token) is not None
     forged = {
         "header": f".{claims}.{signature}",
         "claims": f"{header}..{signature}",
@@ -241,27 +239,27 @@ async def test_modified_token_is_rejected(authority: AuthService, cut: str) -> N
         "end": token[:-1],
         "swapped": f"{header}.{other_claims}.{signature}",
     }
-    assert authority.check(forged[cut]) is None
+    assert auth.check(forged[cut]) is None
 
 
 @pytest.mark.parametrize("algorithm", ["none", "None", "HS384", "HS512", "RS256", "ES256", "EdDSA", "hs256"])
-async def test_other_jwt_algorithms_are_rejected(authority: AuthService, algorithm: str) -> None:
-    token = (await log_in(authority)).token
-    key = authority._keys.current()
+async def test_other_jwt_algorithms_are_rejected(auth: AuthService, algorithm: str) -> None:
+    token = (await log_in(auth)).token
+    key = auth._keys.current()
     _, claims, signature = token.split(".")
     header = encoded({"alg": algorithm, "typ": "JWT", "kid": key.kid})
     for signed in ("", signature):
-        assert authority.check(f"{header}.{claims}.{signed}") is None
+        assert auth.check(f"{header}.{claims}.{signed}") is None
     if algorithm in {"HS384", "HS512"}:
         result = jwt.decode(token, options={"verify_signature": False})
         # Even by the right key.
         signed = jwt.encode(result, key.secret + bytes(32), algorithm, headers={"kid": key.kid})
-        assert authority.check(signed) is None
+        assert auth.check(signed) is None
 
 
-def forged(authority: AuthService, token: str, changes: dict[str, Any], kid: str | None = None) -> str:
+def forged(auth: AuthService, token: str, changes: dict[str, Any], kid: str | None = None) -> str:
     """A token with other claims (None: without), signed by the gateway's own key."""
-    key = authority._keys.current()
+    key = auth._keys.current()
     claims = jwt.decode(token, options={"verify_signature": False}) | changes
     return jwt.encode(
         {name: claim for name, claim in claims.items() if claim is not None},
@@ -294,71 +292,71 @@ def forged(authority: AuthService, token: str, changes: dict[str, Any], kid: str
     ],
     ids=lambda changes: str(changes)[:30],
 )
-async def test_each_jwt_claim_is_checked(authority: AuthService, changes: dict[str, Any]) -> None:
-    token = (await log_in(authority)).token
-    assert authority.check(forged(authority, token, {})) is not None
-    assert authority.check(forged(authority, token, changes)) is None
+async def test_each_jwt_claim_is_checked(auth: AuthService, changes: dict[str, Any]) -> None:
+    token = (await log_in(auth)).token
+    assert auth.check(forged(auth, token, {})) is not None
+    assert auth.check(forged(auth, token, changes)) is None
 
 
-async def test_token_of_an_unknown_key_is_rejected(authority: AuthService) -> None:
-    token = (await log_in(authority)).token
-    assert authority.check(forged(authority, token, {}, kid="0" * 16)) is None
+async def test_token_of_an_unknown_key_is_rejected(auth: AuthService) -> None:
+    token = (await log_in(auth)).token
+    assert auth.check(forged(auth, token, {}, kid="0" * 16)) is None
 
 
-async def test_clock_skew_of_five_seconds_is_tolerated(authority: AuthService, clock: SecondsClock) -> None:
-    answer = await log_in(authority)
+async def test_clock_skew_of_five_seconds_is_tolerated(auth: AuthService, clock: SecondsClock) -> None:
+    answer = await log_in(auth)
     clock.now_s -= MAX_CLOCK_SKEW_S
-    assert authority.check(answer.token) is not None
+    assert auth.check(answer.token) is not None
     clock.now_s -= 1
-    assert authority.check(answer.token) is None
+    assert auth.check(answer.token) is None
 
 
 async def test_signing_keys_rotate_and_old_ones_verify_their_tokens(clock: SecondsClock) -> None:
-    authority = AuthService(DEMO_ACCOUNTS, now_s=clock, lives=LIVES)
+    auth = AuthService(DEMO_ACCOUNTS, now_s=clock, lifetimes=LIFETIMES)
     clock.now_s += 14.4
-    old = await log_in(authority)
+    old = await log_in(auth)
     clock.now_s += 1
-    new = await log_in(authority)
+    new = await log_in(auth)
     kids = [jwt.get_unverified_header(answer.token)["kid"] for answer in (old, new)]
     assert kids[0] != kids[1]
     clock.now_s += 8
-    assert authority.check(old.token) is not None
-    renewed = refreshed(authority, new)
+    assert auth.check(old.token) is not None
+    renewed = refreshed(auth, new)
     assert renewed is not None
     clock.now_s += 1.6
-    # Both the token and its key are over, the key for tokens of any end.
-    assert authority._keys.find(kids[0]) is None
-    assert authority._keys.find(kids[1]) is not None
+    # Both the token and its key have expired; the key for tokens with any expiry.
+    assert auth._keys.find(kids[0]) is None
+    assert auth._keys.find(kids[1]) is not None
     assert jwt.get_unverified_header(renewed.token)["kid"] == kids[1]
-    assert authority.check(renewed.token) is not None
+    assert auth.check(renewed.token) is not None
 
 
 async def test_expired_signing_keys_are_removed(clock: SecondsClock) -> None:
-    authority = AuthService(DEMO_ACCOUNTS, now_s=clock, lives=LIVES)
+    auth = AuthService(DEMO_ACCOUNTS, now_s=clock, lifetimes=LIFETIMES)
     for _ in range(50):
         clock.now_s += 20
-        await log_in(authority)
-    assert len(authority._keys._keys) <= 2
+        await log_in(auth)
+    assert len(auth._keys._keys) <= 2
 
 
-async def test_logout_revokes_only_its_session(authority: AuthService) -> None:
-    one, other = await log_in(authority), await log_in(authority)
-    authority.log_out(sid_of(one))
-    assert authority.check(one.token) is None
-    assert refreshed(authority, one) is None
-    assert authority.session_state(sid_of(one)) is SessionState.REVOKED
-    assert authority.check(other.token) is not None
+async def test_logout_revokes_only_its_session(auth: AuthService) -> None:
+    one, other = await log_in(auth), await log_in(auth)
+    auth.log_out(sid_of(one))
+    assert auth.check(one.token) is None
+    assert refreshed(auth, one) is None
+    assert auth.session_state(sid_of(one)) is SessionState.REVOKED
+    assert auth.check(other.token) is not None
 
 
-async def test_revocation_of_one_user_or_all_is_reported_immediately(authority: AuthService) -> None:
+async def test_revocation_of_one_user_or_all_is_reported_immediately(auth: AuthService) -> None:
     ended: list[Any] = []
-    authority.listen(ended.append)
-    admins = [await log_in(authority) for _ in range(2)]
-    viewer = await log_in(authority, "viewer", "viewer123")
-    assert authority.revoke_user("admin") == 2
-    assert authority.revoke_user("admin") == 0
-    assert authority.check(viewer.token) is not None
-    assert authority.revoke_all() == 1
+    auth.listen(ended.append)
+    admins = [await log_in(auth) for _ in range(2)]
+    viewer = await log_in(auth, "viewer", "viewer123")
+    assert auth.revoke_user("admin") == 2
+    assert auth.revoke_user("admin") == 0
+    assert auth.check(viewer.token) is not None
+    assert auth.revoke_all() == 1
     assert ended == [{sid_of(answer) for answer in admins}, {sid_of(viewer)}]
 
 
@@ -369,21 +367,21 @@ async def test_revocation_of_one_user_or_all_is_reported_immediately(authority: 
 )
 async def test_changed_account_revokes_its_sessions(clock: SecondsClock, now: Account | None) -> None:
     accounts = Changing("ada", "bob")
-    authority = AuthService(accounts, now_s=clock)
-    ada, also_ada, bob = [await log_in(authority, name, name) for name in ("ada", "ada", "bob")]
+    auth = AuthService(accounts, now_s=clock)
+    ada, also_ada, bob = [await log_in(auth, name, name) for name in ("ada", "ada", "bob")]
     ended: list[Any] = []
-    authority.listen(ended.append)
+    auth.listen(ended.append)
     if now is None:
         del accounts.accounts["ada"]
     else:
         accounts.accounts["ada"] = now
-    # A refresh does not wait for the review.
-    assert refreshed(authority, ada) is None
+    # A refresh does not wait for the periodic check of the accounts.
+    assert refreshed(auth, ada) is None
     assert ended == [{sid_of(ada)}]
-    await authority.check_accounts()
+    await auth.check_accounts()
     assert accounts.reloads == 1
     assert ended == [{sid_of(ada)}, {sid_of(also_ada)}]
-    assert authority.check(bob.token) is not None
+    assert auth.check(bob.token) is not None
 
 
 async def test_accounts_are_checked_periodically(clock: SecondsClock) -> None:
@@ -397,37 +395,37 @@ async def test_accounts_are_checked_periodically(clock: SecondsClock) -> None:
 
 
 async def test_session_limit_removes_the_oldest_session_of_the_busiest_user(clock: SecondsClock) -> None:
-    authority = AuthService(Changing("ada", "eve"), now_s=clock, max_sessions=10)
-    ada = await log_in(authority, "ada", "ada")
-    first, second, *_ = [await log_in(authority, "eve", "eve") for _ in range(9)]
-    renewed = refreshed(authority, first)
+    auth = AuthService(Changing("ada", "eve"), now_s=clock, max_sessions=10)
+    ada = await log_in(auth, "ada", "ada")
+    first, second, *_ = [await log_in(auth, "eve", "eve") for _ in range(9)]
+    renewed = refreshed(auth, first)
     assert renewed is not None
-    await log_in(authority, "eve", "eve")
-    assert authority.check(second.token) is None
-    assert authority.check(renewed.token) is not None
+    await log_in(auth, "eve", "eve")
+    assert auth.check(second.token) is None
+    assert auth.check(renewed.token) is not None
     for _ in range(50):
-        await log_in(authority, "eve", "eve")
-    assert authority.check(ada.token) is not None
-    assert len(authority._sessions) == 10
+        await log_in(auth, "eve", "eve")
+    assert auth.check(ada.token) is not None
+    assert len(auth._sessions) == 10
 
 
 async def test_expired_sessions_are_removed_first(clock: SecondsClock) -> None:
-    authority = AuthService(Changing("ada"), now_s=clock, lives=LIVES, max_sessions=3)
+    auth = AuthService(Changing("ada"), now_s=clock, lifetimes=LIFETIMES, max_sessions=3)
     for _ in range(3):
-        await log_in(authority, "ada", "ada")
-    clock.now_s += LIVES.refresh_life_s + 61
-    live = [await log_in(authority, "ada", "ada") for _ in range(3)]
-    assert all(authority.check(answer.token) for answer in live)
-    clock.now_s += LIVES.refresh_life_s + 61
-    await authority.check_accounts()
-    assert not authority._sessions
+        await log_in(auth, "ada", "ada")
+    clock.now_s += LIFETIMES.refresh_life_s + 61
+    live = [await log_in(auth, "ada", "ada") for _ in range(3)]
+    assert all(auth.check(answer.token) for answer in live)
+    clock.now_s += LIFETIMES.refresh_life_s + 61
+    await auth.check_accounts()
+    assert not auth._sessions
 
 
-async def test_repr_shows_no_secret(authority: AuthService) -> None:
+async def test_repr_shows_no_secret(auth: AuthService) -> None:
     assert "admin123" not in repr(DEMO_ACCOUNTS)
-    answer = await log_in(authority)
+    answer = await log_in(auth)
     assert answer.token not in repr(answer)
-    assert str(authority._keys.current().secret) not in repr(authority._keys.current())
+    assert str(auth._keys.current().secret) not in repr(auth._keys.current())
 
 
 @dataclass(eq=False)
@@ -442,11 +440,11 @@ class Known:
     is_ended: bool = False
 
     def take(self, answer: LoginAnswer, now_s: float) -> str:
-        """Note what it was given; the refresh token."""
+        """Record new tokens, and return the refresh token."""
         assert answer.refresh_token is not None
-        self.tokens.append((answer.token, int(now_s) + LIVES.life_s))
+        self.tokens.append((answer.token, int(now_s) + LIFETIMES.life_s))
         self.good_refresh = answer.refresh_token
-        self.refresh_until_s = now_s + LIVES.refresh_life_s
+        self.refresh_until_s = now_s + LIFETIMES.refresh_life_s
         return self.good_refresh
 
 
@@ -459,10 +457,10 @@ class Sequences(RuleBasedStateMachine):
         super().__init__()
         self.clock = SecondsClock(1_800_000_000.5)
         self.accounts = Changing("ada", "bob")
-        self.authority = AuthService(self.accounts, now_s=self.clock, lives=LIVES)
+        self.auth = AuthService(self.accounts, now_s=self.clock, lifetimes=LIFETIMES)
         self.known: list[Known] = []
         self.result: list[str] = []
-        self.authority.listen(self.result.extend)
+        self.auth.listen(self.result.extend)
         self.runner = asyncio.Runner()
 
     def teardown(self) -> None:
@@ -472,16 +470,16 @@ class Sequences(RuleBasedStateMachine):
     @rule(target=refreshes, user=st.sampled_from(["ada", "bob"]))
     def log_in(self, user: str) -> tuple[Known, str]:
         """Give the model a new login."""
-        answer = self.runner.run(log_in(self.authority, user, user))
+        answer = self.runner.run(log_in(self.auth, user, user))
         login = Known(user, sid_of(answer))
         self.known.append(login)
         return login, login.take(answer, self.clock.now_s)
 
     @rule(target=refreshes, one=refreshes)
     def refresh(self, one: tuple[Known, str]) -> Any:
-        """Only the newest one is good, and only in its time; an older one ends the login."""
+        """Only the newest refresh token is valid, until it expires. An older one revokes the session."""
         login, token = one
-        answer = self.authority.refresh(token)
+        answer = self.auth.refresh(token)
         is_over = login.is_ended or login.refresh_until_s <= self.clock.now_s
         if login.good_refresh == token and not is_over:
             assert answer is not None
@@ -495,7 +493,7 @@ class Sequences(RuleBasedStateMachine):
     @rule(one=refreshes)
     def log_out(self, one: tuple[Known, str]) -> None:
         """End one."""
-        self.authority.log_out(one[0].sid)
+        self.auth.log_out(one[0].sid)
         one[0].is_ended = True
 
     @rule(user=st.sampled_from(["ada", "bob"]))
@@ -503,28 +501,28 @@ class Sequences(RuleBasedStateMachine):
         """End those of a user whose account was changed."""
         account = self.accounts.accounts[user]
         self.accounts.accounts[user] = Account(user, account.role, account.revision + 1)
-        self.runner.run(self.authority.check_accounts())
+        self.runner.run(self.auth.check_accounts())
         self._end(user)
 
     @rule(user=st.sampled_from(["ada", "bob"]))
     def revoke_user(self, user: str) -> None:
         """End those of a user."""
-        self.authority.revoke_user(user)
+        self.auth.revoke_user(user)
         self._end(user)
 
     @precondition(lambda self: len(self.known) > 3)
     @rule()
     def revoke_all(self) -> None:
         """End all."""
-        self.authority.revoke_all()
+        self.auth.revoke_all()
         self._end("ada")
         self._end("bob")
 
     @rule(seconds=st.floats(0, 40))
     def wait(self, seconds: float) -> None:
-        """Let time go by; what is over may be forgotten then."""
+        """Advance the time. Expired sessions may then be removed."""
         self.clock.now_s += seconds
-        self.runner.run(self.authority.check_accounts())
+        self.runner.run(self.auth.check_accounts())
 
     @invariant()
     def each_token_is_worth_what_the_model_says(self) -> None:
@@ -532,8 +530,8 @@ class Sequences(RuleBasedStateMachine):
         now_s = self.clock.now_s
         for login in self.known:
             for token, until_s in login.tokens:
-                assert (self.authority.check(token) is not None) == (not login.is_ended and until_s > now_s)
-            standing = self.authority.session_state(login.sid)
+                assert (self.auth.check(token) is not None) == (not login.is_ended and until_s > now_s)
+            standing = self.auth.session_state(login.sid)
             if login.is_ended:
                 assert standing is SessionState.REVOKED
             elif login.tokens[-1][1] > now_s:

@@ -24,7 +24,7 @@ REVOKED = (4403, "token revoked")
 
 
 class Held(Passwords):
-    """Cheap ones that wait, while they are hashed, until the test lets them go."""
+    """Fast password hashing that blocks until the test releases it."""
 
     def __init__(self) -> None:
         super().__init__(PasswordHasher(time_cost=1, memory_cost=8, parallelism=1))
@@ -44,7 +44,7 @@ def passwords() -> Held:
 
 @pytest.fixture
 async def file(tmp_path: Path, passwords: Held) -> AsyncIterator[AccountFile]:
-    """What a gateway reads: nothing yet."""
+    """The gateway's view of an account file that does not exist yet."""
     file = AccountFile(tmp_path / "accounts.sqlite", passwords)
     yield file
     file.close()
@@ -72,7 +72,7 @@ async def ask(served: Served, method: str, path: str, **options: Any) -> tuple[i
 
 
 async def end_of(socket: aiohttp.ClientWebSocketResponse[bool]) -> tuple[Any, Any]:
-    """How it is closed."""
+    """Return how the socket is closed."""
     async with asyncio.timeout(60):
         while True:
             message = await socket.receive()
@@ -158,7 +158,7 @@ async def test_refresh_token_reuse_closes_the_sockets_of_the_session(served: Ser
 
 
 async def test_refresh_keeps_the_socket_open_until_the_token_expires(serve: Serve) -> None:
-    async with serve(lives=TokenLifetimes(life_s=60)) as served:
+    async with serve(lifetimes=TokenLifetimes(life_s=60)) as served:
         socket = await served.open(autoclose=False)
         served.clock.now_ns += 50 * 10**9
         status, _ = await ask(served, "POST", "/api/auth/refresh", json={"refresh_token": served.refresh_token})

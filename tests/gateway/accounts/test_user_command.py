@@ -1,4 +1,4 @@
-"""`helios-gateway user`: what it does, what it says, and what it refuses in one sentence each."""
+"""`helios-gateway user`: its effects, its output and its errors."""
 
 import os
 import subprocess
@@ -55,7 +55,7 @@ Run = Callable[..., tuple[int, str, str]]
 
 @pytest.fixture
 def run(terminal: ScriptedTerminal, database: AccountDatabase, capsys: pytest.CaptureFixture[str]) -> Run:
-    """Gives the code, and what was written to both outputs."""
+    """Runs the command, and returns its exit code and both outputs."""
 
     def running(*arguments: str) -> tuple[int, str, str]:
         place = ["--accounts", str(database.path)] if arguments else []

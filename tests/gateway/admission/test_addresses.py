@@ -1,4 +1,4 @@
-"""Where somebody asks from."""
+"""Addresses of clients."""
 
 import pytest
 

@@ -33,7 +33,7 @@ from tests.gateway.served import Until
 
 
 class Authority:
-    """A CA of the test's own, and the two files that it fills."""
+    """A test CA that writes a certificate file and a key file."""
 
     def __init__(self, directory: Path) -> None:
         self._ca = trustme.CA()
@@ -102,7 +102,7 @@ async def secure(authority: Authority, certificates: Certificates) -> AsyncItera
 
 
 async def silent(port: int, source: str) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-    """Connect from that loopback address, and say nothing."""
+    """Connect from that loopback address, and send nothing."""
     return await asyncio.open_connection("127.0.0.1", port, local_addr=(source, 0))
 
 
@@ -122,7 +122,7 @@ async def test_unfinished_tls_handshakes_count_against_the_address_limit(
         writer.write(b"GET /healthz HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")
         assert b" 200 " in await reader.readline()
         writer.close()
-        # Once their time is over, their places are free again.
+        # After their timeout, they no longer count.
         async with asyncio.timeout(60):
             assert [await reader.read() for reader, _writer in silence] == [b""] * 20
         again = [await silent(port, "127.0.0.7") for _ in range(8)]
@@ -148,7 +148,7 @@ async def test_tls_client_that_disconnects_before_accept_blocks_no_others(
         return await accept(listener)
 
     monkeypatch.setattr(loop, "sock_accept", accept_after_some)
-    # The first one is taken by the call that waits already.
+    # The pending call accepts the first one.
     for _ in range(2):
         await secure.serial_shown()
     assert gone == 0
@@ -181,7 +181,7 @@ async def test_closing_a_websocket_over_tls_logs_no_error(
                 assert connection is not None
                 assert connection.transport is not None
                 connection.transport.abort()
-        await until(lambda: hub.audience("node1") == 0)
+        await until(lambda: hub.client_count("node1") == 0)
     await secure.http.close()
     await until(lambda: len(connections) == 0)
     assert [record.getMessage() for record in caplog.records] == []

@@ -1,4 +1,4 @@
-"""Each limit over real sockets: what is answered, counted and logged, and that the others notice nothing."""
+"""Each limit over real sockets: its response, counter and log line. Other clients must not be affected."""
 
 import asyncio
 import json
@@ -34,12 +34,12 @@ from tests.gateway.seconds_clock import SecondsClock
 from tests.gateway.served import SLOW, Serve, Served, Until
 
 SELDOM_PER_S = 1e-6
-"""A rate at which nothing comes back while a test runs."""
+"""A rate so low that no bucket leaks during a test."""
 TOPICS = ("status", "latency", "uptime", "snapshot", "custom_metrics", "state_changes", "peer_changes")
 
 
 def logged(caplog: pytest.LogCaptureFixture, part: str) -> int:
-    """How many lines say this; none of any kind may hold a secret."""
+    """Return how many log lines contain this text, and check that no line contains a secret."""
     for secret in ("geheim", "admin123", "Bearer", "token="):
         assert secret not in caplog.text
     return sum(part in line for line in caplog.messages)
@@ -54,7 +54,7 @@ async def log_in(served: Served, username: str, password: str, address: str = ""
 
 
 async def upgrade(served: Served, address: str = "") -> tuple[int, str, str | None]:
-    """The same of a socket that is asked for; one that opens is closed."""
+    """Return the same for a WebSocket handshake. If the socket opens, close it."""
     headers = {**served.headers, **UPGRADE} | ({"X-Forwarded-For": address} if address else {})
     async with served.http.get(f"{served.url}/ws/cluster", headers=headers) as answer:
         text = "" if answer.status == 101 else await answer.text()
@@ -64,7 +64,7 @@ async def upgrade(served: Served, address: str = "") -> tuple[int, str, str | No
 
 @asynccontextmanager
 async def witness(served: Served) -> AsyncIterator[None]:
-    """A client that must be served before and after as if nothing happened, in a chain without a gap."""
+    """A client that must not be affected: it gets its messages without a gap."""
     async with await served.open() as ws:
         last = await ws.receive_json(timeout=60)
         yield
@@ -74,7 +74,7 @@ async def witness(served: Served) -> AsyncIterator[None]:
 
 
 async def closed(ws: aiohttp.ClientWebSocketResponse[bool]) -> tuple[int | None, list[str]]:
-    """Read until the close frame: its code, and what the errors before it said."""
+    """Read until the close frame, and return its code and the errors before it."""
     errors = []
     async with asyncio.timeout(60):
         while (frame := await ws.receive()).type is aiohttp.WSMsgType.TEXT:
@@ -127,7 +127,7 @@ async def test_strangers_cannot_lock_a_user_out_after_a_restart(serve: Serve, tm
         async with serve(limits=limits, is_proxied=True, accounts=file, is_logged_in=False) as served:
             if not is_restarted:
                 assert (await log_in(served, "ada", "correct horse", "198.51.100.7"))[0] == 200
-            # One stranger does not even harm a user who is somewhere for the first time.
+            # One attacker cannot even lock out a user at a new address.
             statuses = [(await log_in(served, "ada", "geheim", "192.0.2.1"))[0] for _ in range(10)]
             assert statuses == [401, 401] + [429] * 8
             assert (await log_in(served, "ada", "correct horse", f"203.0.113.{is_restarted:d}"))[0] == 200
@@ -190,7 +190,7 @@ async def test_concurrent_guesses_are_limited_like_sequential_ones(serve: Serve)
         answers = await asyncio.gather(*(log_in(served, "admin", "geheim") for _ in range(60)))
         statuses = Counter(status for status, _, _ in answers)
         assert set(statuses) == {401, 429}
-        # The fourth one costs the wait, and one more may be looked at meanwhile.
+        # The fourth one starts the wait, and one more can be checked concurrently.
         assert statuses[401] <= 4 + 1
 
 
@@ -282,7 +282,7 @@ async def test_new_sockets_of_an_address_are_counted_for_all_users(serve: Serve)
 
 
 async def raw(port: int, sent: bytes = b"") -> bytes:
-    """What a connection gets until its end; `sent` asks for one."""
+    """Send `sent`, and return everything that the connection receives until it is closed."""
     reader, writer = await asyncio.open_connection("127.0.0.1", port)
     try:
         writer.write(sent)
@@ -338,7 +338,7 @@ async def test_connection_limit_returns_503_with_retry_after(serve: Serve, until
         port = served.gateway.ports["node1"].number
         answers = await asyncio.gather(*(raw(port, ASK) for _ in range(200)), return_exceptions=True)
         whole = [answer for answer in answers if isinstance(answer, bytes) and answer]
-        # Only so many are given the time to read it.
+        # Only a limited number stay open to read the response.
         assert len(whole) >= 64
         assert all(answer.startswith(b"HTTP/1.1 503 ") and b"\r\nRetry-After: 5\r\n" in answer for answer in whole)
         assert served.gateway.metrics.refused["connections"] == 200
@@ -429,7 +429,7 @@ async def test_flood_is_not_parsed_after_the_close_frame(serve: Serve) -> None:
             assert int.from_bytes(frame[1][:2], "big") == 4429
             assert served.gateway.metrics.abused["message_rate"] == 4
             async with asyncio.timeout(60):
-                # Not after the grace: the gateway has ended its side.
+                # Before the grace period ends, because the gateway has shut down its side.
                 assert await ws.reader.read() == b""
 
 
@@ -444,7 +444,7 @@ async def test_flood_during_the_closing_handshake_is_not_parsed(serve: Serve, un
                 await ws.send(0x89, b"")
             abused = served.gateway.metrics.abused
             await until(lambda: abused["message_rate"] >= 4)
-            # What is behind them is not read, not even a close frame that would be answered.
+            # Later frames are not read, not even a close frame.
             await ws.send(0x88, b"\x03\xe8")
             await served.log_in("admin", "admin123")
             async with await served.open() as other:
@@ -473,7 +473,7 @@ async def test_subscription_rate_limit_keeps_the_last_subscription(
                 for frame in ('{"type":"unsubscribe"}', '{"type":"subscribe","data":{"latency":true}}'):
                     await ws.send_str(frame)
                 await ws.send_str('{"type":"subscribe","data":{"status":true}}')
-                # It would get a `status_update` were it followed.
+                # If it were applied, there would be a `status_update`.
                 error = await ws.receive_json(timeout=60)
                 assert "too many subscriptions" in error["data"]["error"]
                 for _ in range(2):
@@ -493,7 +493,7 @@ async def test_invalid_subscription_flag_is_rejected_by_name(served: Served, top
         error = await ws.receive_json(timeout=60)
         assert (error["type"], error["prev"]) == ("error", first["seq"])
         assert f"data.{topic}" in error["data"]["error"]
-        # The old subscription holds.
+        # The old subscription remains.
         await served.fault(fault="add")
         assert served.gateway.metrics.abused["malformed"] == 1
 
@@ -551,7 +551,7 @@ async def test_too_large_message_gets_an_error_before_the_close_frame(
         await ws.send_str("geheim" + "x" * (64 << 10))
         code, errors = await closed(ws)
         assert (code, errors) == (1009, ["message too large: at most 65536 bytes are allowed"])
-        await until(lambda: served.gateway.hub.audience("node1") == 1)
+        await until(lambda: served.gateway.hub.client_count("node1") == 1)
         assert served.gateway.metrics.abused["message_size"] == 1
         assert served.gateway.metrics.closed[1009] == 1
     assert logged(caplog, "a message has more than 65536 bytes") == 1

@@ -1,4 +1,4 @@
-"""Buckets, meters and waits: by a clock of the test's own, for whatever times and keys come."""
+"""Leaky buckets, rate limiters and backoff, for arbitrary times and keys."""
 
 from collections import Counter
 
@@ -59,7 +59,7 @@ def test_leaky_bucket_exceeds_its_burst_only_above_the_rate(rate: Rate, pauses: 
         now_s += pause_s
         came.append(now_s)
         level = meter.add(now_s)
-        # The fullest stretch that ends now.
+        # The fullest interval that ends now.
         ahead = max(len(came) - first - rate.per_s * (now_s - since_s) for first, since_s in enumerate(came))
         assert level == pytest.approx(ahead, abs=BLUR, rel=1e-4)
 
@@ -79,8 +79,8 @@ def test_number_of_rate_limit_keys_is_limited(keys: list[tuple[str, bool]], most
             waits.add_failure(key, 0.0)
         else:
             waits.forget_failures(key)
-        assert len(buckets._meters) <= most
-        assert len(waits._failed) <= most
+        assert len(buckets._buckets) <= most
+        assert len(waits._failures) <= most
 
 
 def test_least_recently_used_key_is_forgotten_first() -> None:
@@ -118,7 +118,7 @@ def test_success_resets_the_backoff() -> None:
         waits.add_failure("a", 0.0)
     assert waits.wait_s("a", 0.0) == 8.0
     waits.forget_failures("a")
-    assert (waits.wait_s("a", 0.0), len(waits._failed)) == (0.0, 0)
+    assert (waits.wait_s("a", 0.0), len(waits._failures)) == (0.0, 0)
     waits.add_failure("a", 0.0)
     assert waits.wait_s("a", 0.0) == 0.0
 

@@ -1,4 +1,4 @@
-"""The gateway's configuration: what is read, what overrides what, and the sentence for all that is wrong."""
+"""The gateway's configuration: its sources, their precedence, and the error messages."""
 
 import re
 import subprocess
@@ -34,7 +34,7 @@ def file(tmp_path: Path) -> Path:
 
 
 def refusal(file: Path, text: str, environment: dict[str, str] | None = None) -> str:
-    """The sentence for this text, without the place of the file."""
+    """Return the error message for this text, without the path of the file."""
     file.write_text(text)
     with pytest.raises(ConfigError) as refused:
         check_config(read_config(file, environment or {}, {}))
@@ -239,7 +239,7 @@ def test_inaccessible_path_is_reported_when_it_is_read(file: Path, text: str) ->
         check_files(result)
 
 
-def test_an_account_file_with_a_null_character_does_not_exist(file: Path) -> None:
+def test_account_path_with_a_null_character_is_reported_as_missing(file: Path) -> None:
     file.write_text('[accounts]\nfile = "a\\u0000b"')
     with pytest.raises(ConfigError, match=r"accounts\.file: .* does not exist"):
         check_config(read_config(file, {}, {}))

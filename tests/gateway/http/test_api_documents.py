@@ -1,4 +1,4 @@
-"""The two documents: valid by the validators of others, complete, and of one mind with what reads a client's frames."""
+"""The API documents are valid, complete, and consistent with the parser of requests."""
 
 import copy
 import json
@@ -32,7 +32,7 @@ REQUESTS: Final = ("ping", "subscribe", "unsubscribe")
 
 @pytest.fixture(scope="session")
 def asyncapi_schema() -> Draft7Validator:
-    """The official schema of AsyncAPI 3.0.0; its README says whence it is."""
+    """The official schema of AsyncAPI 3.0.0; its README names its source."""
     path = Path(__file__).parents[2] / "fixtures" / "asyncapi" / "3.0.0.json"
     return Draft7Validator(json.loads(path.read_text(encoding="utf-8")))
 
@@ -113,7 +113,7 @@ def test_asyncapi_server_is_the_requested_host(is_secure: bool, protocol: str) -
 
 
 def request_kinds(frame: str) -> list[str]:
-    """Which of the client's messages this is, by the document."""
+    """Return the type of this request according to the document."""
     result = json.loads(frame)
     return [kind for kind in REQUESTS if _validator(kind).is_valid(result)]
 

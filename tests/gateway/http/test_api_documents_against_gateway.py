@@ -36,7 +36,7 @@ WRONG: Final = (None, True, 1.5, "text", [None], {"other": None})
 
 
 class HttpResult(NamedTuple):
-    """What one call gave; a JSON answer is decoded."""
+    """The response to one request. A JSON body is decoded."""
 
     method: str
     path: str
@@ -47,7 +47,7 @@ class HttpResult(NamedTuple):
 
 @dataclass
 class Seen:
-    """What one run of a gateway gave: its paths, its documents, its messages by type, its answers."""
+    """The results of one run of a gateway: its paths, documents, messages by type, and responses."""
 
     paths: set[str] = field(default_factory=set)
     openapi: dict[str, Any] = field(default_factory=dict)
@@ -57,7 +57,7 @@ class Seen:
     host: str = ""
 
     async def call(self, http: aiohttp.ClientSession, method: str, url: str, body: Any = None) -> Any:
-        """Make a call, and remember what it gave."""
+        """Send a request, and record its response."""
         async with http.request(method, url, json=body) as answer:
             is_json = answer.content_type == "application/json"
             result = await (answer.json() if is_json else answer.text())
@@ -244,7 +244,7 @@ def _message_validator(seen: Seen, kind: str) -> Draft7Validator:
 
 
 def _places(part: Any) -> Iterator[tuple[Any, Any]]:
-    """Every value of a message, by what holds it and its key there."""
+    """Yield the container and key of every value in a message."""
     inner = part.items() if isinstance(part, dict) else enumerate(part) if isinstance(part, list) else ()
     for key, value in inner:
         yield part, key
@@ -252,7 +252,7 @@ def _places(part: Any) -> Iterator[tuple[Any, Any]]:
 
 
 def _is_alike(one: Any, other: Any) -> bool:
-    """Whether both are of one type, as JSON Schema sees it; a whole number is no other type than a broken one here."""
+    """Return whether both have the same JSON type. Integers and floats count as one type."""
     kinds = [
         bool if isinstance(value, bool) else float if isinstance(value, int | float) else type(value)
         for value in (one, other)

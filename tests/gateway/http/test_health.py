@@ -1,4 +1,4 @@
-"""`/healthz`, `/readyz` and `/metrics`, as probes and Prometheus ask them."""
+"""`/healthz`, `/readyz` and `/metrics`, as probes and Prometheus request them."""
 
 import asyncio
 import json
@@ -82,7 +82,7 @@ async def test_paused_cluster_is_ready_and_stalled_cluster_is_not(serve: Serve) 
 
 
 class Stalled:
-    """A cluster whose time stopped going by a moment too long ago."""
+    """A cluster whose last tick is just older than the stall timeout."""
 
     def __init__(self, cluster: Any) -> None:
         self._cluster = cluster

@@ -136,6 +136,14 @@ async def test_page_never_shows_one_cluster_under_the_name_of_another(page: Page
     assert await page.run("document.querySelectorAll('#members li, #incidents li').length") == 0
 
 
+async def test_malformed_fragment_shows_the_first_cluster(page: Page) -> None:
+    await page.run("location.hash = '100%'")
+    await log_in(page)
+    await page.until("['headline', 'login-error'].some((id) => document.getElementById(id).textContent)")
+    assert await page.run("document.getElementById('login-error').textContent") == ""
+    assert await page.run("document.getElementById('clusters').selectedOptions[0].textContent") == "orders"
+
+
 async def test_page_does_not_reconnect_after_a_sign_out(page: Page) -> None:
     await page.run(COUNT_SOCKETS + "window.setTimeout = (work) => work()")
     await log_in(page)
@@ -145,13 +153,13 @@ async def test_page_does_not_reconnect_after_a_sign_out(page: Page) -> None:
     assert await page.run("sockets.length") == 1
 
 
-async def test_account_without_the_right_to_watch_is_told_so(page: Page) -> None:
+async def test_account_that_cannot_watch_gets_an_error(page: Page) -> None:
     await log_in(page, "viewer", "viewer123")
-    await page.until("document.getElementById('login-error').textContent.includes('may not watch')")
+    await page.until("document.getElementById('login-error').textContent.includes('not allowed to watch')")
 
 
 @pytest.mark.parametrize("cluster", [NamedByAnAttacker], indirect=True)
-async def test_names_are_text(page: Page) -> None:
+async def test_names_are_not_interpreted_as_html(page: Page) -> None:
     await log_in(page)
     await page.until("document.getElementById('headline').textContent !== ''")
     assert await page.run("document.getElementById('headline').textContent") == HOSTILE
@@ -181,7 +189,7 @@ async def test_silent_gateway_is_unknown_until_it_responds_again(page: Page, rou
     assert await page.run("sessionStorage.getItem('helios-refresh-token')") == refresh_token
 
 
-async def test_calm_cluster_is_not_taken_for_a_silent_gateway(page: Page) -> None:
+async def test_unchanged_cluster_stays_live(page: Page) -> None:
     await page.run(COUNT_SOCKETS)
     await log_in(page)
     await page.until(IS_LIVE)

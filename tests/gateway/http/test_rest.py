@@ -51,7 +51,7 @@ async def test_refresh_response_is_that_of_a_login_and_works_once(served: Served
 
 
 def shape(value: Any, *, is_map: bool = False) -> Any:
-    """Keys and JSON types; a number is a number; of a list, what its first item is like."""
+    """Return the keys and JSON types of a value. A list is described by its first item."""
     if isinstance(value, dict):
         return {key: shape(item) for key, item in value.items()}
     if isinstance(value, list):
@@ -255,7 +255,7 @@ async def test_unknown_host_name_is_rejected(served: Served) -> None:
     assert "Host not allowed" in body
 
 
-async def test_an_option_request_without_an_origin_is_just_a_wrong_method(served: Served) -> None:
+async def test_options_request_without_an_origin_gets_405(served: Served) -> None:
     assert (await ask(served, "OPTIONS", "/api/auth/login"))[:2] == (405, "Method not allowed\n")
 
 
@@ -318,7 +318,7 @@ async def test_connection_limit_rejects_clients_until_one_disconnects(
             finally:
                 writer.close()
 
-        # The session that logged in holds one place; these take the others.
+        # The session that logged in uses one connection; these use the others.
         idle = [await asyncio.open_connection("127.0.0.1", port) for _ in range(2)]
 
         async def is_turned_away() -> bool:

@@ -190,7 +190,7 @@ async def test_desktop_app_sees_what_the_gateway_sees(observed: Observed) -> Non
             assert monitor.state.leader != leader
 
 
-async def test_desktop_app_knows_nothing_without_the_gateway_and_everything_afterwards(observed: Observed) -> None:
+async def test_desktop_app_shows_unknown_without_the_gateway_and_recovers(observed: Observed) -> None:
     async with AsyncExitStack() as stack:
         async with observed.serving():
             monitor = await stack.enter_async_context(watching(observed.url))
@@ -246,7 +246,7 @@ async def test_desktop_app_that_connects_before_the_journal_is_open_gets_the_sta
     monkeypatch.setattr(observed_cluster, "watch", watch_later)
     gateway = Gateway({"orders": observed.cluster}, GatewayOptions(DEMO_ACCOUNTS, port=0))
     async with gateway.serving(), watching(gateway.ports[""].url) as monitor:
-        await until(lambda: gateway.hub.audience(WHOLE_CLUSTER) == 1)
+        await until(lambda: gateway.hub.client_count(WHOLE_CLUSTER) == 1)
         is_open.set()
         await until(lambda: assess(monitor.state).level is Health.HEALTHY)
 
@@ -325,7 +325,7 @@ async def test_interrupted_download_is_no_error_of_the_gateway(
 
 
 @pytest.mark.parametrize("path", ["", "/clusters/orders"])
-async def test_nobody_else_reads_the_history(observed: Observed, path: str) -> None:
+async def test_history_needs_the_permission_to_watch(observed: Observed, path: str) -> None:
     now_ns = time.time_ns()
     recording = f"/api/recording?since={now_ns - NS}&until={now_ns}"
     async with observed.serving(), aiohttp.ClientSession() as http:
@@ -420,7 +420,7 @@ async def test_path_of_a_cluster_works_whatever_its_name_contains() -> None:
                 assert len((await next_of(socket, "status"))["data"]["peers"]) == number - 1
 
 
-async def test_desktop_app_fetches_what_it_lacks(
+async def test_desktop_app_downloads_missing_history(
     observed: Observed, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("helios_desktop.core.recordings.fetching.MAX_RECORDING_NS", 2 * NS)

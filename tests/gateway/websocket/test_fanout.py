@@ -1,4 +1,4 @@
-"""Fan-out by property: whatever is published, and whoever comes, goes, subscribes or lags, no loss is untold."""
+"""Property test of the fan-out: every message is either delivered in order or reported as dropped."""
 
 import asyncio
 import itertools
@@ -19,7 +19,7 @@ SIZES = (0, 300, 2_000)
 
 @dataclass
 class Reader:
-    """A client, and an account of what was due to it that is kept without any grouping."""
+    """A client and the messages that it should receive, computed without groups."""
 
     client: Client
     transport: FakeTransport
@@ -29,7 +29,7 @@ class Reader:
     is_cut: bool = False
 
     def check(self, crowd: FakeClients, numbers: dict[str, int]) -> None:
-        """Compare what came with what was due; `numbers` are those of the published messages."""
+        """Compare the received messages with the expected ones; `numbers` are those of the published messages."""
         got = self.transport.messages()
         last, place = self.since, 0
         for message in got:
@@ -38,7 +38,7 @@ class Reader:
                 lost = self.due[place : place + data["lost"]]
                 assert len(lost) == data["lost"] > 0
                 place += len(lost)
-                # Whoever looks at `prev` alone sees the hole, too: it names the last one that was lost.
+                # `prev` shows the gap too: it names the last dropped message.
                 assert message["prev"] == numbers.get(lost[-1], message["prev"])
                 assert message["prev"] > last
             else:
@@ -78,13 +78,13 @@ STEPS = st.lists(
 
 
 class FanoutMachine:
-    """Takes the steps, and keeps the accounts."""
+    """Runs the steps, and tracks the expected messages."""
 
     def __init__(self) -> None:
         self.crowd = FakeClients()
         self.readers: list[Reader] = []
         self.gone: list[Reader] = []
-        # By what marks it: its topic and number.
+        # The topic and number of each message, by its marker.
         self.published: dict[str, tuple[Topic | None, int]] = {}
         for place in range(4):
             self.readers.append(Reader(*self.crowd.joined(is_read=place == 0)))

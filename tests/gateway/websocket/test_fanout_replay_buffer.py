@@ -1,4 +1,4 @@
-"""The ring of recent messages: whole from where it begins, never above its bounds."""
+"""The replay buffer has no gaps, and stays within its limits."""
 
 import pytest
 from hypothesis import given
@@ -39,7 +39,7 @@ def test_replay_buffer_returns_all_later_messages_or_none(
             assert result == [message for message in published if message.seq > asked]
     kept = published[len(published) - len(ring._messages) :]
     assert ring._bytes == _size(kept)
-    # It gives up no more than it must: one more would be above a bound.
+    # It drops no more than necessary: one more message would exceed a limit.
     if len(kept) < len(published):
         one_more = published[len(published) - len(kept) - 1 :]
         assert len(one_more) > max_messages or _size(one_more) > max_bytes

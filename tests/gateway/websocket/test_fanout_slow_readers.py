@@ -41,7 +41,7 @@ def changes(messages: list[dict[str, Any]]) -> int:
 
 
 async def check_that_it_goes_on(serve: Serve, trust: ssl.SSLContext | None = None, **options: Any) -> None:
-    """What one that reads again must see."""
+    """Check the messages of a client that has recovered."""
     async with serve(limits=LIMITS, is_logged_in=False, **options) as served:
         body = {"username": "admin", "password": "admin123"}
         async with served.http.post(f"{served.url}/api/auth/login", json=body, ssl=trust or True) as answer:
@@ -63,7 +63,7 @@ async def check_that_it_goes_on(serve: Serve, trust: ssl.SSLContext | None = Non
                 "error": f"{lost} messages were dropped: the client reads too slowly",
                 "lost": lost,
             }
-            # Whoever looks at `prev` alone sees the hole as well.
+            # `prev` shows the gap too.
             assert error["prev"] > whole[-1]["seq"]
             status = await slow.message()
             assert (status["type"], status["prev"]) == ("status", error["seq"])
@@ -71,17 +71,17 @@ async def check_that_it_goes_on(serve: Serve, trust: ssl.SSLContext | None = Non
             after = await slow.message()
             assert (after["type"], after["prev"]) == ("peer_change", status["seq"])
             assert served.gateway.metrics.lost == lost
-            assert served.gateway.hub.audience("node1") == 1
+            assert served.gateway.hub.client_count("node1") == 1
 
 
 async def check_that_it_is_closed(serve: Serve, until: Until) -> None:
-    """What one that does not read again must find in the end."""
+    """Check the last messages of a client that has not recovered."""
     async with serve(limits=HASTY) as served, await served.open() as good:
         await good.receive_json(timeout=60)
         with await RawSocket.open(served, receive_bytes=4096) as stuck:
             hub, result = served.gateway.hub, 0
             async with asyncio.timeout(60):
-                while hub.audience("node1") > 1:
+                while hub.client_count("node1") > 1:
                     publish_change(served)
                     result += 1
                     assert (await good.receive_json(timeout=60))["type"] == "peer_change"
@@ -90,7 +90,7 @@ async def check_that_it_is_closed(serve: Serve, until: Until) -> None:
             *whole, error = messages
             assert error["data"]["lost"] == result - changes(whole) > 0
             assert served.gateway.metrics.closed == {4408: 1}
-        await until(lambda: hub.audience("node1") == 1)
+        await until(lambda: hub.client_count("node1") == 1)
         publish_change(served)
         assert (await good.receive_json(timeout=60))["type"] == "peer_change"
 
@@ -115,7 +115,7 @@ async def test_slow_client_is_closed_in_time_without_new_messages(serve: Serve, 
     async with serve(limits=HASTY) as served:
         with await RawSocket.open(served, receive_bytes=4096) as stuck:
             result = await stall(served)
-            await until(lambda: served.gateway.hub.audience("node1") == 0)
+            await until(lambda: served.gateway.hub.client_count("node1") == 0)
             messages, code, _ = await stuck.rest()
             assert (code, changes(messages) + messages[-1]["data"]["lost"]) == (4408, result)
 

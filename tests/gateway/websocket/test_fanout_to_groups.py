@@ -1,4 +1,4 @@
-"""Fan-out: who gets which bytes, with which `prev`, in how many writes, and what becomes of slow readers."""
+"""Fan-out: who gets which bytes, with which `prev`, in how many writes, and how slow clients are handled."""
 
 import asyncio
 import zlib
@@ -25,7 +25,7 @@ async def test_messages_of_one_loop_iteration_are_one_write_for_all_clients() ->
     assert [len(transport.writes) for transport in transports] == [2, 2, 2]
     assert [message["seq"] for message in transports[0].messages()] == [1, 2, 3, 4, 5, 6]
     assert [message["prev"] for message in transports[0].messages()] == [0, 1, 2, 3, 4, 5]
-    # By then they are one group: not equal bytes but the same ones.
+    # By then they are one group, so they get the identical bytes object.
     assert transports[0].writes[1] is transports[1].writes[1] is transports[2].writes[1]
     assert crowd.metrics.delivered == 18
     assert crowd.metrics.bytes_out == sum(len(data) for transport in transports for data in transport.writes)
@@ -92,7 +92,7 @@ async def test_recovered_client_gets_the_count_of_dropped_messages() -> None:
     for _ in range(2):
         crowd.channel.publish("peer_change", CHANGE)
     await asyncio.sleep(0)
-    # Still more than half the bound: it would be above it again at once.
+    # Still more than half the limit, so it would exceed it again immediately.
     transport.waiting = BOUND // 2 + 1
     crowd.channel.check_slow_clients()
     assert crowd.channel.dropped_count(client) == 2
@@ -129,7 +129,7 @@ async def test_large_burst_is_written_in_parts() -> None:
     body = PeerChange("node4", "added", "x" * 10_000)
     for _ in range(500):
         crowd.channel.publish("peer_change", body)
-    # No turn of the loop has passed, and yet no 5 MB wait.
+    # The event loop has not run, and yet less than 5 MB are pending.
     assert transport.most_waiting < 100_000 + 300_000
     assert len(transport.messages()) + crowd.channel.dropped_count(client) >= 500 - 30
     await asyncio.sleep(0)

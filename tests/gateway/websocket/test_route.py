@@ -1,4 +1,4 @@
-"""The socket: what is sent when, what may be asked, how it ends."""
+"""The WebSocket: its messages, its requests and its close codes."""
 
 import asyncio
 import itertools
@@ -242,7 +242,7 @@ async def test_socket_is_closed_when_the_last_token_of_its_session_expires(serve
         body = {"refresh_token": served.refresh_token}
         async with served.http.post(f"{served.url}/api/auth/refresh", json=body) as answer:
             assert answer.status == 200
-        # The first token is over, the login is not.
+        # The first token has expired, but the session has not.
         served.clock.now_ns += 200 * 10**9
         await ws.send_str('{"type":"ping"}')
         assert (await ws.receive_json(timeout=60))["type"] == "pong"

@@ -1,4 +1,4 @@
-"""permessage-deflate (RFC 7692): only where it is switched on and offered, and never a way to fill memory."""
+"""permessage-deflate (RFC 7692): used only if enabled and offered, and safe from decompression bombs."""
 
 import asyncio
 import json
@@ -24,7 +24,7 @@ def compressed(data: bytes) -> bytes:
 
 
 def inflated(data: bytes) -> dict[str, Any]:
-    # Each by itself, in the window that was agreed: nothing of the message before is needed.
+    # Each message can be decompressed on its own, with the negotiated window size.
     result: dict[str, Any] = json.loads(zlib.decompressobj(wbits=-12).decompress(data + FLUSHED))
     return result
 

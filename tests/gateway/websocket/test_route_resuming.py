@@ -28,7 +28,7 @@ async def came_back(served: Served, since: str, node: str = "node1") -> aiohttp.
 
 
 async def last_seen(served: Served, node: str = "node1") -> dict[str, Any]:
-    """The last message of a client that goes away then."""
+    """Return the last message of a client that then disconnects."""
     async with await served.open(node) as ws:
         status: dict[str, Any] = await ws.receive_json(timeout=60)
         return status

@@ -63,7 +63,7 @@ def _of_gateways(*, is_go: bool) -> Iterator[list[Observation]]:
     """Yield what three gateways send, second by second."""
     rng, queue = random.Random(1), EventQueue()
     cluster = RaftCluster(
-        queue, random.Random(2), nodes=3, settings=RaftSettings(), network_profile=NetworkProfile(), make_raft=Raft
+        queue, random.Random(2), nodes=3, settings=RaftSettings(), network_profile=NetworkProfile(), raft_class=Raft
     )
     queue.run_until(5.0, None)
     gateways = [

@@ -137,7 +137,7 @@ class Run:
             nodes=rng.choice((3, 3, 3, 4, 5)),
             settings=settings,
             network_profile=NetworkProfile(),
-            make_raft=Raft,
+            raft_class=Raft,
         )
         self._age_cluster(rng)
         self.truth = Truth(self.cluster, settings, BOUND_S, has_go_log=is_go)

@@ -16,15 +16,15 @@ class NatsAccess:
     token: str = field(repr=False, default="")
 
     @property
-    def copies(self) -> int:
-        """On how many servers everything is stored. Two copies would not survive a failure either."""
+    def replicas(self) -> int:
+        """The number of replicas: 3 or 1, because two would lose their quorum with one failure."""
         return 3 if len(self.servers) >= 3 else 1
 
 
 async def find_access(servers: str, secrets: Secrets) -> NatsAccess:
     """Return how to connect to these servers. Raises `ValueError` with a sentence.
 
-    The password or the token is that of `nats` in the keyring, or in the credentials of the service.
+    The password or token is the secret of `nats`, from the keyring or the credentials of the service.
     """
     urls, user = [], ""
     for text in servers.split(","):

@@ -1,4 +1,4 @@
-"""The client of nats-py, with what it lacks. This uses private names, so its version has an upper bound."""
+"""The client of nats-py, with fixes. This uses private names, so its version has an upper bound."""
 
 import asyncio
 import contextlib
@@ -27,7 +27,7 @@ class PlainTextError(NatsError):
 
 
 class NatsClient(Client):
-    """Its requests end when their task is cancelled, and it reconnects after any error.
+    """A client whose requests can be cancelled, and that reconnects after any error.
 
     It sends a password or token only over TLS or to this machine, unless `allows_plain_text`.
     """

@@ -22,12 +22,12 @@ _HOLDER: Final = "holder"
 
 
 class LeaseLostError(Exception):
-    """This gateway can no longer share what it observes: another one does, or too much waits."""
+    """This gateway can no longer share its observations: another one has the lease, or the outbox is full."""
 
 
-def lease_bucket(stream_name: str, copies: int) -> KeyValueConfig:
+def lease_bucket(stream_name: str, replicas: int) -> KeyValueConfig:
     """Return the configuration of the bucket that has the lease of a stream."""
-    return KeyValueConfig(f"{stream_name}-lease", ttl=LEASE_S, replicas=copies)
+    return KeyValueConfig(f"{stream_name}-lease", ttl=LEASE_S, replicas=replicas)
 
 
 class Lease:

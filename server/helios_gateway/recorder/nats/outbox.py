@@ -1,4 +1,4 @@
-"""What the gateway with the lease has observed, until it is in the stream."""
+"""Queues the observations of the gateway with the lease until they are written to the stream."""
 
 import asyncio
 from collections import deque
@@ -12,32 +12,32 @@ from helios_gateway.recorder.nats.lease import LeaseLostError
 _MAX_BATCH_CHARACTERS: Final = 500_000
 """NATS accepts messages of 1 MB, and not every text can be compressed."""
 _MAX_WAITING: Final = 100_000
-"""Observations that wait while NATS cannot be reached: those of hours."""
+"""Maximum number of queued observations, enough for an outage of NATS of several hours."""
 
 
 class Outbox:
-    """What was observed and is not in the stream yet, oldest first."""
+    """Observations and checkpoints that are not in the stream yet, oldest first."""
 
     def __init__(self) -> None:
         self._items: deque[Observation | Checkpoint] = deque()
-        self._has_begun = False
+        self._is_released = False
         self._changed = asyncio.Event()
 
     def __len__(self) -> int:
         return len(self._items)
 
     def put(self, item: Observation | Checkpoint, *, is_ready: bool) -> None:
-        """Add an item. All wait until the first one that `is_ready`. Raises `LeaseLostError` if too many wait."""
+        """Add an item. Nothing is sent before the first item that `is_ready`. Raises `LeaseLostError` if full."""
         if len(self._items) >= _MAX_WAITING:
             raise LeaseLostError
         self._items.append(item)
-        self._has_begun |= is_ready
-        if self._has_begun:
+        self._is_released |= is_ready
+        if self._is_released:
             self._changed.set()
 
     async def next(self) -> tuple[Checkpoint | Sequence[Observation], int]:
         """Wait, and return the content of the next message, and how many items it consists of."""
-        while not (self._has_begun and self._items):
+        while not (self._is_released and self._items):
             self._changed.clear()
             await self._changed.wait()
         observations: list[Observation] = []

@@ -22,25 +22,25 @@ HOUR_NS: Final = 3600 * NS
 KEPT_S: Final = 90 * 86_400.0
 _TRANSFER_S: Final = 60.0
 _HOURS: Final = 24
-"""How far back a gateway adds what is missing: as far as the stream goes."""
+"""How many past hours a gateway uploads if they are missing. The stream keeps its messages equally long."""
 
 
 class SharedRecordings:
     """The recordings of one cluster, an hour each. All methods raise the errors of NATS, and OSError."""
 
-    def __init__(self, stream: JetStreamContext, name: str, copies: int = 1) -> None:
-        """`copies` is the number of servers that store each recording."""
+    def __init__(self, stream: JetStreamContext, name: str, replicas: int = 1) -> None:
+        """`replicas` is the number of servers that store each recording."""
         self._stream = stream
         self._name = name
-        self._copies = copies
+        self._replicas = replicas
         self._stored: set[int] = set()
         """The hours that this gateway has compared with its own recording."""
 
     async def store(self, history: Path, now_ns: int) -> None:
-        """Store the complete hours of the last day that only this gateway has, or has more of."""
+        """Store the complete hours of the last day unless the stored ones have as many observations."""
         bucket = await self._bucket()
-        present = now_ns // HOUR_NS
-        for hour in range(present - _HOURS, present):
+        current_hour = now_ns // HOUR_NS
+        for hour in range(current_hour - _HOURS, current_hour):
             if hour in self._stored:
                 continue
             with tempfile.TemporaryDirectory() as folder:
@@ -93,7 +93,7 @@ class SharedRecordings:
         try:
             return await self._stream.object_store(self._name)
         except NotFoundError:
-            config = ObjectStoreConfig(ttl=KEPT_S, replicas=self._copies)
+            config = ObjectStoreConfig(ttl=KEPT_S, replicas=self._replicas)
             return await self._stream.create_object_store(self._name, config)
 
 

@@ -59,13 +59,13 @@ STREAM_S: Final = 86_400.0
 """How long the stream keeps its messages. A gateway that was away for longer begins with the latest checkpoint."""
 SILENCE_S: Final = 5.0
 """The gateway with the lease writes at least once per second, and another one takes over within this time."""
-_BEGIN_S: Final = 10.0
+_INITIALIZE_S: Final = 10.0
 _RETRY_S: Final = 0.2
 _NO_SAMPLES: Final = new_samples(SeriesStore(), {})
 """For checkpoints in NATS, because the samples of hours would be too large. A restarted gateway has none either."""
 _WRONG_LAST_SEQUENCE: Final = frozenset({10070, 10071, 10164})
 _STORE_PERIOD_S: Final = 300.0
-_NO_NAME: Final = re.compile(r"[^A-Za-z0-9_-]+", re.ASCII)
+_INVALID_IN_NAME: Final = re.compile(r"[^A-Za-z0-9_-]+", re.ASCII)
 
 _log = logging.getLogger(__name__)
 
@@ -88,7 +88,7 @@ ApplyShared = Callable[[str, int, Checkpoint | Sequence[Observation]], None]
 
 def shared_name(cluster: str) -> str:
     """Return the name of a cluster in NATS, which allows few characters. Each cluster has its own."""
-    name = _NO_NAME.sub("-", cluster)
+    name = _INVALID_IN_NAME.sub("-", cluster)
     return f"helios-{name}" if name == cluster else f"helios-{name}-{zlib.crc32(cluster.encode()):08x}"
 
 
@@ -108,16 +108,16 @@ class SharedStream:
         # Gateways with another fold would draw other conclusions from the same observations.
         self._cluster = shared_name(target.name)
         self._name = f"{self._cluster}-{FOLD_VERSION}"
-        self._lease_bucket = lease_bucket(self._name, access.copies)
-        self._checkpoint_bucket = KeyValueConfig(self._name, history=2, replicas=access.copies)
+        self._lease_bucket = lease_bucket(self._name, access.replicas)
+        self._checkpoint_bucket = KeyValueConfig(self._name, history=2, replicas=access.replicas)
         self._stream = ""
         self._number = -1
         """The last message that was applied; -1 before the first checkpoint."""
         self._applied = asyncio.Event()
         self._silent_s = 0.0
-        self._paused: Checkpoint | None = None
-        """The state of the last message, while nothing arrives."""
-        self._catches_up_with = 0
+        self._last_good_state: Checkpoint | None = None
+        """The state after the last message, kept while the stream is silent."""
+        self._catch_up_target = 0
         self._reconnected_s = -math.inf
         self._error: Exception | None = None
         self.is_holder = False
@@ -135,7 +135,7 @@ class SharedStream:
                 stream = client.jetstream(timeout=REQUEST_S)
                 async with asyncio.TaskGroup() as tasks:
                     tasks.create_task(self._follow(monitor, stream))
-                    tasks.create_task(self._take_turns(monitor, stream, client))
+                    tasks.create_task(self._compete_for_lease(monitor, stream, client))
                     tasks.create_task(self._store_recordings(monitor, stream))
 
     @contextlib.asynccontextmanager
@@ -167,7 +167,7 @@ class SharedStream:
         if isinstance(error, ConnectionResetError) and self._error is not None:
             return  # the server explained why before it closed the connection
         if type(error) is not type(self._error):
-            _log.warning("NATS: %s", self._redactor.detail(_text(error)))
+            _log.warning("NATS: %s", self._redactor.detail(_error_text(error)))
         self._error = error
 
     async def _on_reconnect(self) -> None:
@@ -177,18 +177,18 @@ class SharedStream:
         """Inform all clients if nothing is known about the cluster because nothing arrives."""
         while True:
             await asyncio.sleep(1.0)
-            # Counted here, so that the time does not count in which this machine was asleep.
+            # Counted instead of measured, so that a suspension of this machine does not count.
             self._silent_s += 1.0
             self.last_run_s = asyncio.get_running_loop().time()
             if not self.problem and self._silent_s > SILENCE_S:
                 self.problem = self._explain()
                 _log.error("%s", self.problem)
-                self._paused = monitor.checkpoint()
+                self._last_good_state = monitor.checkpoint()
                 change = ConnectionChange(Phase.BACKOFF, Cause.UNREACHABLE, self.problem)
                 monitor.cut_off(self._access.servers[0].partition("://")[2], change)
 
     def _explain(self) -> str:
-        reason = "" if self._error is None else f" ({self._redactor.detail(_text(self._error))})"
+        reason = "" if self._error is None else f" ({self._redactor.detail(_error_text(self._error))})"
         if isinstance(self._error, PlainTextError):
             advice = "Use tls://, or set allows_plain_text = true for the cluster in profiles.toml."
         elif "authorization" in reason.lower():
@@ -204,9 +204,9 @@ class SharedStream:
             try:
                 if self._number < 0:
                     # The client of NATS waits forever for the history of a bucket that is deleted meanwhile.
-                    async with asyncio.timeout(_BEGIN_S):
+                    async with asyncio.timeout(_INITIALIZE_S):
                         with cancellable():
-                            await self._begin(monitor, stream)
+                            await self._initialize(monitor, stream)
                 await self._read(monitor, stream)
             except FAILURES as error:
                 if isinstance(error, NotFoundError):
@@ -215,7 +215,7 @@ class SharedStream:
                     await self._on_error(error)
             await asyncio.sleep(_RETRY_S)
 
-    async def _begin(self, monitor: Monitor, stream: JetStreamContext) -> None:
+    async def _initialize(self, monitor: Monitor, stream: JetStreamContext) -> None:
         """Create what is missing in NATS, and continue from the checkpoint before the last one.
 
         So this gateway also knows what clients of another one have missed in the last half minute.
@@ -223,26 +223,28 @@ class SharedStream:
         try:
             info = await stream.stream_info(self._name)
         except NotFoundError:
-            config = StreamConfig(self._name, subjects=[self._name], max_age=STREAM_S, num_replicas=self._access.copies)
+            config = StreamConfig(
+                self._name, subjects=[self._name], max_age=STREAM_S, num_replicas=self._access.replicas
+            )
             info = await stream.add_stream(config)
         self._stream = _identity(info)
         await open_bucket(stream, self._lease_bucket)
         checkpoints = await open_bucket(stream, self._checkpoint_bucket)
         with contextlib.suppress(KeyWrongLastSequenceError):
-            await checkpoints.create(self._stream, _packed(_SharedCheckpoint(0, self._checkpoint(monitor))))
+            await checkpoints.create(self._stream, _compress(_SharedCheckpoint(0, self._checkpoint(monitor))))
         known = (await checkpoints.history(self._stream))[0]
         shared = _decode_checkpoint(zlib.decompress(known.value or b""))
         monitor.is_recording = False
         monitor.apply_relayed(shared.checkpoint)
-        self._paused = None
+        self._last_good_state = None
         self._number = max(shared.number, info.state.first_seq - 1)
-        self._catches_up_with = info.state.last_seq
+        self._catch_up_target = info.state.last_seq
 
     async def _read(self, monitor: Monitor, stream: JetStreamContext) -> None:
         """Apply all messages after the last one, until something fails. A timeout is a failure, too."""
         info = await stream.stream_info(self._name)
         if _identity(info) != self._stream or self._number < info.state.first_seq - 1:
-            self._number = -1  # it is another one now, or has deleted what this gateway has missed
+            self._number = -1  # the stream was recreated, or the missed messages have expired
             return
         config = ConsumerConfig(
             deliver_policy=DeliverPolicy.BY_START_SEQUENCE,
@@ -260,7 +262,7 @@ class SharedStream:
                 number = message.metadata.sequence.stream
                 if number != self._number + 1:
                     if not is_first:
-                        return  # some were lost on the way, so ask for them
+                        return  # some were lost in transit, so subscribe again
                     _log.warning("%d messages of the stream are no longer available", number - self._number - 1)
                 is_first = False
                 self._on_message(monitor, number, message.data)
@@ -269,8 +271,8 @@ class SharedStream:
                 await subscription.unsubscribe()
 
     def _on_message(self, monitor: Monitor, number: int, data: bytes) -> None:
-        if self._paused is not None:
-            paused, self._paused = self._paused, None
+        if self._last_good_state is not None:
+            paused, self._last_good_state = self._last_good_state, None
             monitor.apply_relayed(paused)
         self._silent_s = 0.0
         self.problem, self._error = "", None
@@ -285,14 +287,14 @@ class SharedStream:
 
     def _end_catching_up(self, monitor: Monitor) -> None:
         """Record from now on. What happened while this gateway did not run is in the recordings of the others."""
-        if not monitor.is_recording and self._number >= self._catches_up_with:
+        if not monitor.is_recording and self._number >= self._catch_up_target:
             monitor.is_recording = True
             monitor.apply_relayed(monitor.checkpoint())
 
     # Recordings
 
     async def _store_recordings(self, monitor: Monitor, stream: JetStreamContext) -> None:
-        self._recordings = SharedRecordings(stream, self._cluster, self._access.copies)
+        self._recordings = SharedRecordings(stream, self._cluster, self._access.replicas)
         while True:
             await asyncio.sleep(_STORE_PERIOD_S)
             if monitor.history is not None and monitor.recording is not None and monitor.recording.until_ns is not None:
@@ -300,7 +302,7 @@ class SharedStream:
                     # An hour is complete when later data is recorded: it can arrive late after an outage of NATS.
                     await self._recordings.store(monitor.history, monitor.recording.until_ns)
                 except (*FAILURES, RecordingError) as error:
-                    _log.warning("%s: recordings were not stored in NATS: %s", self._target.name, _text(error))
+                    _log.warning("%s: recordings were not stored in NATS: %s", self._target.name, _error_text(error))
 
     async def find_recording(self, since_ns: int, until_ns: int, target: Path) -> bool:
         """Write what other gateways recorded in that time to a new file. Return False if that is nothing.
@@ -312,24 +314,24 @@ class SharedStream:
         try:
             return await self._recordings.find(since_ns, until_ns, target)
         except NatsError as error:
-            raise OSError(f"NATS: {_text(error)}") from None
+            raise OSError(f"NATS: {_error_text(error)}") from None
 
     # Observing
 
-    async def _take_turns(self, monitor: Monitor, stream: JetStreamContext, client: Client) -> None:
+    async def _compete_for_lease(self, monitor: Monitor, stream: JetStreamContext, client: Client) -> None:
         """Observe the cluster whenever this gateway gets the lease."""
         lease = Lease(client, self._lease_bucket)
         while True:
             await asyncio.sleep(RENEWAL_S)
-            # After an outage, the gateway that had the lease comes first, because it has observations to write. What is
-            # sent without a connection would arrive before its request.
+            # After an outage, the previous holder gets a head start, because it has observations to write. A request
+            # made without a connection would be buffered, and arrive before the holder's.
             connected_s = asyncio.get_running_loop().time() - self._reconnected_s
             if self._number < 0 or not client.is_connected or connected_s < 2 * LEASE_S:
                 continue
             if await lease.acquire():
-                await self._hold(monitor, stream, lease)
+                await self._observe_with_lease(monitor, stream, lease)
 
-    async def _hold(self, monitor: Monitor, stream: JetStreamContext, lease: Lease) -> None:
+    async def _observe_with_lease(self, monitor: Monitor, stream: JetStreamContext, lease: Lease) -> None:
         outbox = Outbox()
         _log.warning("this gateway observes %s now", self._target.name)
         self.is_holder = True
@@ -337,7 +339,7 @@ class SharedStream:
             await run_until_first_end(
                 lease.keep(),
                 self._observe(monitor, stream, outbox),
-                self._keep_checkpoints(monitor, stream),
+                self._save_checkpoints(monitor, stream),
             )
         except* LeaseLostError:
             _log.warning("this gateway no longer observes %s", self._target.name)
@@ -383,7 +385,7 @@ class SharedStream:
         while True:
             content, size = await outbox.next()
             count += 1
-            last = await self._append(stream, await asyncio.to_thread(_packed, content), f"{run}-{count}", last)
+            last = await self._append(stream, await asyncio.to_thread(_compress, content), f"{run}-{count}", last)
             outbox.remove(size)
 
     async def _append(self, stream: JetStreamContext, data: bytes, message_id: str, last: int) -> int:
@@ -401,11 +403,11 @@ class SharedStream:
             # If the message arrived and only the response was lost, the server recognises its id.
             await asyncio.sleep(_RETRY_S)
 
-    async def _keep_checkpoints(self, monitor: Monitor, stream: JetStreamContext) -> None:
+    async def _save_checkpoints(self, monitor: Monitor, stream: JetStreamContext) -> None:
         while True:
             await asyncio.sleep(CHECKPOINT_S)
             shared = _SharedCheckpoint(self._number, self._checkpoint(monitor))
-            data = await asyncio.to_thread(_packed, shared)
+            data = await asyncio.to_thread(_compress, shared)
             try:
                 await (await open_bucket(stream, self._checkpoint_bucket)).put(self._stream, data)
             except FAILURES as error:
@@ -413,16 +415,16 @@ class SharedStream:
 
     def _checkpoint(self, monitor: Monitor) -> Checkpoint:
         """Return the state after the last message."""
-        return _without_samples(self._paused or monitor.checkpoint())
+        return _without_samples(self._last_good_state or monitor.checkpoint())
 
 
-def _text(error: Exception) -> str:
+def _error_text(error: Exception) -> str:
     """Return the text of an error, or its name if it has none, such as a timeout."""
     return str(error) or type(error).__name__
 
 
 def _identity(info: StreamInfo) -> str:
-    """Return a text that another stream with the same name does not have."""
+    """Return an id that distinguishes the stream from earlier ones with the same name."""
     return "" if info.created is None else f"{info.created.timestamp() * 1e6:.0f}"
 
 
@@ -430,5 +432,5 @@ def _without_samples(checkpoint: Checkpoint) -> Checkpoint:
     return replace(checkpoint, samples=_NO_SAMPLES)
 
 
-def _packed(content: Any) -> bytes:
+def _compress(content: Any) -> bytes:
     return zlib.compress(_encode(content), 1)

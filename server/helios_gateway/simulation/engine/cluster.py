@@ -26,7 +26,7 @@ from helios_gateway.simulation.engine.faults import (
     quoted,
 )
 from helios_gateway.simulation.engine.network import EventQueue, Network, NetworkProfile
-from helios_gateway.simulation.engine.node import RaftFactory, SimulatedNode
+from helios_gateway.simulation.engine.node import SimulatedNode
 from helios_gateway.simulation.engine.raft import Raft
 from helios_gateway.simulation.engine.raft_interface import Configuration, LogEntry, RaftSettings, Storage
 from helios_gateway.simulation.engine.reports import SimulationEvent
@@ -51,7 +51,7 @@ class RaftCluster:
         nodes: int,
         settings: RaftSettings,
         network_profile: NetworkProfile,
-        make_raft: RaftFactory,
+        raft_class: type[Raft],
     ) -> None:
         self.event_queue = event_queue
         self.network = Network(network_profile, rng)
@@ -59,7 +59,7 @@ class RaftCluster:
         self.on_committed: Callable[[list[LogEntry]], None] = lambda _entries: None
         self._rng = rng
         self._settings = settings
-        self._make_raft = make_raft
+        self._raft_class = raft_class
         self.servers: dict[str, SimulatedNode] = {}
         self._removed: dict[str, Storage] = {}
         self._membership_changes: deque[tuple[str, bool]] = deque()  # the node, and whether to add it
@@ -69,31 +69,18 @@ class RaftCluster:
         for server in self.servers.values():
             server.start()
 
-    # Called by the nodes (`EventSink`)
-
-    def committed(self, entries: list[LogEntry]) -> None:
-        """Pass committed entries to `on_committed`."""
-        self.on_committed(entries)
-
-    def add_event(self, event: SimulationEvent) -> None:
-        """Add an event to `events`."""
-        self.events.append(event)
-
     def take_events(self) -> list[SimulationEvent]:
         """Return the events since the last call, in order."""
-        events = self.events
-        if events:
-            self.events = []
-            return events
-        return []
+        events = self.events.copy()
+        self.events.clear()
+        return events
 
     # State
 
     @property
     def leader(self) -> SimulatedNode | None:
         """The leader of the latest term, or None."""
-        leaders = self.leaders()
-        return max(leaders, key=lambda server: server.storage.term) if leaders else None
+        return max(self.leaders(), key=lambda server: server.storage.term, default=None)
 
     def leaders(self) -> list[SimulatedNode]:
         """Return all nodes that claim leadership. After a partition, there can be several for a while."""
@@ -273,13 +260,14 @@ class RaftCluster:
         self.servers[node] = SimulatedNode(
             node,
             storage,
-            event_sink=self,
+            add_event=self.events.append,
+            on_committed=lambda entries: self.on_committed(entries),  # noqa: PLW0108 - it is replaced later
             servers=self.servers,
             event_queue=self.event_queue,
             network=self.network,
             rng=self._rng,
             settings=self._settings,
-            make_raft=self._make_raft,
+            raft_class=self._raft_class,
         )
 
     def _delete_node(self, node: str) -> None:

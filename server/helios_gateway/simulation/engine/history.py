@@ -35,8 +35,6 @@ ERRORS_UNTIL_UNREACHABLE: Final = 3
 class _ProcessRun:
     """One run of the process."""
 
-    __slots__ = ("elections", "end_reason", "end_s", "in_role_s", "role", "role_since_s", "start_s")
-
     def __init__(self, now: float) -> None:
         self.start_s = self.role_since_s = now
         self.end_s: float | None = None
@@ -73,8 +71,6 @@ class RunHistory:
 
     last_leader_s: when the node was last known to be leader in this run; None if it was not
     """
-
-    __slots__ = ("_events", "_sessions", "last_leader_s")
 
     def __init__(self) -> None:
         self._sessions: deque[_ProcessRun] = deque(maxlen=1000)
@@ -133,23 +129,6 @@ class RunHistory:
 
 class SnapshotTracker:
     """The snapshots that a node has written, received and restored from. `threshold` is that of `SnapshotRecord`."""
-
-    __slots__ = (
-        "_bytes_written",
-        "_created",
-        "_entries_compacted",
-        "_events",
-        "_failed",
-        "_largest_bytes",
-        "_last_creation_ms",
-        "_max_creation_ms",
-        "_received",
-        "_restores",
-        "_snapshots",
-        "_threshold",
-        "_total_bytes",
-        "_total_creation_ms",
-    )
 
     def __init__(self, threshold: int) -> None:
         self._threshold = threshold
@@ -242,8 +221,6 @@ def _snapshot_event(kind: str, snapshot: RaftSnapshot, now: float) -> SimulatedS
 class RpcTimings:
     """Round-trip times of one type of RPC to one peer."""
 
-    __slots__ = ("count", "error_count", "last_error_at_s", "max_s", "min_s", "recent", "total_s")
-
     def __init__(self) -> None:
         self.count = self.error_count = 0
         self.total_s = 0.0
@@ -257,10 +234,8 @@ class RpcTimings:
         self.count += 1
         self.total_s += duration_s
         self.recent.append(duration_s)
-        if duration_s < self.min_s:
-            self.min_s = duration_s
-        if duration_s > self.max_s:
-            self.max_s = duration_s
+        self.min_s = min(self.min_s, duration_s)
+        self.max_s = max(self.max_s, duration_s)
 
     def add_error(self, at_s: float) -> None:
         """Record a request that timed out at `at_s`."""
@@ -297,23 +272,13 @@ def percentile(sorted_values: list[float], fraction: float) -> float:
 
 
 def standard_deviation(values: list[float]) -> float:
-    """Return the standard deviation of all values, of which there must be one at least."""
+    """Return the standard deviation of all values, of which there must be at least one."""
     mean = sum(values) / len(values)
     return sqrt(sum([(value - mean) ** 2 for value in values]) / len(values))
 
 
 class PeerTimings:
     """Round-trip times of all RPCs to one peer."""
-
-    __slots__ = (
-        "append_entries",
-        "consecutive_errors",
-        "consecutive_refusals",
-        "install_snapshot",
-        "last_contact_s",
-        "recent",
-        "request_vote",
-    )
 
     def __init__(self) -> None:
         self.append_entries = RpcTimings()
@@ -353,8 +318,6 @@ class PeerTimings:
 
 class RoundTrips:
     """Measures the round trips of all requests since the process started."""
-
-    __slots__ = ("_peers", "_pending")
 
     def __init__(self) -> None:
         self._peers: dict[str, PeerTimings] = {}

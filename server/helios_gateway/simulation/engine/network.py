@@ -16,8 +16,6 @@ class EventQueue:
     now: the current time, in simulated seconds
     """
 
-    __slots__ = ("_heap", "_last_number", "now")
-
     def __init__(self) -> None:
         self.now = 0.0
         self._last_number = 0
@@ -26,21 +24,15 @@ class EventQueue:
 
     def schedule(self, at_s: float, action: Callable[[Argument], None], argument: Argument) -> None:
         """Call `action(argument)` at `at_s`."""
-        self._last_number = number = self._last_number + 1
-        heappush(self._heap, (at_s, number, action, argument))
+        self._last_number += 1
+        heappush(self._heap, (at_s, self._last_number, action, argument))
 
     def run_until(self, until_s: float, after_each: Callable[[], None] | None) -> None:
         """Run all actions up to `until_s`, and call `after_each` after each of them."""
-        heap = self._heap
-        # Two loops, because the check for `after_each` would slow down the one that matters.
-        if after_each is None:
-            while heap and heap[0][0] <= until_s:
-                self.now, _, action, argument = heappop(heap)
-                action(argument)
-        else:
-            while heap and heap[0][0] <= until_s:
-                self.now, _, action, argument = heappop(heap)
-                action(argument)
+        while self._heap and self._heap[0][0] <= until_s:
+            self.now, _, action, argument = heappop(self._heap)
+            action(argument)
+            if after_each is not None:
                 after_each()
         self.now = until_s
 
@@ -68,13 +60,9 @@ class Network:
     ALL_NODES = ""
     """Instead of a node's name: the fault applies to all links."""
 
-    __slots__ = ("_blocked", "_delay_s", "_has_faults", "_jitter_s", "_loss", "_min_delay_s", "_profile", "_random")
-
     def __init__(self, profile: NetworkProfile, rng: random.Random) -> None:
         self._profile = profile
         self._random = rng.random
-        self._min_delay_s = profile.delay_s
-        self._jitter_s = profile.jitter_s
         self._blocked: set[tuple[str, str]] = set()
         self._delay_s: dict[str, tuple[float, float]] = {}  # the minimum, and the maximum of a random addition
         self._loss: dict[str, float] = {}
@@ -93,7 +81,7 @@ class Network:
         """Return the times at which a message sent `now` arrives: none, one or two."""
         jitter = self._random()
         # With the fourth power, most messages are fast and a few are late.
-        at_s = now + self._min_delay_s + self._jitter_s * jitter * jitter * jitter * jitter
+        at_s = now + self._profile.delay_s + self._profile.jitter_s * jitter * jitter * jitter * jitter
         if not self._has_faults:
             return (at_s,)
         if (sender, receiver) in self._blocked or self._random() < self._loss_between(sender, receiver):
@@ -105,7 +93,7 @@ class Network:
                     minimum_s, addition_s = delay_s[node]
                     at_s += minimum_s + (addition_s * self._random() if addition_s else 0.0)
         if self._random() < self._profile.duplication:
-            return (at_s, at_s + self._jitter_s * self._random())
+            return (at_s, at_s + self._profile.jitter_s * self._random())
         return (at_s,)
 
     def transfer_s(self, size_bytes: int) -> float:

@@ -4,7 +4,7 @@ import random
 from collections import deque
 from collections.abc import Callable, Mapping
 from functools import partial
-from typing import Final, Protocol
+from typing import Final
 
 from helios_gateway.simulation.engine.history import RoundTrips, RunHistory, SnapshotTracker
 from helios_gateway.simulation.engine.network import EventQueue, Network
@@ -16,7 +16,6 @@ from helios_gateway.simulation.engine.raft_interface import (
     InstallSnapshot,
     LogEntry,
     Message,
-    NodeEnvironment,
     RaftSettings,
     RaftSnapshot,
     RaftState,
@@ -44,31 +43,6 @@ _REPLIES: Final = (AppendReply, VoteReply, SnapshotReply)
 _REQUESTS: Final = (AppendEntries, RequestVote, InstallSnapshot)
 
 
-class RaftFactory(Protocol):
-    """Starts a Raft server: `Raft` itself, or a variant of it in a test."""
-
-    def __call__(
-        self,
-        node: str,
-        storage: Storage,
-        environment: NodeEnvironment,
-        settings: RaftSettings,
-        rng: random.Random,
-        now: float,
-    ) -> Raft:
-        """Start a server with the state in `storage`."""
-
-
-class EventSink(Protocol):
-    """Receives what happens on a node."""
-
-    def committed(self, entries: list[LogEntry]) -> None:
-        """Handle entries that a leader has committed."""
-
-    def add_event(self, event: SimulationEvent) -> None:
-        """Add an event to those that the simulation reports."""
-
-
 def address_of(node: str) -> str:
     """Return the address of a node, such as localhost:8001 for node1."""
     return f"localhost:{BASE_PORT + int(node.removeprefix('node'))}"
@@ -85,43 +59,19 @@ class SimulatedNode:
     disk_delay_s: how long each write to a slow disk takes
     """
 
-    __slots__ = (
-        "_applied",
-        "_backlog",
-        "_disk_bytes_per_s",
-        "_event_queue",
-        "_event_sink",
-        "_make_raft",
-        "_network",
-        "_rng",
-        "_round_trips",
-        "_servers",
-        "_settings",
-        "_snapshot_started_s",
-        "_timer_s",
-        "address",
-        "disk_delay_s",
-        "id",
-        "is_frozen",
-        "metrics",
-        "raft",
-        "snapshots",
-        "storage",
-        "uptime",
-    )
-
     def __init__(
         self,
         node: str,
         storage: Storage,
         *,
-        event_sink: EventSink,
+        add_event: Callable[[SimulationEvent], None],
+        on_committed: Callable[[list[LogEntry]], None],
         servers: "Mapping[str, SimulatedNode]",
         event_queue: EventQueue,
         network: Network,
         rng: random.Random,
         settings: RaftSettings,
-        make_raft: RaftFactory,
+        raft_class: type[Raft],
     ) -> None:
         self.id = node
         self.address = address_of(node)
@@ -132,13 +82,14 @@ class SimulatedNode:
         self.uptime = RunHistory()
         self.snapshots = SnapshotTracker(settings.snapshot_threshold)
         self.metrics: dict[str, MetricView] = {}
-        self._event_sink = event_sink
+        self._add_event = add_event
+        self._on_committed = on_committed
         self._servers = servers
         self._event_queue = event_queue
         self._network = network
         self._rng = rng
         self._settings = settings
-        self._make_raft = make_raft
+        self._raft_class = raft_class
         self._round_trips = RoundTrips()
         self._applied: deque[tuple[float, int]] = deque()
         self._backlog: list[Callable[[], None]] = []
@@ -151,11 +102,11 @@ class SimulatedNode:
         now = self._event_queue.now
         self._round_trips = RoundTrips()
         self.metrics = {}
-        self.raft = self._make_raft(self.id, self.storage, self, self._settings, self._rng, now)
+        self.raft = self._raft_class(self.id, self.storage, self, self._settings, self._rng, now)
         self.uptime.started(now, self.storage.term)
         if self.storage.snapshot.index:
             self.snapshots.restored(self.storage.snapshot, now)
-        self._event_sink.add_event(Started(now, self.id))
+        self._add_event(Started(now, self.id))
         self.update_timer()
 
     def stop(self, reason: str) -> None:
@@ -166,7 +117,7 @@ class SimulatedNode:
         self.is_frozen = False
         self._backlog.clear()
         self._timer_s = float("inf")
-        self._event_sink.add_event(Stopped(now, self.id, reason))
+        self._add_event(Stopped(now, self.id, reason))
 
     def freeze(self) -> None:
         """Suspend the process, which must be running, as SIGSTOP does."""
@@ -212,7 +163,7 @@ class SimulatedNode:
                 sender.connection_refused(message)
 
     def _drop_old_applied(self, now: float) -> None:
-        """Let the first item be the index that a slow disk has applied by now."""
+        """Drop old items of `_applied`, so that the first one has the index that a slow disk has applied by now."""
         applied = self._applied
         while len(applied) > 1 and applied[1][0] <= now - self.disk_delay_s:
             applied.popleft()
@@ -299,7 +250,7 @@ class SimulatedNode:
         event_queue = self._event_queue
         receiver = self._servers.get(message.receiver)
         if receiver is not None:
-            # It responds, and requests votes, only after that is on its disk.
+            # A server writes its state to disk before it sends a message.
             sent_s = event_queue.now + self.disk_delay_s
             if isinstance(message, InstallSnapshot):
                 sent_s += self._network.transfer_s(message.snapshot.size_bytes)
@@ -310,7 +261,7 @@ class SimulatedNode:
         """Record and report the new role."""
         now, term = self._event_queue.now, self.storage.term
         self.uptime.role_changed(now, new, term, self.raft.leader if self.raft else "")
-        self._event_sink.add_event(StateChanged(now, self.id, str(old), str(new), term))
+        self._add_event(StateChanged(now, self.id, str(old), str(new), term))
 
     def configuration_changed(self, old: Configuration, new: Configuration) -> None:
         """Report which peers were added and removed."""
@@ -321,11 +272,11 @@ class SimulatedNode:
         ):
             for peer in peers:
                 if peer != self.id:
-                    self._event_sink.add_event(PeerChanged(now, self.id, event_type, peer, address_of(peer)))
+                    self._add_event(PeerChanged(now, self.id, event_type, peer, address_of(peer)))
 
     def committed(self, entries: list[LogEntry]) -> None:
         """Pass the entries on to the clients that wait for them."""
-        self._event_sink.committed(entries)
+        self._on_committed(entries)
 
     def snapshot_started(self, snapshot: RaftSnapshot) -> None:
         """Write the snapshot at the speed of the disk."""
@@ -352,6 +303,4 @@ class SimulatedNode:
             return
         duration_ms = (now - self._snapshot_started_s) * 1e3
         self.snapshots.created(snapshot, now, duration_ms, entries_compacted)
-        self._event_sink.add_event(
-            SnapshotTaken(now, self.id, snapshot.index, snapshot.term, snapshot.size_bytes, duration_ms)
-        )
+        self._add_event(SnapshotTaken(now, self.id, snapshot.index, snapshot.term, snapshot.size_bytes, duration_ms))

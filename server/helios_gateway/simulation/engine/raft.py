@@ -39,16 +39,6 @@ class FollowerProgress:
     round_last_index: last index of that round (Raft thesis, 4.2.1); -1 for a voter
     """
 
-    __slots__ = (
-        "last_contact_s",
-        "match_index",
-        "next_index",
-        "next_snapshot_s",
-        "peer",
-        "round_last_index",
-        "round_started_s",
-    )
-
     def __init__(self, peer: str, next_index: int, now: float) -> None:
         self.peer = peer
         self.next_index = next_index
@@ -71,8 +61,6 @@ class LeaderState:
     transfer_target:     server that is to become leader, or "". The leader accepts no requests during a transfer
     transfer_deadline_s: time at which the transfer is given up
     """
-
-    __slots__ = ("next_quorum_check_s", "progress", "transfer_deadline_s", "transfer_target")
 
     def __init__(self, progress: dict[str, FollowerProgress], next_quorum_check_s: float) -> None:
         self.progress = progress
@@ -113,28 +101,6 @@ class Raft:
     deadline:     when to call `tick` next
     leader_state: None unless this server is the leader
     """
-
-    __slots__ = (
-        "_election_timeout_s",
-        "_environment",
-        "_last_leader_contact_s",
-        "_last_request_id",
-        "_pending_snapshot",
-        "_rng",
-        "_settings",
-        "_snapshot_stagger",
-        "_votes",
-        "commit_index",
-        "configuration",
-        "deadline",
-        "id",
-        "last_applied",
-        "leader",
-        "leader_state",
-        "machine",
-        "role",
-        "storage",
-    )
 
     def __init__(
         self,
@@ -361,10 +327,8 @@ class Raft:
     def _can_grant_vote(self, request: RequestVote) -> bool:
         """Return whether the vote is free, and the candidate's log is at least as up to date as ours (5.4.1)."""
         log = self.storage.log
-        return self.storage.voted_for in ("", request.sender) and (request.last_term, request.last_index) >= (
-            log.last_term,
-            log.last_index,
-        )
+        is_up_to_date = (request.last_term, request.last_index) >= (log.last_term, log.last_index)
+        return self.storage.voted_for in ("", request.sender) and is_up_to_date
 
     def _on_vote_reply(self, reply: VoteReply, now: float) -> None:
         if reply.term > self.storage.term:
@@ -417,8 +381,7 @@ class Raft:
                 )
             # Send a heartbeat too, or the follower would start an election while it waits for the snapshot.
             prev_index, prev_term = log.base_index, log.base_term
-        # What `_next_request_id` does, without a call for each heartbeat.
-        self._last_request_id = request_id = self._last_request_id + 1
+        request_id = self._next_request_id()
         self._environment.send_request(
             AppendEntries(
                 self.id, progress.peer, storage.term, request_id, prev_index, prev_term, entries, self.commit_index
@@ -463,7 +426,7 @@ class Raft:
                     self._on_match(leader_state, progress, reply.index, now)
 
     def _on_match(self, leader_state: LeaderState, progress: FollowerProgress, index: int, now: float) -> None:
-        """Raise the match index of a follower to `index`, and do what that allows."""
+        """Raise the match index of a follower to `index`, and then commit, promote or transfer if possible."""
         progress.match_index = index
         if progress.next_index <= index:
             progress.next_index = index + 1
@@ -550,13 +513,7 @@ class Raft:
         if request.term < storage.term:
             self._reply_to_append(request, is_success=False, index=log.last_index)
             return
-        if request.term == storage.term and self.role is RaftState.FOLLOWER:
-            # What `_on_leader_contact` does, without a call for each heartbeat.
-            self.leader = request.sender
-            self._last_leader_contact_s = now
-            self.deadline = now + self._election_timeout_s
-        else:
-            self._on_leader_contact(request.term, request.sender, now)
+        self._on_leader_contact(request.term, request.sender, now)
         prev_index = request.prev_index
         if prev_index > log.last_index:
             self._reply_to_append(request, is_success=False, index=log.last_index)

@@ -57,8 +57,6 @@ class RaftSnapshot(Struct, frozen=True):
 class RaftLog:
     """The entries from `base_index + 1` to `last_index`. Earlier entries have been compacted."""
 
-    __slots__ = ("base_index", "base_term", "entries", "last_index", "last_term")
-
     def __init__(self) -> None:
         self.entries: list[LogEntry] = []
         self.base_index = self.base_term = 0
@@ -103,8 +101,6 @@ class Storage:
 
     configurations: the index and value of each configuration in the log that a truncation could restore, oldest first
     """
-
-    __slots__ = ("configurations", "log", "snapshot", "term", "voted_for")
 
     def __init__(self, configuration: Configuration) -> None:
         self.term = 0
@@ -166,8 +162,6 @@ class Storage:
 
 class StateMachine:
     """A key-value store with the latest request per key."""
-
-    __slots__ = ("size_bytes", "values")
 
     def __init__(self, snapshot: RaftSnapshot) -> None:
         self.values: dict[int, Put] = dict(snapshot.values)

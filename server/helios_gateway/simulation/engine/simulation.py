@@ -7,13 +7,14 @@ import math
 import random
 from collections import deque
 from collections.abc import Callable
+from contextlib import suppress
 from functools import partial
 from typing import Final
 
 from helios_gateway.simulation.engine.cluster import RaftCluster
 from helios_gateway.simulation.engine.faults import ClusterFault, FaultError
 from helios_gateway.simulation.engine.network import EventQueue, NetworkProfile
-from helios_gateway.simulation.engine.node import RaftFactory, SimulatedNode
+from helios_gateway.simulation.engine.node import SimulatedNode
 from helios_gateway.simulation.engine.raft import Raft
 from helios_gateway.simulation.engine.raft_interface import LogEntry, Put, RaftSettings
 from helios_gateway.simulation.engine.reports import MetricsChanged, MetricView, NodeView, SimulationEvent
@@ -37,9 +38,9 @@ TRANSFER_TIMEOUT_S: Final = 2.5
 class Simulation:
     """A Raft cluster with clients. The constructor returns once all nodes follow a leader.
 
-    is_calm:   do not inject random faults
-    make_raft: starts the server process of a node
-    inspect:   called with the cluster after each step, including those during the start; can raise
+    is_calm:    do not inject random faults
+    raft_class: `Raft`, or a subclass of it in a test
+    inspect:    called with the cluster after each step, including those during the start; can raise
     """
 
     def __init__(
@@ -50,7 +51,7 @@ class Simulation:
         is_calm: bool = False,
         settings: RaftSettings | None = None,
         network_profile: NetworkProfile | None = None,
-        make_raft: RaftFactory = Raft,
+        raft_class: type[Raft] = Raft,
         inspect: Callable[[RaftCluster], None] | None = None,
     ) -> None:
         if not 1 <= nodes <= MAX_NODES:
@@ -63,7 +64,7 @@ class Simulation:
             nodes=nodes,
             settings=settings or RaftSettings(),
             network_profile=network_profile or NetworkProfile(),
-            make_raft=make_raft,
+            raft_class=raft_class,
         )
         self._inspect = None if inspect is None else partial(inspect, self._cluster)
         while not self._cluster.is_in_sync():
@@ -110,30 +111,13 @@ class Simulation:
 class Clients:
     """About 10 to 40 client sessions, a number that varies over time. Each sends one request at a time."""
 
-    __slots__ = (
-        "_cluster",
-        "_created_s",
-        "_durations_s",
-        "_errors",
-        "_event_queue",
-        "_last_request_id",
-        "_observations",
-        "_pending",
-        "_period_s",
-        "_phase",
-        "_requests",
-        "_rng",
-        "_sessions",
-        "_target_sessions",
-    )
-
     def __init__(self, cluster: RaftCluster, rng: random.Random) -> None:
         self._cluster = cluster
         self._event_queue = cluster.event_queue
         self._rng = rng
         self._last_request_id = 0
         self._sessions = self._target_sessions = 0
-        self._requests = self._errors = self._observations = 0
+        self._requests = self._errors = 0
         self._durations_s: deque[float] = deque(maxlen=1000)
         self._pending: dict[int, tuple[float, int]] = {}  # the time of each request, and its session
         self._created_s = self._event_queue.now
@@ -185,7 +169,6 @@ class Clients:
                 pending = self._pending.pop(command.id, None)
                 if pending is not None:
                     self._requests += 1
-                    self._observations += 1
                     self._durations_s.append(now - pending[0])
                     self._schedule_request(pending[1])
 
@@ -202,7 +185,7 @@ class Clients:
                 }
                 if changed:
                     server.metrics = {**server.metrics, **changed}
-                    self._cluster.add_event(MetricsChanged(now, server.id, changed))
+                    self._cluster.events.append(MetricsChanged(now, server.id, changed))
         self._event_queue.schedule(now + METRICS_INTERVAL_S, self._report_metrics, 0)
 
     def _metrics(self) -> dict[str, MetricView]:
@@ -218,7 +201,7 @@ class Clients:
             "request_duration_seconds": MetricView(
                 "histogram",
                 "Time from a request to its response",
-                self._observations,
+                self._requests,
                 {"op": "put"},
                 HISTOGRAM_BUCKETS_S,
                 created_s,
@@ -234,8 +217,6 @@ class Chaos:
     A node joins for a while, a leader crashes, and leadership is transferred. After the start, they happen within 30,
     100 and 150 seconds, so that a monitor of any one node sees a change of its role within three minutes.
     """
-
-    __slots__ = ("_cluster", "_event_queue", "_rng")
 
     def __init__(self, cluster: RaftCluster, rng: random.Random) -> None:
         self._cluster = cluster
@@ -268,7 +249,8 @@ class Chaos:
             if not self._cluster.is_healthy:
                 self._retry(self._remove_node, node)
                 return
-            self._cluster.remove(node)
+            with suppress(FaultError):  # the user has removed all other nodes
+                self._cluster.remove(node)
         self._schedule(120.0, 240.0, self._add_node, "")
 
     def _crash_leader(self, _: str) -> None:

@@ -219,7 +219,7 @@ async def test_simulated_gateway_resends_missed_messages(ours: Gateway) -> None:
     async with watched(place(ours)) as (watcher, session):
         await watcher.until(lambda: has(watcher, "pong"))
         session.disconnect()
-        await until(lambda: not ours.hub.audience("node1"))
+        await until(lambda: not ours.hub.client_count("node1"))
         for value in (1.0, 2.0):
             ours.hub.publish(NodeEvent("node1", {"load": Metric("gauge", value)}))
         session.reconnect_now()
@@ -234,7 +234,7 @@ async def test_simulated_gateway_resends_missed_messages(ours: Gateway) -> None:
 async def test_simulated_gateway_resends_nothing_if_nothing_was_missed(ours: Gateway) -> None:
     async with watched(place(ours)) as (watcher, _session):
         await watcher.until(lambda: has(watcher, "pong"))
-        ours.hub.end_all_at("node1", "node1 is stopped")
+        ours.hub.end_all_on_port("node1", "node1 is stopped")
         change = await watcher.until_phase(Phase.BACKOFF)
         assert (change.cause, change.detail) == (Cause.SERVER_CLOSED, "close code 1001: node1 is stopped")
         await watcher.until(lambda: has(watcher, "pong", 2))
@@ -246,7 +246,7 @@ async def test_simulated_gateway_reports_a_failed_resume(ours: Gateway) -> None:
     async with watched(place(ours)) as (watcher, session):
         await watcher.until(lambda: has(watcher, "pong"))
         session.disconnect()
-        await until(lambda: not ours.hub.audience("node1"))
+        await until(lambda: not ours.hub.client_count("node1"))
         for value in range(QUICK.ring_messages + 1):
             ours.hub.publish(NodeEvent("node1", {"load": Metric("gauge", value)}))
         session.reconnect_now()
@@ -265,7 +265,7 @@ async def test_resume_respects_disabled_topics(ours: Gateway) -> None:
         session.subscribe(wanted)
         await watcher.until(lambda: subscribe_frame(wanted) in watcher.texts(Kind.SENT))
         session.disconnect()
-        await until(lambda: not ours.hub.audience("node1"))
+        await until(lambda: not ours.hub.client_count("node1"))
         ours.hub.publish(NodeEvent("node1", {"load": Metric("gauge", 1.0)}))
         session.reconnect_now()
         await watcher.until(lambda: has(watcher, "pong", 2))
@@ -301,7 +301,7 @@ async def test_login_revoked_by_the_gateway_needs_the_user(ours: Gateway) -> Non
     token, sid = await log_in(ours)
     async with watched(place(ours), credentials=Credentials(token=token)) as (watcher, _session):
         await watcher.until_phase(Phase.LIVE)
-        ours.hub.end_logins([sid])
+        ours.hub.end_sessions([sid])
         change = await watcher.until_phase(Phase.REJECTED)
     assert (change.cause, change.detail) == (Cause.REVOKED, "close code 4403: token revoked")
 

@@ -35,5 +35,5 @@ async def test_invalid_address_is_refused_at_the_start(secrets: Secrets, address
 
 
 async def test_each_of_three_servers_keeps_a_copy(secrets: Secrets) -> None:
-    assert (await find_access("nats://a,nats://b,nats://c", secrets)).copies == 3
-    assert (await find_access("nats://a,nats://b", secrets)).copies == 1
+    assert (await find_access("nats://a,nats://b,nats://c", secrets)).replicas == 3
+    assert (await find_access("nats://a,nats://b", secrets)).replicas == 1

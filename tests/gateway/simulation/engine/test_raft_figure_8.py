@@ -6,7 +6,6 @@ import pytest
 
 from helios_gateway.simulation.engine.cluster import RaftCluster
 from helios_gateway.simulation.engine.network import EventQueue, NetworkProfile
-from helios_gateway.simulation.engine.node import RaftFactory
 from helios_gateway.simulation.engine.raft import Raft
 from helios_gateway.simulation.engine.raft_interface import Put, RaftSettings, RaftState, TimeoutNow
 from tests.gateway.simulation.engine.invariants import Safety, ViolationError
@@ -24,13 +23,13 @@ class CommitsOldTerms(Raft):
 class Figure8:
     """Five servers with election timeouts so long that only the steps of the figure happen."""
 
-    def __init__(self, make_raft: RaftFactory) -> None:
+    def __init__(self, raft_class: type[Raft]) -> None:
         self.event_queue = EventQueue()
         self.safety = Safety()
         timing = RaftSettings(heartbeat_s=30.0, election_min_s=100.0, election_max_s=200.0, max_append_entries=1)
         climate = NetworkProfile(delay_s=0.001, jitter_s=0.0)
         self.cluster = RaftCluster(
-            self.event_queue, random.Random(8), nodes=5, settings=timing, network_profile=climate, make_raft=make_raft
+            self.event_queue, random.Random(8), nodes=5, settings=timing, network_profile=climate, raft_class=raft_class
         )
         self.everyone = frozenset(self.cluster.servers)
 

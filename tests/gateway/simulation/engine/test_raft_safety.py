@@ -26,7 +26,6 @@ from helios_gateway.simulation.engine.faults import (
     Transfer,
 )
 from helios_gateway.simulation.engine.network import NetworkProfile
-from helios_gateway.simulation.engine.node import RaftFactory
 from helios_gateway.simulation.engine.raft import Raft
 from helios_gateway.simulation.engine.raft_interface import RaftSettings, RequestVote
 from helios_gateway.simulation.engine.simulation import Simulation
@@ -46,7 +45,7 @@ BLOCKS = 100 if IS_FUZZING else 1 if HAS_MUTANTS else 8
 SEEDS_PER_BLOCK = 40
 
 
-def unreliable_cluster(seed: int, make_raft: RaftFactory = Raft) -> tuple[Simulation, Safety, random.Random]:
+def unreliable_cluster(seed: int, raft_class: type[Raft] = Raft) -> tuple[Simulation, Safety, random.Random]:
     """Return a small cluster on an unreliable network, with its safety checks."""
     rng = random.Random(f"{seed} trouble")
     profile = NetworkProfile(
@@ -63,7 +62,7 @@ def unreliable_cluster(seed: int, make_raft: RaftFactory = Raft) -> tuple[Simula
         is_calm=True,
         settings=FAST,
         network_profile=profile,
-        make_raft=make_raft,
+        raft_class=raft_class,
         inspect=safety,
     )
     return simulation, safety, rng
@@ -158,10 +157,10 @@ class VotesForAnyLog(Raft):
         return self.storage.voted_for in ("", request.sender)
 
 
-def first_violation(make_raft: RaftFactory, seeds: int) -> ViolationError | None:
+def first_violation(raft_class: type[Raft], seeds: int) -> ViolationError | None:
     for seed in range(seeds):
         try:
-            simulation, _, rng = unreliable_cluster(seed, make_raft)
+            simulation, _, rng = unreliable_cluster(seed, raft_class)
             inject_faults(simulation, rng, 20.0)
         except ViolationError as violation:
             return violation

@@ -4,6 +4,7 @@ from collections import defaultdict
 
 import pytest
 
+from helios_gateway.simulation.engine.faults import Remove
 from helios_gateway.simulation.engine.reports import (
     MetricsChanged,
     PeerChanged,
@@ -83,3 +84,12 @@ def test_chaos_adds_and_removes_the_same_node_repeatedly() -> None:
         if isinstance(event, PeerChanged) and event.node == "node1"
     ]
     assert changes[:4] == [("added", "node4"), ("removed", "node4"), ("added", "node4"), ("removed", "node4")]
+
+
+def test_chaos_keeps_its_node_if_the_user_has_removed_all_others() -> None:
+    simulation = Simulation(seed=8, nodes=1)
+    simulation.advance(35.0)
+    assert simulation.members() == ("node1", "node2")
+    simulation.apply(Remove("node1"))
+    simulation.advance(60.0)
+    assert simulation.members() == ("node2",)
