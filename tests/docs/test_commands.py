@@ -16,12 +16,10 @@ import pytest
 from helios_desktop.cli.commands import doctor
 from helios_desktop.cli.diagnostics import QtFacts
 from helios_desktop.core.config.saved_clusters import Profile, Profiles
-from helios_desktop.core.journal.reader import JournalReader
 from helios_gateway import cli
 from helios_gateway.demo.embedded_gateway import embedded_gateway
 from tests.cli.command_line import parse, run
 from tests.e2e.conftest import own_gateway
-from tests.fixtures.journals import hostile
 
 __all__ = ["own_gateway"]  # a fixture
 
@@ -118,22 +116,3 @@ def test_curl_commands_in_the_docs_work(own_gateway: str) -> None:
     done = subprocess.run(["sh", "-e", "-c", script], capture_output=True, text=True, timeout=60)
     assert (done.returncode, done.stderr) == (0, "")
     assert "error" not in done.stdout
-
-
-def has_recover() -> bool:
-    """Return whether the sqlite3 shell has the command `.recover`, which some distributions leave out."""
-    shell = shutil.which("sqlite3")
-    if shell is None:
-        return False
-    done = subprocess.run([shell, ":memory:", ".recover"], capture_output=True, text=True)
-    return "error" not in (done.stdout + done.stderr).lower()
-
-
-@pytest.mark.skipif(not has_recover(), reason="no sqlite3 shell with .recover is installed here")
-def test_sqlite_command_in_the_docs_repairs_a_recording(tmp_path: Path) -> None:
-    (block,) = (block for block in blocks() if ".recover" in block)
-    hostile.make(tmp_path / "FILE")
-    done = subprocess.run(["sh", "-e", "-c", block], cwd=tmp_path, capture_output=True, text=True, timeout=60)
-    assert (done.returncode, done.stderr) == (0, "")
-    with JournalReader(tmp_path / "recovered.helios") as reader:
-        assert reader.extent().observations > 0

@@ -19,8 +19,14 @@ from helios_desktop.core.model.observation import Int64, Kind, Observation
 MAX_LINES: Final = 500
 MAX_CHARACTERS: Final = 256 * 1024
 """A chunk with texts of this length takes no more observations. The last chunk is written again with each batch."""
+MIN_LINE_BYTES: Final = 16
+"""A stored chunk has at least this size per line, so that a small file cannot hold millions of observations to fold."""
+_MAX_BYTES_BEFORE_LAST_LINE: Final = 8 * MAX_CHARACTERS
+"""Only the last line of a chunk can be long. JSON can make six bytes of one character."""
 _MAX_TEXT: Final = 17 * 1024 * 1024
 """No source accepts a message of more than 16 MiB."""
+_MAX_LINE_BYTES: Final = 3 * _MAX_TEXT
+"""If a control character counts as one byte. An invalid byte of a message has become a character of three."""
 _DAMAGED_STEP: Final = 64
 
 _Count = Annotated[int, Meta(ge=0, le=2**31)]
@@ -108,8 +114,9 @@ class ChunkBuilder:
         self._last_ns = line.received_ns
         self.next_seq += 1
         self.next_event += line.events
-        self._characters += len(line.text)
+        self._characters += len(line.text) + len(line.observer) + len(line.source)
         if line.periodic is not None:
+            self._characters += len(line.periodic.node)
             self._periodic[line.observer][line.periodic.type] += 1
         self._new_lines.append(line)
 
@@ -120,6 +127,7 @@ class ChunkBuilder:
         self._stream += self._compressor.compress(data)
         # A copy ends the stream, so that the compressor itself can continue it.
         packed = compression.pad(self._stream + self._compressor.copy().flush(), self._original_bytes)
+        packed = packed.ljust(MIN_LINE_BYTES * (self.next_seq - self._first_seq), b"\0")
         header = self._first_seq, self.next_seq - 1, self._first_ns, self._last_ns, self._first_event, self.next_event
         return *header, _encode.encode(self._periodic).decode(), packed
 
@@ -134,15 +142,25 @@ def inflate(packed: object) -> bytes:
         raise DamagedError("compressed data in it is invalid, or has an impossible size") from None
 
 
+def _decode_line(line: bytes | bytearray) -> Line:
+    # msgspec checks the length of a text only after it was decoded, to up to four bytes per character.
+    if len(line) > _MAX_LINE_BYTES and len(line) - 5 * line.replace(b"\\\\", b"").count(b"\\u00") > _MAX_LINE_BYTES:
+        raise msgspec.ValidationError("the line is too long")
+    return _lines.decode(line)
+
+
 def decode_lines(packed: object, header: ChunkHeader) -> list[Line]:
     """Return the lines of a chunk. Raises `DamagedError`."""
     data, count = inflate(packed), header.last_seq - header.first_seq + 1
+    if data.rfind(b"\n", 0, -1) > _MAX_BYTES_BEFORE_LAST_LINE:
+        raise DamagedError("it contains an impossible size")
     try:
-        lines = _lines.decode_lines(data)
+        # Not `decode_lines`, which also accepts any number of lists in one line.
+        lines = [_decode_line(line) for line in data.splitlines()]
     except (msgspec.MsgspecError, UnicodeError) as error:
         raise DamagedError("it has invalid text") from error
     if len(lines) != count or sum(line.events for line in lines) != header.end_event - header.first_event:
-        raise DamagedError("a chunk of it has another length")
+        raise DamagedError("a chunk of it has the wrong length")
     if any(line.periodic is not None and line.periodic.offset >= line.events for line in lines):
         raise DamagedError("its rows are out of order")
     return lines
@@ -176,6 +194,6 @@ def readable_observations(packed: bytes) -> Iterator[Observation | None]:
     # The last line can be wrong before zlib notices the damage.
     for line in data.split(b"\n", MAX_LINES)[: -1 if inflater.eof else -2]:
         try:
-            yield _lines.decode(line).observation()
+            yield _decode_line(line).observation()
         except (msgspec.MsgspecError, UnicodeError):
             yield None

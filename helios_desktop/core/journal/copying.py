@@ -6,7 +6,7 @@ A chunk is copied unread, except where a slice begins or ends within it.
 import dataclasses
 import sqlite3
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from itertools import islice, pairwise
 from typing import Any, Final
 
@@ -88,7 +88,7 @@ def _run_slice(reader: JournalReader, run: RunRow, end: int, within: Within) -> 
         begin, end = oldest.first_seq, newest.last_seq
         first = reader.first_from(begin, end, within.min_ns)
         last = reader.first_from(begin, end, within.max_ns) - 1
-        has_state = bool(reader.select("SELECT 1 FROM checkpoint WHERE run = ? AND seq < ? LIMIT 1", run.id, first))
+        has_state = bool(_checkpoint_numbers(reader, run, first - 1))
         return _time_slice(reader, run, first, last, is_begun=first > begin or has_state, is_ended=last == end)
 
 
@@ -110,7 +110,7 @@ def split_at_holes(reader: JournalReader, time_slice: TimeSlice) -> list[TimeSli
     """Split a slice at the holes that retention left. Each part except the first begins at a checkpoint."""
     run, first, last = time_slice.run, time_slice.first_seq, time_slice.last_seq
     with reader.snapshot():
-        states = {seq for (seq,) in reader.select("SELECT seq FROM checkpoint WHERE run = ?", run.id)}
+        states = _checkpoint_numbers(reader, run, last)
         begins = [
             after.first_seq
             for before, after in pairwise(_chunks_of(reader, time_slice))
@@ -128,6 +128,11 @@ def split_at_holes(reader: JournalReader, time_slice: TimeSlice) -> list[TimeSli
             for begin, end in pairwise([first, *begins, last + 1])
         ]
     return [part for part in parts if part is not None]
+
+
+def _checkpoint_numbers(reader: JournalReader, run: RunRow, last_seq: int) -> set[int]:
+    select = "SELECT seq FROM checkpoint WHERE run = ? AND seq BETWEEN ? AND ?"
+    return {seq for (seq,) in reader.select(select, run.id, run.first_seq - 1, last_seq)}
 
 
 def _chunks_of(reader: JournalReader, time_slice: TimeSlice) -> list[ChunkHeader]:
@@ -150,7 +155,7 @@ class CopyPart:
     seq_shift: int = 0
     event_shift: int = 0
     is_continued: bool = False
-    states: Sequence[CheckpointRow] = field(default=())
+    states: Sequence[CheckpointRow] = ()
 
 
 def copy_part(
@@ -182,18 +187,18 @@ def insert_part(
     time_slice = part.time_slice
     start_ns = time_slice.first_ns if time_slice.is_begun else time_slice.run.started_ns
     with reader.snapshot(), connection:
-        ask = connection.execute
+        execute = connection.execute
         gap = gap_since_ns, NOT_FETCHED
-        found = ask("SELECT until_ns FROM gap WHERE since_ns = ? AND reason = ?", gap).fetchone()
+        found = execute("SELECT until_ns FROM gap WHERE since_ns = ? AND reason = ?", gap).fetchone()
         if found is None:
             return False
         (until_ns,) = found
-        ask("UPDATE gap SET until_ns = ? WHERE since_ns = ? AND reason = ?", (start_ns, *gap))
-        run, next_seq, next_event = ask(
+        execute("UPDATE gap SET until_ns = ? WHERE since_ns = ? AND reason = ?", (start_ns, *gap))
+        run, next_seq, next_event = execute(
             "SELECT id, first_seq, first_event FROM run WHERE started_ns >= ? ORDER BY started_ns, first_seq LIMIT 1",
             (until_ns - 1,),
         ).fetchone()
-        state = ask("SELECT samples FROM checkpoint WHERE seq = ?", (next_seq - 1,)).fetchone()
+        state = execute("SELECT samples FROM checkpoint WHERE seq = ?", (next_seq - 1,)).fetchone()
         if state is None:
             join = None  # the run after the gap begins there
         # The checkpoint of another run has a number of its own.
@@ -205,7 +210,7 @@ def insert_part(
             event_shift=next_event - time_slice.end_event,
         )
         first_seq, first_event = time_slice.first_seq + part.seq_shift, part.first_event + part.event_shift
-        used_seq, used_event = ask(
+        used_seq, used_event = execute(
             "SELECT last_seq, end_event FROM chunk WHERE first_seq < ? ORDER BY first_seq DESC LIMIT 1", (next_seq,)
         ).fetchone() or (0, 0)
         if first_seq - 1 <= used_seq or first_event < used_event:
@@ -216,8 +221,8 @@ def insert_part(
         else:
             states, samples = join(inflate(state[0]))
             part = dataclasses.replace(part, states=states)
-            ask("UPDATE checkpoint SET samples = ? WHERE seq = ?", (compress(samples), next_seq - 1))
-            ask(
+            execute("UPDATE checkpoint SET samples = ? WHERE seq = ?", (compress(samples), next_seq - 1))
+            execute(
                 "UPDATE run SET started_ns = ?, first_seq = ?, first_event = ?, clock_change_ns = ? WHERE id = ?",
                 (start_ns, first_seq, first_event, time_slice.clock_change_ns, run),
             )
@@ -279,15 +284,15 @@ def copy_gaps(connection: sqlite3.Connection, gaps: Sequence[RecordingGap]) -> N
 def copy_notes(connection: sqlite3.Connection, notes: Sequence[Note], parts: Sequence[CopyPart]) -> None:
     """Add notes that are not there yet. `parts` are all parts that were copied from the file of the notes."""
     known = {Note(*row) for row in connection.execute(f"SELECT {COLUMNS} FROM note")}  # noqa: S608 - our own names
-    items = {note.id for note in known}
+    ids = {note.id for note in known}
     for note in notes:
         moved = replace(note, event=_new_event_number(note.event, parts))
         if moved in known:
             continue
-        if moved.id in items:
-            moved = replace(moved, id=max(items) + 1)
+        if moved.id in ids:
+            moved = replace(moved, id=max(ids) + 1)
         put(connection, moved)
-        items.add(moved.id)
+        ids.add(moved.id)
 
 
 def gaps_within(reader: JournalReader, within: Within) -> list[RecordingGap]:

@@ -9,7 +9,7 @@ from typing import Any, Final, TypeVar
 import msgspec
 
 from helios_desktop.core.journal import schema
-from helios_desktop.core.journal.chunk import HEADER_COLUMNS, MAX_LINES
+from helios_desktop.core.journal.chunk import HEADER_COLUMNS, MAX_LINES, MIN_LINE_BYTES
 from helios_desktop.core.journal.errors import PRIMARY_CODE, DamagedError, SeparateWalError, wrong_type_error
 from helios_desktop.core.system.files import PARTS, WAL_SUFFIX, size_of
 from helios_desktop.core.system.root import check_opened, check_owner, is_trusted, resolve_output
@@ -205,7 +205,7 @@ def _check_small_tables(connection: sqlite3.Connection) -> None:
 
 
 def _check_large_tables(connection: sqlite3.Connection, path: Path) -> None:
-    """Raise `DamagedError` unless the chunks are in order, and all compressed data fits into the file.
+    """Raise `DamagedError` unless the chunks are in order, and their sizes are possible.
 
     In a hostile file, many rows can refer to the same pages. No value is read for this, only its length.
     """
@@ -214,6 +214,8 @@ def _check_large_tables(connection: sqlite3.Connection, path: Path) -> None:
     for first_seq, last_seq, _first_ns, _last_ns, first_event, end_event, chunk_size in chunks:
         if not (used_seq < first_seq <= last_seq < first_seq + MAX_LINES and used_event <= first_event <= end_event):
             raise DamagedError("its rows are out of order")  # reading them would never end
+        if chunk_size < MIN_LINE_BYTES * (last_seq - first_seq + 1):
+            raise DamagedError("it contains an impossible size")
         used_seq, used_event, size = last_seq, end_event, size + chunk_size
     if size > size_of(path.resolve()):
         raise DamagedError("it contains an impossible size")

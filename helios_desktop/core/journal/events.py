@@ -19,7 +19,7 @@ from helios_desktop.core.sources.registry import STREAM
 PERIODIC_TYPES: Final = frozenset({"status", "status_update", "latency", "uptime", "custom_metrics", "pong"})
 """Messages that arrive every few seconds, whatever happens. No later observation completes them."""
 MAX_COPIED_CHARACTERS: Final = 64 * 1024
-"""So much of a message is copied into each event that follows from it. Its chunk has all of it."""
+"""The length up to which a message is copied into each event that follows from it. Its chunk has all of it."""
 EVENT_COLUMNS: Final = "id, at_ns, seq, type, node, observer, is_derived, summary, raw, details"
 EventRow = tuple[int, int, int, str, str, str, int, str, str, str]
 """A row of `event` with these columns."""

@@ -16,7 +16,7 @@ from typing import Final
 import msgspec
 from msgspec.structs import replace
 
-from helios_desktop.core.journal.database import open_recording, open_to_read
+from helios_desktop.core.journal.database import open_recording
 from helios_desktop.core.journal.errors import (
     FAILURES,
     PRIMARY_CODE,
@@ -78,7 +78,8 @@ def check_recording(path: Path) -> None:
 
 def unreadable(path: Path, error: Failure) -> RecordingError:
     """Return the error for a file that could not be read."""
-    command = f"helios-desktop trim {shlex.quote(str(path))} --recover --out {_recovered_name(path)}"
+    recovered = f"{path.stem}-recovered{RECORDING_SUFFIX}"
+    command = shlex.join(("helios-desktop", "trim", str(path), "--recover", "--out", recovered))
     if is_damage(error):
         sentence = f"{path} is damaged ({damage_reason(error)}). Save what can still be read: {command}"
         return RecordingError(sentence, is_damaged=True)
@@ -95,28 +96,17 @@ def unreadable(path: Path, error: Failure) -> RecordingError:
         )
         return RecordingError(sentence)
     if isinstance(error, SchemaError):
-        sentence = "Cannot open {path}: {cause}. Open it with the program that wrote it."
+        sentence = f"Cannot open {path}: {reason_of(error)}. Open it with the program that wrote it."
     elif isinstance(error, PermissionError):
         sentence = f"Cannot open {path}: permission denied. Ask its owner for read permission, or open a copy."
-        return RecordingError(sentence)
     else:
-        sentence = "Cannot read {path}: {cause}. Check whether its disk is connected, then try again."
-    return RecordingError(sentence.format(path=path, cause=reason_of(error)))
-
-
-def _recovered_name(path: Path) -> str:
-    """Return a name for the recovered recording, quoted for a shell."""
-    return shlex.quote(f"{path.stem}-recovered{RECORDING_SUFFIX}")
+        sentence = f"Cannot read {path}: {reason_of(error)}. Check whether its disk is connected, then try again."
+    return RecordingError(sentence)
 
 
 def nothing_readable(path: Path) -> RecordingError:
     """Return the error for a damaged file without any readable observation."""
-    command = f"sqlite3 {shlex.quote(str(path))} .recover | sqlite3 {_recovered_name(path)}"
-    sentence = (
-        f"{path} is damaged, and no observation in it can be read. The sqlite3 shell from sqlite.org may repair it: "
-        f"{command}"
-    )
-    return RecordingError(sentence)
+    return RecordingError(f"{path} is damaged, and no observation in it can be read. Use another copy of it.")
 
 
 @contextmanager
@@ -159,16 +149,6 @@ def unwritable(path: Path, error: Failure) -> RecordingError:
         f"Cannot write {path}: {reason_of(error)}. Choose another folder, or free some disk space, and try again."
     )
     return RecordingError(sentence)
-
-
-def copy_whole(source: Path, target: Path) -> None:
-    """Copy a recording or a journal, which may be written meanwhile, with its log into one new file.
-
-    Damaged pages are copied as they are. Raises `sqlite3.Error` and OSError.
-    """
-    with closing(open_to_read(source)) as connection, closing(sqlite3.connect(target)) as copy:
-        connection.backup(copy)
-        copy.execute("PRAGMA journal_mode = DELETE")
 
 
 class Progress:

@@ -1,7 +1,9 @@
 """The manifest of a recording: its cluster, its time range, how much it contains, and what is missing."""
 
+from bisect import bisect_right
 from collections.abc import Mapping, Sequence
-from itertools import pairwise
+from itertools import accumulate, pairwise
+from operator import attrgetter
 from typing import Final
 
 import msgspec
@@ -10,6 +12,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.journal.reader import JournalReader, RunRow
 from helios_desktop.core.journal.schema import VERSION
+from helios_desktop.core.journal.writer import RecordingGap
 from helios_desktop.core.model.observation import Int64
 from helios_desktop.core.model.timestamps import NS
 
@@ -115,22 +118,35 @@ def encode_manifest(manifest: Manifest) -> str:
     return _encode(manifest).decode()
 
 
+class GapCoverage:
+    """Finds out whether a period is within one of many gaps, without checking each of them."""
+
+    def __init__(self, gaps: Sequence[RecordingGap]) -> None:
+        ordered = sorted(gaps, key=attrgetter("since_ns"))
+        self._starts_ns = [gap.since_ns for gap in ordered]
+        self._latest_ends_ns = list(accumulate((gap.until_ns for gap in ordered), max))
+
+    def covers(self, since_ns: int, until_ns: int) -> bool:
+        """Return whether one gap contains the whole period."""
+        begun = bisect_right(self._starts_ns, since_ns)
+        return begun > 0 and until_ns <= self._latest_ends_ns[begun - 1]
+
+
 def _missing_spans(reader: JournalReader, runs: Sequence[RunRow]) -> tuple[MissingSpan, ...]:
     gaps = reader.gaps()
     spans = [MissingSpan(gap.since_ns, gap.until_ns, gap.reason, gap.lost) for gap in gaps]
-    begins = {run.first_seq for run in runs}
+    coverage = GapCoverage(gaps)
     with reader.snapshot():
         for before, after in pairwise(reader.chunks()):
-            if before.last_seq + 1 == after.first_seq and after.first_seq not in begins:
+            at = bisect_right(runs, before.last_seq, key=attrgetter("first_seq"))
+            if at == len(runs) or runs[at].first_seq > after.first_seq:
+                if before.last_seq + 1 < after.first_seq:  # retention deletes everything between two checkpoints
+                    spans.append(MissingSpan(before.last_ns, after.first_ns, DELETED))
                 continue
-            run = next((run for run in runs if before.last_seq < run.first_seq <= after.first_seq), None)
-            if run is None:
-                # Retention deletes everything between two checkpoints.
-                spans.append(MissingSpan(before.last_ns, after.first_ns, DELETED))
-                continue
+            run = runs[at]
             # If the clock was set, no time is missing. If the previous run was killed, a gap already covers this time.
-            is_covered = any(gap.covers(before.last_ns, max(before.last_ns, run.started_ns)) for gap in gaps)
-            # One gateway can follow another that it ran beside. Both have a tick per second.
+            is_covered = coverage.covers(before.last_ns, max(before.last_ns, run.started_ns))
+            # One gateway can take over from another that ran at the same time. Both have a tick per second.
             is_seamless = run.started_ns <= before.last_ns and after.first_ns - before.last_ns <= NS
             if run.clock_change_ns is None and after.first_ns > before.last_ns and not (is_covered or is_seamless):
                 spans.append(MissingSpan(before.last_ns, after.first_ns, BETWEEN_RUNS))

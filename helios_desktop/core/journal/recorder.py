@@ -13,7 +13,7 @@ from contextvars import Context
 from pathlib import Path
 from typing import Final
 
-from helios_desktop.core.journal import notes as rows
+from helios_desktop.core.journal import notes
 from helios_desktop.core.journal.database import BUSY_S, open_journal
 from helios_desktop.core.journal.errors import FAILURES, is_damage, reason_of
 from helios_desktop.core.journal.files import RecordingError, check_recording, unreadable
@@ -101,7 +101,7 @@ class Recorder:
     def wants_checkpoint(self) -> bool:
         """Whether to call `put_checkpoint` now, after the last observation that was recorded."""
         is_due = self._since_checkpoint >= CHECKPOINT_EVERY or self._writer_thread.needs_checkpoint
-        return is_due and not self._queue.is_losing
+        return is_due and not self._queue.is_dropping
 
     def record(self, *recorded: RecordedObservation) -> None:
         """Record observations, oldest first, with the events that they reported and the numbers of these."""
@@ -115,7 +115,7 @@ class Recorder:
 
     def put_checkpoint(self, checkpoint: Checkpoint) -> None:
         """Store the state after everything recorded so far. Does nothing while observations are being dropped."""
-        if self._queue.is_losing:
+        if self._queue.is_dropping:
             return
         self._since_checkpoint = 0
         self._writer_thread.needs_checkpoint = False
@@ -153,13 +153,13 @@ class Recorder:
 def add_note(path: Path, note: Note) -> None:
     """Save a note. It replaces the one with the same id. Waits up to `BUSY_S` for a writer. Raises `RecordingError`."""
     with _writing(path) as connection:
-        rows.put(connection, note)
+        notes.put(connection, note)
 
 
 def remove_note(path: Path, note_id: int) -> None:
     """Delete a note. Waits and raises like `add_note`."""
     with _writing(path) as connection:
-        rows.remove(connection, note_id)
+        notes.remove(connection, note_id)
 
 
 @contextmanager

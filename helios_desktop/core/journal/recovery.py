@@ -1,7 +1,6 @@
 """Copies what SQLite can still read of a damaged journal or recording into a new file.
 
-SQLite finds rows through other pages, so rows below a damaged inner page are missing. `sqlite3 FILE .recover` finds
-those, too.
+SQLite finds rows through other pages, so rows below a damaged inner page are missing.
 """
 
 import sqlite3
@@ -180,7 +179,7 @@ class _Recovery:
         if is_after_damage and last_seq is not None and seq > last_seq + 1:
             since_ns = min(self._last_ns or received_ns, received_ns)
             self._losses.append(RecordingGap(since_ns, received_ns, DAMAGED, seq - last_seq - 1))
-        if self._chunk is None or self._chunk.next_seq != seq:
+        if self._chunk is None or self._chunk.is_full or self._chunk.next_seq != seq:
             self._write_chunk()
             self._chunk = ChunkBuilder(seq, 0)
         self._chunk.add(line_of(observation))
@@ -207,13 +206,13 @@ class _Recovery:
 
     def _add_missing_runs(self) -> None:
         """Make sure that each observation belongs to a run, and that runs are in order."""
-        ask = self._target.execute
-        runs = ask("SELECT id, first_seq, first_event FROM run ORDER BY id").fetchall()
+        execute = self._target.execute
+        runs = execute("SELECT id, first_seq, first_event FROM run ORDER BY id").fetchall()
         for before, after in pairwise(runs):
             if after[1] <= before[1] or after[2] < before[2]:
-                ask("DELETE FROM run WHERE id >= ?", (after[0],))
+                execute("DELETE FROM run WHERE id >= ?", (after[0],))
                 break
-        ask(
+        execute(
             "INSERT INTO run (id, started_ns, first_seq, first_event, program, fold) "
             "SELECT coalesce((SELECT min(id) FROM run), 1) - 1, first_ns, first_seq, "
             "min(first_ns / 1000, coalesce((SELECT min(first_event) FROM run), first_ns)), '', 0 "

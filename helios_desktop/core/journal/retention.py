@@ -34,15 +34,16 @@ LOG_INTERVAL_NS: Final = 3_600 * NS
 """A full journal loses a segment every few minutes, so each reason is logged only this often."""
 NOTE_MARGIN_NS: Final = 60 * NS
 """This much before and after a note is kept with it."""
-_STATES: Final = (
-    "SELECT json_group_array(json_array(seq, at_ns, event, is_kept, run)) FROM ("
-    "SELECT seq, at_ns, next_event AS event, run, 1 AS is_kept FROM checkpoint "
+_BOUNDARIES: Final = (
+    "SELECT json_group_array(json_array(seq, at_ns, event, is_checkpoint, run)) FROM ("
+    "SELECT seq, at_ns, next_event AS event, run, 1 AS is_checkpoint FROM checkpoint "
     "UNION ALL SELECT first_seq - 1, started_ns, first_event, id, 0 FROM run ORDER BY 1, 4, 5)"
 )
 _NOTES: Final = "SELECT json_group_array(json_array(at_ns, coalesce(until_ns, at_ns), coalesce(event, -1))) FROM note"
-_State = tuple[int, int, int, int, int]
+_Boundary = tuple[int, int, int, int, int]
+"""A checkpoint or the start of a run: `seq`, time, next event, whether it is a checkpoint, and the run."""
 _Note = tuple[int, int, int]
-_states: Final = msgspec.json.Decoder(list[_State]).decode
+_boundaries: Final = msgspec.json.Decoder(list[_Boundary]).decode
 _notes: Final = msgspec.json.Decoder(list[_Note]).decode
 
 
@@ -99,7 +100,7 @@ class Retention:
         self._limits = limits
         self._free = free
         self._now_ns = now_ns
-        self._asked_ns: int | None = None
+        self._checked_ns: int | None = None
         self._is_short = self._is_lacking = False
         self._can_help = True
         self._logged_ns: dict[str, int] = {}
@@ -110,9 +111,9 @@ class Retention:
         Checks the disk every few seconds. Raises OSError if the folder is missing, and `sqlite3.Error`.
         """
         now_ns = self._now_ns()
-        if self._asked_ns is None or not 0 <= now_ns - self._asked_ns < DISK_CHECK_INTERVAL_NS:
+        if self._checked_ns is None or not 0 <= now_ns - self._checked_ns < DISK_CHECK_INTERVAL_NS:
             self._is_short = self._free(self._path.parent) < self._limits().free_bytes
-            self._asked_ns = now_ns
+            self._checked_ns = now_ns
             if self._is_short:
                 # Check this here too: without writing there are no steps, and deleting may help by now.
                 self._is_short_of_disk(connection, read_segments(connection))
@@ -129,7 +130,7 @@ class Retention:
         if logged_ns is None or not 0 <= now_ns - logged_ns < LOG_INTERVAL_NS:
             self._logged_ns[reason] = now_ns
             _log.info("deleting the oldest data of %s: %s", self._path, reason)
-        _delete_from(connection, segment)
+        _delete_segment(connection, segment)
         return True
 
     def _choose(self, connection: sqlite3.Connection) -> tuple[Segment, str] | None:
@@ -161,15 +162,15 @@ class Retention:
 def read_segments(connection: sqlite3.Connection) -> list[Segment]:
     """Return all segments that still have rows, oldest first."""
     # One row as JSON: for each row, a thread would wait for the interpreter lock.
-    states = _states(connection.execute(_STATES).fetchone()[0])
+    boundaries = _boundaries(connection.execute(_BOUNDARIES).fetchone()[0])
     notes = _notes(connection.execute(_NOTES).fetchone()[0])
     last = connection.execute(
         "SELECT coalesce((SELECT last_seq FROM chunk ORDER BY first_seq DESC LIMIT 1), 0)"
     ).fetchone()[0]
-    total = max(1, last - states[0][0]) if states else 1
+    total = max(1, last - boundaries[0][0]) if boundaries else 1
     return [
         _segment(begin, end, total, has_note=any(_is_near(note, begin, end) for note in notes))
-        for begin, end in pairwise(states)
+        for begin, end in pairwise(boundaries)
         if begin[3] or _has_rows(connection, begin, end)
     ]
 
@@ -185,7 +186,7 @@ def last_received_ns(connection: sqlite3.Connection, segment: Segment) -> int:
     return segment.begin_ns if found is None else int(found[0])
 
 
-def _segment(begin: _State, end: _State, total: int, *, has_note: bool) -> Segment:
+def _segment(begin: _Boundary, end: _Boundary, total: int, *, has_note: bool) -> Segment:
     after_seq, begin_ns, _first_event, has_checkpoint, run = begin
     until_seq, end_ns, _end_event, is_checkpoint, _end_run = end
     share = (until_seq - after_seq) / total
@@ -202,12 +203,12 @@ def _segment(begin: _State, end: _State, total: int, *, has_note: bool) -> Segme
     )
 
 
-def _is_near(note: _Note, begin: _State, end: _State) -> bool:
+def _is_near(note: _Note, begin: _Boundary, end: _Boundary) -> bool:
     since_ns, until_ns, event = note
     return (since_ns - NOTE_MARGIN_NS <= end[1] and until_ns + NOTE_MARGIN_NS >= begin[1]) or begin[2] <= event < end[2]
 
 
-def _has_rows(connection: sqlite3.Connection, begin: _State, end: _State) -> bool:
+def _has_rows(connection: sqlite3.Connection, begin: _Boundary, end: _Boundary) -> bool:
     (found,) = connection.execute(
         "SELECT EXISTS (SELECT 1 FROM chunk WHERE first_seq > ? AND first_seq <= ?)", (begin[0], end[0])
     ).fetchone()
@@ -222,14 +223,14 @@ def _read_spans(connection: sqlite3.Connection, segments: Sequence[Segment]) -> 
         # A run without a change of the clock is the first of its process. The process before had its own clock.
         later_ns = later_ns + change_ns if change_ns else 0
     spans = [Span(one.begin_ns, last_received_ns(connection, one), corrections.get(one.run, 0)) for one in segments]
-    after_seq, begin_ns, *_rest = _states(connection.execute(_STATES).fetchone()[0])[-1]
+    after_seq, begin_ns, *_rest = _boundaries(connection.execute(_BOUNDARIES).fetchone()[0])[-1]
     last = connection.execute(
         "SELECT last_ns FROM chunk WHERE first_seq > ? ORDER BY first_seq DESC LIMIT 1", (after_seq,)
     ).fetchone()
     return [*spans, Span(begin_ns, begin_ns if last is None else last[0])]
 
 
-def _delete_from(connection: sqlite3.Connection, segment: Segment) -> None:
+def _delete_segment(connection: sqlite3.Connection, segment: Segment) -> None:
     """Delete a segment and its checkpoint, gaps that are older than all observations, and runs without any data."""
     with connection:
         delete_chunks(connection, segment.after_seq + 1, segment.until_seq)
@@ -247,9 +248,8 @@ def _delete_from(connection: sqlite3.Connection, segment: Segment) -> None:
 
 
 def _used_bytes(connection: sqlite3.Connection) -> int:
-    return (_pragma(connection, "page_count") - _pragma(connection, "freelist_count")) * _pragma(
-        connection, "page_size"
-    )
+    pages = _pragma(connection, "page_count") - _pragma(connection, "freelist_count")
+    return pages * _pragma(connection, "page_size")
 
 
 def _shrink(connection: sqlite3.Connection, spare_pages: int) -> bool:

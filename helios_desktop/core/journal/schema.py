@@ -23,7 +23,15 @@ APPLICATION_ID: Final = 0x48_45_4C_49
 """“HELI”, the `application_id` in the header of the file. `file` and this program recognise it."""
 VERSION: Final = 3
 
-_TABLES: Final = """
+HAS_OTHER_CHARACTERS: Final = (
+    "summary || type || node || observer || raw GLOB '*[^\t\n -\u012f\u2010-\u205f\u2190-\u21ff]*'"
+)
+"""The condition for events with characters other than common Latin letters, punctuation and arrows.
+
+FTS5 knows only Unicode 6.1, so it can find other words in these events than `event_filter.tokens` does.
+"""
+
+_TABLES: Final = f"""
 -- One session of a recorder, with its own fold. `ended_ns` is null while it runs, and if the process was killed.
 -- `clock_change_ns` is by how much the clock was set just before it, if it began because of that.
 CREATE TABLE run (
@@ -66,6 +74,7 @@ CREATE TABLE event (
     details TEXT NOT NULL
 );
 CREATE INDEX event_type ON event (type);
+CREATE INDEX event_other_characters ON event (id) WHERE {HAS_OTHER_CHARACTERS};
 
 -- The full-text index of `event`, and the triggers that keep it current (SQLite, "External Content Tables").
 CREATE VIRTUAL TABLE event_text USING fts5 (
@@ -117,7 +126,7 @@ CREATE TABLE meta (
     key TEXT PRIMARY KEY,
     value TEXT NOT NULL
 ) WITHOUT ROWID;
-"""
+"""  # noqa: S608 - ours
 
 _STATISTICS: Final = frozenset(
     ("table", name, name, f"CREATE TABLE {name}({columns})")

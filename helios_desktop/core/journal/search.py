@@ -7,10 +7,10 @@ one of their types. All calls belong to the reader's thread and raise the same e
 import heapq
 import json
 from collections import Counter
-from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass
-from itertools import islice, pairwise
+from itertools import pairwise
 from operator import attrgetter
 from typing import Final, TypeVar
 
@@ -21,6 +21,7 @@ from helios_desktop.core.journal.chunk import ChunkHeader
 from helios_desktop.core.journal.database import check_types
 from helios_desktop.core.journal.events import PERIODIC_TYPES, StoredEvent, periodic_events
 from helios_desktop.core.journal.reader import LAST, JournalReader
+from helios_desktop.core.journal.schema import HAS_OTHER_CHARACTERS
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import (
     EventFilter,
@@ -35,10 +36,16 @@ from helios_desktop.core.model.observation import Observation
 
 T = TypeVar("T")
 BATCH: Final = 250
-"""So many events are checked for one batch of an export."""
+"""The number of events that are checked for one batch of an export."""
+_BATCH_CHARACTERS: Final = 1024 * 1024
+"""A batch ends early when its texts have this length, so that few long messages are in memory at once."""
 _EVENTS_PER_PAGE: Final = 2_000
-"""A page that reads texts ends after so many events, to report its progress: about 50 ms."""
+"""A page that reads texts ends after this many events, to report its progress: about 50 ms."""
 _LEADER_CHANGES: Final = EventFilter(types=frozenset({"leader_change"}))
+_MAY_HAVE_WORDS: Final = (
+    "SELECT rowid FROM event_text(?) "  # noqa: S608 - ours
+    f"UNION ALL SELECT id FROM event INDEXED BY event_other_characters WHERE {HAS_OTHER_CHARACTERS}"
+)
 _BACK_AT_ONCE: Final = 64
 """An observation reports only a few events, so this many rows usually contain one of an earlier observation."""
 
@@ -153,18 +160,20 @@ class Search:
             until_ns=chosen.until_ns,
         ):
             for chunk in reader.chunks("last_ns >= ? AND first_ns < ?", self._since_ns, self._until_ns):
-                yield from _batches(
+                found = (
                     line.observation()
                     for line in reader.lines(chunk)
                     if chosen.matches_time(line.received_ns) and chosen.matches_names("", line.observer)
                 )
+                yield from _batches(found, attrgetter("text"))
             return
         # An event that was completed later has a later observation than the events after it, so sort the numbers.
         numbers: set[int] = set()
         for batch in self._matches():
             numbers.update(stored.seq for stored in batch)
             yield []
-        yield from _batches(seen for seq in sorted(numbers) if (seen := reader.observation(seq)) is not None)
+        found = (seen for seq in sorted(numbers) if (seen := reader.observation(seq)) is not None)
+        yield from _batches(found, attrgetter("text"))
 
     def count_observations(self) -> Iterator[RecordingCounts]:
         """Count what `observations` returns, like `count`."""
@@ -178,7 +187,7 @@ class Search:
             yield RecordingCounts(by_kind, first_ns, last_ns)
 
     def _matches(self) -> Iterator[list[StoredEvent]]:
-        for batch in _batches(self._candidates(0, LAST, is_backwards=False)):
+        for batch in _batches(self._candidates(0, LAST, is_backwards=False), attrgetter("raw")):
             yield [stored for stored in batch if self._has_text(stored)]
 
     def _end_ns(self, *, is_backwards: bool) -> int | None:
@@ -208,7 +217,7 @@ class Search:
             where += " AND id IN (SELECT id FROM event WHERE type IN (SELECT value FROM json_each(?)))"
             values.append(json.dumps([name for (name,) in types if chosen.matches_type(name)]))
         if query := _full_text_query(chosen.text):
-            where += " AND id IN (SELECT rowid FROM event_text(?))"
+            where += f" AND id IN ({_MAY_HAVE_WORDS})"
             values.append(query)
         for stored in self._reader.notable_events(where, *values, is_backwards=is_backwards):
             if chosen.matches_type(stored.type) and chosen.matches_names(stored.node, stored.observer):
@@ -266,9 +275,16 @@ def _full_text_query(text: str) -> str:
     return " AND ".join(f"({' OR '.join(map(quoted, with_synonyms(phrase)))})" for phrase in phrases(text))
 
 
-def _batches(items: Iterable[T]) -> Iterator[list[T]]:
-    rest = iter(items)
-    while batch := list(islice(rest, BATCH)):
+def _batches(items: Iterable[T], text_of: Callable[[T], str]) -> Iterator[list[T]]:
+    batch: list[T] = []
+    characters = 0
+    for item in items:
+        batch.append(item)
+        characters += len(text_of(item))
+        if len(batch) >= BATCH or characters >= _BATCH_CHARACTERS:
+            yield batch
+            batch, characters = [], 0
+    if batch:
         yield batch
 
 

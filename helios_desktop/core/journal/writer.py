@@ -51,10 +51,6 @@ class RecordingGap:
     reason: str
     lost: int
 
-    def covers(self, since_ns: int, until_ns: int) -> bool:
-        """Return whether the whole time range is in this gap."""
-        return self.since_ns <= since_ns and until_ns <= self.until_ns
-
 
 @dataclass(frozen=True)
 class NewRun:
@@ -177,13 +173,16 @@ class Writer:
             raise
 
     def _load(self) -> None:
-        ask = self._connection.execute
-        last_seq, end_event = ask(
+        execute = self._connection.execute
+        last_seq, end_event = execute(
             "SELECT last_seq, end_event FROM chunk ORDER BY first_seq DESC LIMIT 1"
         ).fetchone() or (0, 1)
         # Rows may have been deleted, but numbers are never used twice.
-        seq, next_event = ask("SELECT seq, next_event FROM checkpoint ORDER BY seq DESC LIMIT 1").fetchone() or (0, 1)
-        self._run_first_seq, first_event = ask(
+        seq, next_event = execute("SELECT seq, next_event FROM checkpoint ORDER BY seq DESC LIMIT 1").fetchone() or (
+            0,
+            1,
+        )
+        self._run_first_seq, first_event = execute(
             "SELECT coalesce(max(first_seq), 1), coalesce(max(first_event), 1) FROM run"
         ).fetchone()
         self._last_seq = max(last_seq, seq, self._run_first_seq - 1)
@@ -266,9 +265,9 @@ class Writer:
         self._chunk = None
 
     def _write_new_run(self, new: NewRun) -> None:
-        ask = self._connection.execute
-        program, fold = ask("SELECT program, fold FROM run WHERE id = ?", (self._run,)).fetchone()
-        ask("UPDATE run SET ended_ns = ? WHERE id = ?", (new.ended_ns, self._run))
+        execute = self._connection.execute
+        program, fold = execute("SELECT program, fold FROM run WHERE id = ?", (self._run,)).fetchone()
+        execute("UPDATE run SET ended_ns = ? WHERE id = ?", (new.ended_ns, self._run))
         self._chunk = None
         # Leave out one number, for the checkpoint at which the run begins.
         self._last_seq += 1
@@ -277,7 +276,7 @@ class Writer:
             self._last_seq = max(self._last_seq, new.started_ns // 1_000)  # leaves room for what is fetched later
         self._run_first_seq = self._last_seq + 1
         self._last_event = new.first_event - 1
-        cursor = ask(
+        cursor = execute(
             "INSERT INTO run (started_ns, first_seq, first_event, program, fold) VALUES (?, ?, ?, ?, ?)",
             (new.started_ns, self._run_first_seq, new.first_event, program, fold),
         )
@@ -285,17 +284,17 @@ class Writer:
 
     def _leave_gap(self, since_ns: int, until_ns: int) -> None:
         """Leave a gap after the last data from the cluster. It will be filled."""
-        ask = self._connection.execute
-        while (run := ask("SELECT id, first_seq FROM run ORDER BY first_seq DESC LIMIT 1").fetchone()) is not None:
+        execute = self._connection.execute
+        while (run := execute("SELECT id, first_seq FROM run ORDER BY first_seq DESC LIMIT 1").fetchone()) is not None:
             if self._has_answers(run[1]):
                 break
             # This program only tried to connect.
             delete_chunks(self._connection, run[1], self._last_seq)
-            ask("DELETE FROM checkpoint WHERE run = ?", run[:1])
-            ask("DELETE FROM run WHERE id = ?", run[:1])
-        last = ask("SELECT last_ns FROM chunk ORDER BY first_seq DESC LIMIT 1").fetchone() or (0,)
-        ask("DELETE FROM gap WHERE since_ns >= ?", last)
-        ask("UPDATE run SET ended_ns = min(ended_ns, ?) WHERE first_seq = (SELECT max(first_seq) FROM run)", last)
+            execute("DELETE FROM checkpoint WHERE run = ?", run[:1])
+            execute("DELETE FROM run WHERE id = ?", run[:1])
+        last = execute("SELECT last_ns FROM chunk ORDER BY first_seq DESC LIMIT 1").fetchone() or (0,)
+        execute("DELETE FROM gap WHERE since_ns >= ?", last)
+        execute("UPDATE run SET ended_ns = min(ended_ns, ?) WHERE first_seq = (SELECT max(first_seq) FROM run)", last)
         since_ns = max(since_ns, last[0] + 1)
         # What the gateway received at `until_ns` is part of its checkpoint.
         self._write_gap(RecordingGap(since_ns, until_ns + 1, NOT_FETCHED, 0))

@@ -1,7 +1,6 @@
 """The thread that writes a journal, and the queue from which it reads.
 
-The thread owns the connection: it opens the file, writes batches, deletes old data, and tries again after any
-error.
+The thread owns the connection: it opens the file, writes batches, deletes old data, and retries after any error.
 """
 
 import logging
@@ -41,8 +40,7 @@ ITEM_BYTES: Final = 400
 """Approximate memory use of an observation without its text, and of each of its events."""
 _log = logging.getLogger(__name__)
 BATCH_INTERVAL_S: Final = 0.1
-"""So long the first observation of a batch waits for others. Including the writing, that is at most a quarter of a
-second."""
+"""How long the first observation of a batch waits for others. It is on the disk within a quarter of a second."""
 BATCH_ITEMS: Final = 8_192
 RETRY_S: Final = 2.0
 IDLE_S: Final = 1.0
@@ -79,10 +77,10 @@ class WriteQueue:
         self._put_bytes = self._put_count = 0
         self._popped_bytes = self._popped_count = 0
         self._written_bytes = self._written_count = 0
-        self._losing_since_ns: int | None = None
-        self._losing_until_ns = 0
-        self._losing_reason = ""
-        self._lost_now = 0
+        self._dropping_since_ns: int | None = None
+        self._dropping_until_ns = 0
+        self._dropping_reason = ""
+        self._dropped_in_gap = 0
         self._has_items = threading.Event()
 
     @property
@@ -96,9 +94,9 @@ class WriteQueue:
         return self._written_count
 
     @property
-    def is_losing(self) -> bool:
+    def is_dropping(self) -> bool:
         """Whether the last observation was dropped."""
-        return self._losing_since_ns is not None
+        return self._dropping_since_ns is not None
 
     def put(self, recorded: Sequence[RecordedObservation]) -> None:
         """Add observations, as many as fit."""
@@ -110,7 +108,7 @@ class WriteQueue:
             else:
                 self._drop(recorded[0].observation)
             return
-        if self._losing_since_ns is not None:
+        if self._dropping_since_ns is not None:
             self._put_gap(recorded[0].observation.received_ns)
         self._put_bytes += size
         self._put_count += len(recorded)
@@ -135,8 +133,8 @@ class WriteQueue:
 
     def close_gap(self) -> None:
         """Add the gap for the observations that were dropped last."""
-        if self._losing_since_ns is not None:
-            self._put_gap(self._losing_until_ns)
+        if self._dropping_since_ns is not None:
+            self._put_gap(self._dropping_until_ns)
 
     def wait(self, timeout_s: float) -> bool:
         """Wait until there is something to write. Return False on timeout."""
@@ -175,17 +173,18 @@ class WriteQueue:
             self._has_items.set()
 
     def _drop(self, observation: Observation) -> None:
-        if self._losing_since_ns is None:
-            self._losing_since_ns, self._losing_reason = observation.received_ns, self.reason
-            self._lost_now = 0
-        self._losing_until_ns = observation.received_ns
-        self._lost_now += 1
+        if self._dropping_since_ns is None:
+            self._dropping_since_ns, self._dropping_reason = observation.received_ns, self.reason
+            self._dropped_in_gap = 0
+        self._dropping_until_ns = observation.received_ns
+        self._dropped_in_gap += 1
         self.lost += 1
 
     def _put_gap(self, until_ns: int) -> None:
-        since_ns, self._losing_since_ns = self._losing_since_ns, None
+        since_ns, self._dropping_since_ns = self._dropping_since_ns, None
         if since_ns is not None:
-            self._batches.append(_Batch((RecordingGap(since_ns, until_ns, self._losing_reason, self._lost_now),)))
+            gap = RecordingGap(since_ns, until_ns, self._dropping_reason, self._dropped_in_gap)
+            self._batches.append(_Batch((gap,)))
 
 
 class Opening(Enum):

@@ -81,7 +81,7 @@ class EventFilter(Struct, frozen=True):
 def tokens(text: str) -> list[str]:
     """Split a text into words in lower case, as SQLite's tokenizer `unicode61` does.
 
-    The results differ only for characters that are newer than Unicode 6.1.
+    The results differ for `İ`, and for characters that are newer than Unicode 6.1.
     """
     if text.isascii():
         return text.translate(_ASCII_TOKENS).split()

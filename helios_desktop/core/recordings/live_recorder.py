@@ -10,10 +10,10 @@ from helios_desktop.core.journal.writer import Checkpoint, NewRun
 from helios_desktop.core.model.event import RecordedObservation
 
 
-def checkpoint_of(picture: ClusterProjection, known: Versions) -> Checkpoint:
+def checkpoint_of(projection: ClusterProjection, known: Versions) -> Checkpoint:
     """Return the current state, with the samples that were added to the series since the versions `known`."""
-    samples = new_samples(picture.series, known)
-    return Checkpoint(picture.state.now_ns, picture.log.end, FOLD_VERSION, store(picture.state), samples)
+    samples = new_samples(projection.series, known)
+    return Checkpoint(projection.state.now_ns, projection.log.end, FOLD_VERSION, store(projection.state), samples)
 
 
 class LiveRecorder:
@@ -35,12 +35,7 @@ class LiveRecorder:
         self.recorder.put_checkpoint(checkpoint_of(self._projection, self._recorded))
         self._recorded = versions(self._projection.series)
 
-    def begin_run(
-        self,
-        projection: ClusterProjection,
-        ended_ns: int,
-        history_since_ns: int | None = None,
-    ) -> None:
+    def begin_run(self, projection: ClusterProjection, ended_ns: int, history_since_ns: int | None = None) -> None:
         """Begin a new run with another state, because the clock was set or a gateway has sent its own state.
 
         The other parameters are those of `NewRun`.

@@ -81,15 +81,15 @@ class Opener:
     def _repair(self, path: Path, now_ns: int) -> _Readable:
         self._copies += 1
         target = self._folder / f"{path.stem[:60]}-{self._copies}{RECORDING_SUFFIX}"
-        made = rebuild(path, target, Creator(program_version(), now_ns))
+        rebuilt = rebuild(path, target, Creator(program_version(), now_ns))
         with open_reader(target) as reader:
-            found = _Readable(target, made.manifest, _start_ns(reader, made.manifest))
+            found = _Readable(target, rebuilt.manifest, _start_ns(reader, rebuilt.manifest))
         reason = f"{path} is damaged, or was recorded by another version of Helios Desktop."
-        if made.lost:
+        if rebuilt.lost:
             reason = (
-                f"{path} is damaged: at least {made.lost} message could not be read, and is shown as a gap."
-                if made.lost == 1
-                else f"{path} is damaged: at least {made.lost} messages could not be read, and are shown as gaps."
+                f"{path} is damaged: at least {rebuilt.lost} message could not be read, and is shown as a gap."
+                if rebuilt.lost == 1
+                else f"{path} is damaged: at least {rebuilt.lost} messages could not be read, and are shown as gaps."
             )
         copy = "You see a temporary copy: save it as a recording to keep it and the notes that you add."
         return replace(found, sentence=f"{reason} {copy}")

@@ -16,6 +16,7 @@ from helios_desktop.core.cluster.role_history import LeadershipInterval, leaders
 from helios_desktop.core.cluster.state import MAX_SPANS, ClusterState
 from helios_desktop.core.journal.chunk import ChunkHeader
 from helios_desktop.core.journal.database import select_integers
+from helios_desktop.core.journal.manifest import GapCoverage
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.reader import LAST, JournalReader, RunRow
 from helios_desktop.core.model.event_types import EVENT_TYPES, Severity
@@ -98,7 +99,7 @@ class OverviewReader:
     def __init__(self, path: Path) -> None:
         """Raises the same errors as `JournalReader`."""
         self._reader = JournalReader(path)
-        self._over: dict[int, _RunSummary] = {}
+        self._finished_runs: dict[int, _RunSummary] = {}
         self._latest: tuple[int, ClusterState, int] | None = None
         self._event_times: dict[ChunkHeader, Ints] = {}
 
@@ -119,19 +120,16 @@ class OverviewReader:
         first_ns, last_ns = span_ns[0], max(span_ns)
         self._read_finished_runs(runs[:-1], [run.first_seq - 1 for run in runs[1:]])
         latest = leadership_intervals(state) if state is not None else self._leads_of_active_run(runs[-1])
-        known = [self._over[run.id] for run in runs[:-1] if run.id in self._over]
+        known = [self._finished_runs[run.id] for run in runs[:-1] if run.id in self._finished_runs]
         intervals = [lead for run in known for lead in run.leads] + list(latest)
         since_ns, until_ns = (first_ns, last_ns + 1) if view is None else view
         problems = self._critical_times(first_ns)
+        missing = self._missing_periods(runs, intervals, first_ns)
         return RecordingOverview(
             first_ns,
             last_ns,
             tuple(lead for lead in intervals if lead.is_known and lead.until_ns > first_ns),
-            tuple(
-                sorted(
-                    self._missing_periods(runs, intervals, first_ns), key=lambda blind: (blind.since_ns, blind.until_ns)
-                )
-            ),
+            tuple(sorted(missing, key=lambda period: (period.since_ns, period.until_ns))),
             self._density(since_ns, until_ns, problems),
             problems,
             is_whole=len(known) == len(runs) - 1,
@@ -147,16 +145,16 @@ class OverviewReader:
         """Read the runs that are finished, the latest first."""
         started = time.monotonic()
         for run, last_seq in reversed(list(zip(runs, last_seqs, strict=True))):
-            if run.id in self._over:
+            if run.id in self._finished_runs:
                 continue
             if time.monotonic() - started > MAX_SCAN_S:
                 return
             last = self._reader.observation(last_seq) if last_seq >= run.first_seq else None
             if last is None:
-                self._over[run.id] = _RunSummary((), None)
+                self._finished_runs[run.id] = _RunSummary((), None)
                 continue
             intervals = self._all_leads(run, state_at(self._reader, run, last_seq))
-            self._over[run.id] = _RunSummary(intervals, last.received_ns)
+            self._finished_runs[run.id] = _RunSummary(intervals, last.received_ns)
 
     def _leads_of_active_run(self, run: RunRow) -> tuple[LeadershipInterval, ...]:
         last_seq = self._reader.seq_at(LAST)
@@ -187,16 +185,17 @@ class OverviewReader:
         self, runs: list[RunRow], intervals: list[LeadershipInterval], first_ns: int
     ) -> Iterator[MissingPeriod]:
         gaps = self._reader.gaps()
+        coverage = GapCoverage(gaps)
         for gap in gaps:
             yield MissingPeriod(gap.since_ns, gap.until_ns, Missing.NOT_RECORDED, gap.reason)
         for run, following in pairwise(runs):
-            seen = self._over.get(run.id)
+            seen = self._finished_runs.get(run.id)
             if seen is None or seen.end_ns is None or following.started_ns <= seen.end_ns:
                 continue
             if following.clock_change_ns is not None:
                 continue  # the clock was set, so no time is missing
             # If the run was killed, a gap already covers this time.
-            if not any(gap.covers(seen.end_ns, following.started_ns) for gap in gaps):
+            if not coverage.covers(seen.end_ns, following.started_ns):
                 yield MissingPeriod(seen.end_ns, following.started_ns, Missing.NOT_RUNNING)
         for lead in intervals:
             if not lead.is_known and lead.until_ns > first_ns:

@@ -58,7 +58,7 @@ class Replay:
     All methods must be called on the event loop.
 
     first_ns, last_ns: the time range. If the journal is still being written, `refresh_end` updates it
-    speed:             that of playing, 1.0 for real time
+    speed:             the playback speed, 1.0 for real time
     jumped:            called when `log` and `series` have been replaced
     moved:             called when the time has changed, or playing has stopped
     failed:            called if the file cannot be read while playing
@@ -68,7 +68,7 @@ class Replay:
         self,
         reader: JournalReader,
         target: ClusterConfig,
-        place: ReplayPosition,
+        position: ReplayPosition,
         at_ns: int,
         first_ns: int,
         last_ns: int,
@@ -81,8 +81,8 @@ class Replay:
         self.moved: Callable[[], None] = lambda: None
         self.failed: Callable[[Failure], None] = lambda _error: None
         self._reader = reader
-        self._position = place
-        self._seq = place.seq
+        self._position = position
+        self._seq = position.seq
         self._at_ns = min(max(at_ns, first_ns), last_ns)
         self._moving = asyncio.Lock()
         self._reading = asyncio.Lock()
@@ -93,17 +93,17 @@ class Replay:
     @property
     def state(self) -> ClusterState:
         """Return the state at the current position."""
-        return self._position.picture.state
+        return self._position.projection.state
 
     @property
     def log(self) -> EventLog:
         """Return the events since the last jump. Older ones are in `history`."""
-        return self._position.picture.log
+        return self._position.projection.log
 
     @property
     def series(self) -> SeriesStore:
         """Return the data of the graphs."""
-        return self._position.picture.series
+        return self._position.projection.series
 
     @property
     def history(self) -> Path:
@@ -244,7 +244,7 @@ class Replay:
         for seq, observation in move.observations:
             self._seq = seq
             self._at_ns = observation.received_ns
-            recorded = self._position.picture.apply(observation)
+            recorded = self._position.projection.apply(observation)
             for listener in tuple(self._listeners):
                 listener(observation, recorded.events)
         self._at_ns = move.at_ns

@@ -4,10 +4,10 @@ A slice that begins in the middle of a run needs the state before it: from a che
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
-from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, CheckpointError, restore, store
+from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, store
 from helios_desktop.core.cluster.event_log import EventLog
 from helios_desktop.core.cluster.projection import ClusterProjection, blank_projection
 from helios_desktop.core.cluster.series import SeriesStore, Versions, new_samples, versions
@@ -19,10 +19,12 @@ from helios_desktop.core.journal.recorder import CHECKPOINT_EVERY
 from helios_desktop.core.journal.writer import Checkpoint, Item, Writer
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.recordings.live_recorder import checkpoint_of
+from helios_desktop.core.recordings.state_at import restore_checkpoint
 
-_STEP: Final = 1_000
-Step = Callable[[int], None]
 _BATCH: Final = 1_000
+"""The number of observations between two calls of a `Step`."""
+Step = Callable[[int], None]
+"""Takes the number of observations that are done since its last call. It may raise to cancel."""
 
 
 @dataclass(frozen=True)
@@ -45,19 +47,12 @@ def slice_start(reader: JournalReader, time_slice: TimeSlice, step: Step) -> Sli
     """Return the state before a slice. `step` is called with 0 regularly; it may raise to cancel."""
     run, before = time_slice.run, time_slice.first_seq - 1
     projection, at = blank_projection(run.started_ns, run.first_event), run.first_seq - 1
-    checkpoint = reader.checkpoint(before, FOLD_VERSION)
-    if checkpoint is not None and checkpoint.run == run.id:
-        try:
-            state = restore(checkpoint.state)
-        except CheckpointError:
-            pass  # fold the observations instead
-        else:
-            projection, at = (
-                ClusterProjection(state, EventLog(start=checkpoint.next_event), SeriesStore()),
-                checkpoint.seq,
-            )
-            if at == before:
-                return SliceStart(state, checkpoint.next_event, checkpoint.samples)
+    if (restored := restore_checkpoint(reader, run, before)) is not None:
+        state, checkpoint = restored
+        start = SliceStart(state, checkpoint.next_event, checkpoint.samples)
+        if checkpoint.seq == before:
+            return start
+        projection, at = start.projection(), checkpoint.seq
     for observation in _with_steps(reader, at, before, step):
         projection.apply(observation)
     return SliceStart(projection.state, projection.log.end, new_samples(projection.series, {}))
@@ -78,15 +73,7 @@ def start_checkpoints(reader: JournalReader, time_slice: TimeSlice, step: Step) 
     projection = start.projection()
     for observation in _with_steps(reader, before, following.seq, step):
         projection.apply(observation)
-    return first, CheckpointRow(
-        following.seq,
-        following.at_ns,
-        following.run,
-        following.next_event,
-        following.fold,
-        following.state,
-        new_samples(projection.series, {}),
-    )
+    return first, replace(following, samples=new_samples(projection.series, {}))
 
 
 def _first_within(reader: JournalReader, time_slice: TimeSlice) -> CheckpointRow | None:
@@ -99,7 +86,7 @@ def _first_within(reader: JournalReader, time_slice: TimeSlice) -> CheckpointRow
 
 def _with_steps(reader: JournalReader, after: int, until: int, step: Step) -> Iterator[Observation]:
     for count, (_seq, observation) in enumerate(reader.observations(after, until)):
-        if count % _STEP == 0:
+        if count % _BATCH == 0:
             step(0)
         yield observation
 

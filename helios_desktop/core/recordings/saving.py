@@ -48,11 +48,7 @@ from helios_desktop.core.journal.notes import put
 from helios_desktop.core.journal.reader import CheckpointRow, JournalReader
 from helios_desktop.core.journal.recovery import copy_readable
 from helios_desktop.core.journal.writer import Writer
-from helios_desktop.core.recordings.reprocess import (
-    Step,
-    refold_slices,
-    start_checkpoints,
-)
+from helios_desktop.core.recordings.reprocess import Step, refold_slices, start_checkpoints
 from helios_desktop.core.system.files import beside, remove
 
 _COPY_STEPS: Final = 1_000
@@ -91,7 +87,7 @@ def save(
         parts = [copy_part_of(reader, one, work.advance) for one in slices]
         new = stack.enter_context(new_recording(target))
         _copy(new, reader, parts, work)
-        _copy_remarks(new, reader, parts, within)
+        _copy_gaps_and_notes(new, reader, parts, within)
         Writer(new.connection).describe(cluster_meta(reader.meta()))
         return _finished(new, creator, work)
 
@@ -126,7 +122,7 @@ def concatenate(
             _copy(new, reader, [part], work)
             copied.append((reader, part))
         for reader in readers:
-            _copy_remarks(new, reader, [part for source, part in copied if source is reader], Within())
+            _copy_gaps_and_notes(new, reader, [part for source, part in copied if source is reader], Within())
         Writer(new.connection).describe(cluster_meta(copied[-1][0].meta()))
         return _finished(new, creator, work)
 
@@ -168,7 +164,7 @@ def _copy(new: NewFile, reader: JournalReader, parts: Sequence[CopyPart], work: 
             copy_part(reader, new.connection, part, work.advance)
 
 
-def _copy_remarks(new: NewFile, reader: JournalReader, parts: Sequence[CopyPart], within: Within) -> None:
+def _copy_gaps_and_notes(new: NewFile, reader: JournalReader, parts: Sequence[CopyPart], within: Within) -> None:
     with new.connection:
         copy_gaps(new.connection, gaps_within(reader, within))
         copy_notes(new.connection, notes_within(reader, within), parts)
@@ -314,14 +310,12 @@ def _rebuild_whole(
     with open_reader(source) as reader, new_recording(target) as new:
         with reading(source):
             slices = time_slices(reader, Within())
-            work = Progress(sum(one.observations for one in slices), progress, is_cancelled)
+            work = Progress(_size(slices), progress, is_cancelled)
             writer = Writer(new.connection)
             refold_slices(writer, reader, slices, Within(), work.advance)
             writer.describe(cluster_meta(reader.meta()))
         _detach_notes(new)
-        manifest = new.finish(creator.program, creator.now_ns)
-        work.finish()
-        return manifest
+        return _finished(new, creator, work)
 
 
 def _recover(

@@ -58,7 +58,7 @@ class EmptyError(Exception):
 class ReplayPosition:
     """A position in a recording: the projection after observation `seq` of the run `run`."""
 
-    picture: ClusterProjection
+    projection: ClusterProjection
     seq: int
     run: RunRow
 
@@ -72,7 +72,7 @@ def position_at(reader: JournalReader, seq: int) -> ReplayPosition:
     if not runs:
         raise EmptyError
     run = run_of(runs, seq)
-    restored = _restore_checkpoint(reader, run, seq)
+    restored = restore_checkpoint(reader, run, seq)
     if restored is None:
         projection, position = blank_projection(run.started_ns, run.first_event), run.first_seq - 1
     else:
@@ -85,16 +85,16 @@ def position_at(reader: JournalReader, seq: int) -> ReplayPosition:
     return ReplayPosition(projection, position, run)
 
 
-def can_continue(reader: JournalReader, place: ReplayPosition, seq: int, until_ns: int) -> bool:
-    """Return whether folding the observations after `place` leads to the state after the later observation `seq`.
+def can_continue(reader: JournalReader, position: ReplayPosition, seq: int, until_ns: int) -> bool:
+    """Return whether folding the observations after `position` leads to the state after the later observation `seq`.
 
     It does not if a new run began in between, or if observations could not be recorded. Then only the next checkpoint
     has the state.
     """
-    now_ns = place.picture.state.now_ns
-    return not any(run.first_seq <= seq for run in reader.runs() if run.first_seq > place.run.first_seq) and not any(
-        gap.until_ns > now_ns and gap.since_ns <= until_ns for gap in reader.gaps()
-    )
+    now_ns = position.projection.state.now_ns
+    if any(position.run.first_seq < run.first_seq <= seq for run in reader.runs()):
+        return False
+    return not any(gap.until_ns > now_ns and gap.since_ns <= until_ns for gap in reader.gaps())
 
 
 def state_at(
@@ -104,7 +104,7 @@ def state_at(
 
     known: an earlier state of the same run, and the number of its last observation, to continue from
     """
-    restored = _restore_checkpoint(reader, run, seq)
+    restored = restore_checkpoint(reader, run, seq)
     state, position = ClusterState(now_ns=run.started_ns), run.first_seq - 1
     if restored is not None:
         state, position = restored[0], restored[1].seq
@@ -142,7 +142,7 @@ def run_of(runs: Sequence[RunRow], seq: int) -> RunRow:
     return next((run for run in reversed(runs) if run.first_seq <= seq), runs[0])
 
 
-def _restore_checkpoint(reader: JournalReader, run: RunRow, seq: int) -> tuple[ClusterState, CheckpointRow] | None:
+def restore_checkpoint(reader: JournalReader, run: RunRow, seq: int) -> tuple[ClusterState, CheckpointRow] | None:
     """Return the last checkpoint of the run at or before `seq`; None if there is none that this version can read."""
     row = reader.checkpoint(seq, FOLD_VERSION)
     if row is None or row.run != run.id:

@@ -240,7 +240,7 @@ def _read_period(reader: JournalReader, since_ns: int, until_ns: int, length_ns:
     if not seq:
         return None
     position = position_at(reader, seq)
-    state, book = position.picture.state, position.picture.series
+    state, book = position.projection.state, position.projection.series
     first_ns = max(position.run.started_ns, start_of(book, position.run.started_ns))
     end_ns = min(until_ns, state.now_ns + 1)
     if end_ns <= since_ns:

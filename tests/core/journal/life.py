@@ -137,7 +137,7 @@ def state_after(path: Path, seq: int) -> ClusterState:
 @cache
 def _state_after(path: Path, _changed_ns: int, seq: int) -> ClusterState:
     with JournalReader(path) as reader:
-        return without_completed(position_at(reader, seq).picture.state)
+        return without_completed(position_at(reader, seq).projection.state)
 
 
 def without_completed(state: ClusterState) -> ClusterState:

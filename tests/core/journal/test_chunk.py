@@ -8,6 +8,7 @@ from typing import Final, cast
 import pytest
 from msgspec.structs import replace
 
+from helios_desktop.core.journal import chunk as chunks
 from helios_desktop.core.journal.chunk import MAX_CHARACTERS
 from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.events import MAX_COPIED_CHARACTERS, event_row
@@ -15,7 +16,7 @@ from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import Search, latest_events
 from helios_desktop.core.journal.writer import Item, Writer
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.observation import Kind, Observation
 from tests.core.journal.checks import check_whole
 from tests.core.journal.stream import START_NS, ObservationStream
 
@@ -111,3 +112,15 @@ def test_long_message_is_not_copied_whole_into_inferred_events(stream: Observati
     long = stream.frame(10 * MAX_COPIED_CHARACTERS).observation
     event = replace(stream.derived().events[0], observation=long, evidence=(replace(long), long))
     assert sum(len(str(value)) for value in event_row(1, 1, event)) < 3 * MAX_COPIED_CHARACTERS
+
+
+def test_line_that_is_longer_than_any_message_is_refused_before_it_is_decoded(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(chunks, "_MAX_LINE_BYTES", 200)
+
+    def read(text: str) -> list[Observation | None]:
+        builder = chunks.ChunkBuilder(1, 1)
+        builder.add(chunks.line_of(Observation("gw", 1, 1, Kind.FRAME, text)))
+        return list(chunks.readable_observations(cast("bytes", builder.row()[-1])))
+
+    assert read("\0" * 100) != [None]
+    assert read("x" * 300) == read("\\u00" * 100) == [None]

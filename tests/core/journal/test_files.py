@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from helios_desktop.core.journal.chunk import MIN_LINE_BYTES
 from helios_desktop.core.journal.database import open_journal, open_recording
 from helios_desktop.core.journal.errors import DamagedError
 from helios_desktop.core.journal.files import RecordingError, check_recording, new_recording, open_reader, reading
@@ -132,7 +133,8 @@ def test_invalid_row_is_reported_as_damage_without_its_sql(tmp_path: Path, line:
     write(path)
     with closing(sqlite3.connect(path)) as connection, connection:
         (count,) = connection.execute("SELECT last_seq - first_seq + 1 FROM chunk").fetchone()
-        connection.execute("UPDATE chunk SET observations = ?", (zlib.compress(b"\n".join([line] * count)),))
+        packed = zlib.compress(b"\n".join([line] * count)).ljust(MIN_LINE_BYTES * count, b"\0")
+        connection.execute("UPDATE chunk SET observations = ?", (packed,))
     with open_reader(path) as reader, pytest.raises(RecordingError) as raised, reading(path):
         list(reader.observations())
     assert raised.value.is_damaged

@@ -10,11 +10,12 @@ import pytest
 from helios_desktop.core.journal import database
 from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.errors import AlteredSchemaError, is_damage
+from helios_desktop.core.journal.files import RecordingError, opened
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.recorder import Recorder
-from helios_desktop.core.journal.files import RecordingError, opened
 from helios_desktop.core.journal.search import latest_events
 from helios_desktop.core.journal.writer_thread import Opening, RecorderRun
+from helios_desktop.core.model.compression import compress
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.recordings.overview import OverviewReader
 from helios_desktop.core.recordings.saving import Creator, rebuild
@@ -124,7 +125,7 @@ def test_query_of_pages_that_refer_to_each_other_ends(recording: Path, table: st
 def test_checkpoint_that_inflates_to_a_gigabyte_is_ignored(whole: Path, recording: Path) -> None:
     hostile.inflating("checkpoint", "state", recording)
     with JournalReader(whole) as reader, JournalReader(recording) as changed:
-        assert position_at(changed, 100).picture.state == position_at(reader, 100).picture.state
+        assert position_at(changed, 100).projection.state == position_at(reader, 100).projection.state
 
 
 @pytest.mark.parametrize("name", [name for name in hostile.CONTENTS if "observations" in name or "MiB" in name])
@@ -193,3 +194,22 @@ def test_damaged_full_text_index_is_damage_and_can_be_rebuilt(recording: Path, t
     rebuild(recording, tmp_path / "new.helios", Creator("test", 1))
     with opened(tmp_path / "new.helios") as reader:
         assert latest_events(reader, elections, 10)
+
+
+@pytest.mark.parametrize(
+    ("text", "separator", "count"),
+    [(b"", b"\n", 500), (b"x" * 3_000_000, b"\n", 2), (b"x" * 3_000_000, b" ", 2)],
+    ids=["tiny lines", "long lines", "long lists in one line"],
+)
+def test_chunk_with_more_than_a_writer_puts_into_it_is_damage(
+    recording: Path, text: bytes, separator: bytes, count: int
+) -> None:
+    packed = compress(separator.join([b'[1,"",1,"tick","%b","",0]' % text] * count) + b"\n")
+    with closing(sqlite3.connect(recording)) as connection, connection:
+        connection.execute(
+            "INSERT INTO chunk SELECT max(last_seq) + 1, max(last_seq) + ?, 1, 1, "
+            "max(end_event), max(end_event), '{}', ? FROM chunk",
+            (count, packed),
+        )
+    with pytest.raises(RecordingError, match="is damaged"), opened(recording) as reader:
+        list(reader.observations())

@@ -17,7 +17,7 @@ from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import Search, SearchPage, next_of
 from helios_desktop.core.journal.writer import Writer
 from helios_desktop.core.model.event import Event, RecordedObservation
-from helios_desktop.core.model.event_filter import EventFilter, PatternError
+from helios_desktop.core.model.event_filter import EventFilter, PatternError, tokens
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.observation import Kind, Observation
 from tests.examples import examples
@@ -242,3 +242,25 @@ def test_empty_journal_has_one_empty_page(journal: SearchableJournal) -> None:
         assert page.is_last
         assert page.numbers.dtype == np.int64
         assert not len(page.numbers)
+
+
+@pytest.mark.parametrize(
+    ("text", "word"),
+    [("🟢leader", "leader"), ("₽100", "100"), ("İzmir", "İzmir"), ("\u2068abc\u2069", "abc"), ("\u1c90", "\u10d0")],
+)
+def test_words_beside_characters_that_sqlite_does_not_know(journal: SearchableJournal, text: str, word: str) -> None:
+    journal.add([error(1), error(2, text)])
+    assert numbers(older_pages(journal.search(EventFilter(text=word)), 10)) == [2]
+
+
+def test_each_character_of_the_full_text_index_separates_words_as_in_memory(journal: SearchableJournal) -> None:
+    texts = [f"x{chr(code)}y" for code in (*range(0xA0, 0x180), *range(0x2000, 0x2070), *range(0x2190, 0x2200))]
+    journal.add([error(number, text) for number, text in enumerate(texts, 1)])
+    for word in {token for text in texts for token in tokens(text)}:
+        expected = {number for number, text in enumerate(texts, 1) if word in tokens(text)}
+        assert expected <= set(numbers(newer_pages(journal.search(EventFilter(text=word)), 1_000)))
+
+
+def test_batch_of_an_export_has_few_long_messages(journal: SearchableJournal) -> None:
+    journal.add([make_event(number, "pong", "", "gw1:80", "x" * 600_000) for number in range(1, 6)])
+    assert [len(batch) for batch in journal.search(EventFilter()).events()] == [2, 2, 1]

@@ -12,7 +12,7 @@ def put(queue: WriteQueue, stream: ObservationStream, number: int) -> list[bool]
     fits = []
     for _ in range(number):
         queue.put((stream.frame(),))
-        fits.append(not queue.is_losing)
+        fits.append(not queue.is_dropping)
     return fits
 
 
@@ -82,7 +82,7 @@ def test_queue_keeps_as_many_observations_as_fit() -> None:
     taken = queue.pop(100)
     assert taken == seen[: len(taken)]
     assert len(taken) >= 10
-    assert (queue.lost, queue.is_losing) == (30 - len(taken), True)
+    assert (queue.lost, queue.is_dropping) == (30 - len(taken), True)
 
 
 def test_tick_without_events_is_written_with_the_next_message() -> None:

@@ -162,7 +162,7 @@ async def test_recording_continues_after_a_clock_change(recorder: Recorder, by_n
         assert reader.span_ns() == (min(START_NS, START_NS + 11 * NS + by_ns), START_NS + 20 * NS + by_ns)
         assert find_manifest(reader).gaps == ()
         at_ns = START_NS + 15 * NS + by_ns
-        state = position_at(reader, reader.seq_at(at_ns)).picture.state
+        state = position_at(reader, reader.seq_at(at_ns)).projection.state
         assert (state.now_ns, state.leader_since_ns) == (at_ns, START_NS + NS + by_ns)
     overview_reader = await asyncio.to_thread(OverviewReader, recorder.path)
     survey = overview_reader.read()

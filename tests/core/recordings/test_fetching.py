@@ -113,7 +113,7 @@ async def test_nothing_is_missing_and_nothing_appears_twice(pair: Pair, seed: in
         for reader in (here, there):
             assert not reader.gaps()
         last = [[seq for seq, _one in reader.observations()][ends[-1] - 1] for reader in (here, there)]
-        places = [position_at(reader, seq).picture for reader, seq in zip((here, there), last, strict=True)]
+        places = [position_at(reader, seq).projection for reader, seq in zip((here, there), last, strict=True)]
         assert places[0].state == places[1].state
         assert new_samples(places[0].series, {}) == new_samples(places[1].series, {})
     with closing(open_journal(pair.laptop)) as connection:

@@ -163,7 +163,7 @@ def check_instants(reader: JournalReader, recording: RecordedDemo) -> None:
     for seq in sorted(rng.sample(range(1, len(recording.states) + 1), 25)):
         place = position_at(reader, seq)
         assert place.seq == seq
-        assert plain(place.picture.state) == plain(recording.states[seq - 1])
+        assert plain(place.projection.state) == plain(recording.states[seq - 1])
 
 
 async def check_seeks(path: Path, recording: RecordedDemo) -> None:

@@ -114,7 +114,7 @@ def test_saved_range_has_the_same_events_and_states(journal: Path, times: list[i
             for seq in seqs[:: max(1, len(seqs) // 5)] + seqs[-1:]:
                 assert part.observation(seq) == whole.observation(seq)
                 assert state_after(target, seq) == state_after(journal, seq)
-                assert position_at(part, seq).picture.log.end == position_at(whole, seq).picture.log.end
+                assert position_at(part, seq).projection.log.end == position_at(whole, seq).projection.log.end
 
 
 def has_saved(journal: Path, target: Path, within: Within) -> bool:
@@ -150,7 +150,7 @@ def test_joined_slices_equal_the_whole_recording(journal: Path, cut_ns: int, is_
             assert joined.notes() == source.notes()
             assert joined.gaps() == source.gaps()
             for seq in range(1, len(whole.observations), 37):
-                there, here = position_at(source, seq).picture, position_at(joined, seq).picture
+                there, here = position_at(source, seq).projection, position_at(joined, seq).projection
                 assert state_after(target, seq) == state_after(journal, seq)
                 assert {key: series.times_s.tolist() for key, series in here.series.items()} == {
                     key: series.times_s.tolist() for key, series in there.series.items()

@@ -140,10 +140,10 @@ def test_file_that_is_not_a_recording_is_refused(tmp_path: Path) -> None:
     assert [path.name for path in tmp_path.iterdir()] == ["letter.helios"]
 
 
-def test_error_names_sqlite_recover_if_nothing_can_be_read(whole: Path, tmp_path: Path) -> None:
+def test_error_if_nothing_can_be_read(whole: Path, tmp_path: Path) -> None:
     damaged = tmp_path / "damaged.helios"
     damaged.write_bytes(whole.read_bytes()[:PAGE])
-    with pytest.raises(RecordingError, match=r"no observation in it can be read.*sqlite3 .*damaged\.helios \.recover"):
+    with pytest.raises(RecordingError, match=r"no observation in it can be read"):
         rebuild(damaged, tmp_path / "new.helios", CREATOR)
     assert [path.name for path in tmp_path.iterdir()] == ["damaged.helios"]
 

@@ -43,7 +43,7 @@ async def test_state_after_each_observation_equals_the_live_state(
         for seq, state in enumerate(states, 1):
             place = position_at(reader, seq)
             assert (place.seq, place.run.id) == (seq, runs[0].id if seq < runs[1].first_seq else runs[1].id)
-            assert plain(place.picture.state) == plain(state)
+            assert plain(place.projection.state) == plain(state)
             assert plain(state_at(reader, place.run, seq)) == plain(state)
 
 
@@ -63,13 +63,13 @@ async def test_checkpoints_of_another_fold_version_are_ignored(
     monkeypatch.setattr("helios_desktop.core.recordings.state_at.FOLD_VERSION", FOLD_VERSION + 1)
     with JournalReader(path) as reader:
         last = reader.runs()[1].first_seq - 1
-        assert position_at(reader, last).picture.state == states[last - 1]
+        assert position_at(reader, last).projection.state == states[last - 1]
 
 
 async def test_position_before_the_first_observation_is_the_first(recorded: tuple[Path, list[ClusterState]]) -> None:
     path, states = recorded
     with JournalReader(path) as reader:
-        assert plain(position_at(reader, 0).picture.state) == plain(states[0])
+        assert plain(position_at(reader, 0).projection.state) == plain(states[0])
 
 
 async def test_event_numbers_continue_those_of_the_journal(
@@ -78,11 +78,11 @@ async def test_event_numbers_continue_those_of_the_journal(
     path, states = recorded
     with JournalReader(path) as reader:
         place = position_at(reader, len(states))
-        assert place.picture.log.end == reader.end_event()
-        for number in range(place.picture.log.first, place.picture.log.end):
+        assert place.projection.log.end == reader.end_event()
+        for number in range(place.projection.log.first, place.projection.log.end):
             stored = reader.event(number)
             assert stored is not None
-            assert replace(place.picture.log[number], completes=None) == stored
+            assert replace(place.projection.log[number], completes=None) == stored
 
 
 async def test_journal_without_observations_has_an_empty_state(tmp_path: Path) -> None:
@@ -90,7 +90,7 @@ async def test_journal_without_observations_has_an_empty_state(tmp_path: Path) -
     await recorder.open()
     await recorder.close()
     with JournalReader(tmp_path / "a.journal") as reader:
-        assert position_at(reader, 0).picture.state == ClusterState(now_ns=1)
+        assert position_at(reader, 0).projection.state == ClusterState(now_ns=1)
 
 
 async def test_recording_without_a_run_is_empty(tmp_path: Path) -> None:

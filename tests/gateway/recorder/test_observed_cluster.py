@@ -463,7 +463,7 @@ async def test_desktop_app_downloads_missing_history(
         events = types_of(fetched)
         assert events == types_of(reader)[: len(events)]
         ends = [[seq for seq, _one in of.observations()][len(observations) - 1] for of in (fetched, reader)]
-        here, there = position_at(fetched, ends[0]).picture, position_at(reader, ends[1]).picture
+        here, there = position_at(fetched, ends[0]).projection, position_at(reader, ends[1]).projection
         assert here.state == there.state
         assert new_samples(here.series, {}) == new_samples(there.series, {})
     with closing(open_journal(journal)) as connection:
