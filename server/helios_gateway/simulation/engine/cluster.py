@@ -69,10 +69,13 @@ class RaftCluster:
         for server in self.servers.values():
             server.start()
 
+    def add_event(self, event: SimulationEvent) -> None:
+        """Add an event to `events`."""
+        self.events.append(event)
+
     def take_events(self) -> list[SimulationEvent]:
         """Return the events since the last call, in order."""
-        events = self.events.copy()
-        self.events.clear()
+        events, self.events = self.events, []
         return events
 
     # State
@@ -260,7 +263,7 @@ class RaftCluster:
         self.servers[node] = SimulatedNode(
             node,
             storage,
-            add_event=self.events.append,
+            add_event=self.add_event,
             on_committed=lambda entries: self.on_committed(entries),  # noqa: PLW0108 - it is replaced later
             servers=self.servers,
             event_queue=self.event_queue,

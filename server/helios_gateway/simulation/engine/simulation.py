@@ -185,7 +185,7 @@ class Clients:
                 }
                 if changed:
                     server.metrics = {**server.metrics, **changed}
-                    self._cluster.events.append(MetricsChanged(now, server.id, changed))
+                    self._cluster.add_event(MetricsChanged(now, server.id, changed))
         self._event_queue.schedule(now + METRICS_INTERVAL_S, self._report_metrics, 0)
 
     def _metrics(self) -> dict[str, MetricView]:
