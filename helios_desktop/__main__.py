@@ -3,6 +3,7 @@
 import io
 import os
 import sys
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -32,10 +33,11 @@ def main() -> int:
 def _run() -> int:
     if sys.argv[1:] == ["--version"]:
         # Scripts use this option often, so it does not load the rest of the program.
-        from helios_desktop.core.system.version import print_version  # noqa: PLC0415 - see above
+        from helios_desktop.core.system.version import version_line  # noqa: PLC0415 - see above
 
-        print_version()
-        return 0
+        with suppress(OSError):  # the full program below reports it
+            os.write(sys.stdout.fileno(), f"{version_line()}\n".encode())
+            return 0
     try:
         from helios_desktop.core.system.root import use_own_folders  # noqa: PLC0415 - not needed for --version
 

@@ -19,7 +19,8 @@ ROOT = Path(SPECPATH).parent  # noqa: F821 - given by PyInstaller
 VERSION = next(iter((ROOT / "dist").glob("helios_desktop-*.whl"))).name.split("-")[1]
 
 DISTRIBUTIONS = ("helios-desktop", *bundled_distributions())
-PROGRAMS = {"helios-desktop": "helios_desktop/__main__.py", "helios-gateway": "server/helios_gateway/__main__.py"}
+# PyInstaller identifies a script by its file name, so the two files named __main__.py cannot be the scripts.
+SCRIPTS = {script.stem: script for script in sorted((ROOT / "packaging/launchers").glob("*.py"))}
 
 # Imported by some dependency, but never used here.
 EXCLUDED = ["IPython", "matplotlib", "pytest", "scipy", "setuptools", "tkinter"]
@@ -29,7 +30,7 @@ EXCLUDED = ["IPython", "matplotlib", "pytest", "scipy", "setuptools", "tkinter"]
 UNUSED_HOOKS = {"pyi_rth_pyside6", "pyi_rth_multiprocessing"}
 
 analysis = Analysis(
-    [str(ROOT / script) for script in PROGRAMS.values()],
+    [str(script) for script in SCRIPTS.values()],
     # With their metadata, the versions of all distributions can be read.
     datas=[*collect_data_files("helios_resources"), *chain(*map(copy_metadata, DISTRIBUTIONS))],
     # The commands are imported by their names.
@@ -41,8 +42,8 @@ archive = PYZ(analysis.pure)
 icon = {"win32": "helios-desktop.ico", "darwin": "helios-desktop.icns"}.get(sys.platform)
 
 programs = []
-for name, script in PROGRAMS.items():
-    others = {Path(other).stem for other in PROGRAMS.values()} - {Path(script).stem}
+for name in SCRIPTS:
+    others = SCRIPTS.keys() - {name}
     programs.append(
         EXE(
             archive,

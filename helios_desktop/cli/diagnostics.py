@@ -47,13 +47,14 @@ _TIME_ERROR: Final = 5
 """The result of `adjtimex` on Linux if the clock is not synchronised."""
 _TIMEX_BYTES: Final = 512
 """More than `struct timex` needs on any architecture. All zeros means to read only."""
+_WITHOUT_QT: Final = skipped("Skipped: Qt is not available.")
 
 
 class DiagnosticStep(StrEnum):
     """The checks in their order. Programs read the values."""
 
     VERSIONS = "versions"
-    WINDOWS = "windows"
+    QT = "windows"
     DISPLAY = "display"
     FONTS = "fonts"
     DRAWING = "drawing"
@@ -62,20 +63,6 @@ class DiagnosticStep(StrEnum):
     FOLDERS = "folders"
     DISK = "disk"
     CLOCK = "clock"
-
-
-_STEP_NAMES: Final = {
-    DiagnosticStep.VERSIONS: "Versions",
-    DiagnosticStep.WINDOWS: "Qt",
-    DiagnosticStep.DISPLAY: "Display",
-    DiagnosticStep.FONTS: "Fonts",
-    DiagnosticStep.DRAWING: "Drawing",
-    DiagnosticStep.KEYRING: "Keyring",
-    DiagnosticStep.SETTINGS: "Settings",
-    DiagnosticStep.FOLDERS: "Folders",
-    DiagnosticStep.DISK: "Disk",
-    DiagnosticStep.CLOCK: "Clock",
-}
 
 
 class DiagnosticResult(Struct, frozen=True):
@@ -156,23 +143,23 @@ class Machine(Struct, frozen=True):
 
 def step_name(step: DiagnosticStep) -> str:
     """Return the name of a check."""
-    return _STEP_NAMES[step]
+    return step.name.capitalize()
 
 
 async def examine(machine: Machine) -> AsyncIterator[DiagnosticResult]:
     """Run all checks, and yield each result as soon as it is known. Changes nothing, and does not use the network."""
-    windows: list[QtFacts] = []
+    facts: list[QtFacts] = []
 
     async def check_qt() -> Finding:
-        windows.append(await asyncio.to_thread(machine.probe_qt))
-        return _check_qt(windows[0])
+        facts.append(await asyncio.to_thread(machine.probe_qt))
+        return _check_qt(facts[0])
 
     checks: dict[DiagnosticStep, Callable[[], Finding | Awaitable[Finding]]] = {
         DiagnosticStep.VERSIONS: lambda: _check_versions(machine.versions()),
-        DiagnosticStep.WINDOWS: check_qt,
-        DiagnosticStep.DISPLAY: lambda: _check_display(windows[0]),
-        DiagnosticStep.FONTS: lambda: _check_fonts(windows[0]),
-        DiagnosticStep.DRAWING: lambda: _check_drawing(windows[0]),
+        DiagnosticStep.QT: check_qt,
+        DiagnosticStep.DISPLAY: lambda: _check_display(facts[0]),
+        DiagnosticStep.FONTS: lambda: _check_fonts(facts[0]),
+        DiagnosticStep.DRAWING: lambda: _check_drawing(facts[0]),
         DiagnosticStep.KEYRING: lambda: _check_keyring(machine.secrets),
         DiagnosticStep.SETTINGS: lambda: _check_settings(machine.settings, machine.profiles),
         DiagnosticStep.FOLDERS: lambda: _check_folders(machine),
@@ -251,59 +238,47 @@ def _run_probe() -> QtFacts:
         return QtFacts(failure=messages[0] if messages else f"exit code {done.returncode}")
 
 
-def _check_qt(windows: QtFacts) -> Finding:
-    missing, advice = [*windows.libraries], list[str]()
-    if windows.missing:
-        missing.insert(0, windows.missing)
+def _check_qt(facts: QtFacts) -> Finding:
+    missing, advice = [*facts.libraries], list[str]()
+    if facts.missing:
+        missing.insert(0, facts.missing)
         advice.append("For the desktop app, run in the project's folder: pip install '.[gui]'")
-    if windows.libraries:
-        command = install_command(windows.libraries.values())
-        advice.append(f"On Debian or Ubuntu: {command}")
+    if facts.libraries:
+        advice.append(f"On Debian or Ubuntu: {install_command(facts.libraries.values())}")
     if missing:
         return note(
             f"Qt cannot be loaded (missing: {', '.join(missing)}). The desktop app is not available; "
             "all other commands work.",
             ". ".join(advice),
         )
-    if windows.failure:
-        return _failed(
-            f"Qt crashed: {windows.failure}",
-            "Set QT_QPA_PLATFORM to xcb or wayland, or reinstall Qt.",
-        )
-    return ok(f"Qt {windows.qt}, platform “{windows.platform}”.")
+    if facts.failure:
+        return _failed(f"Qt crashed: {facts.failure}", "Set QT_QPA_PLATFORM to xcb or wayland, or reinstall Qt.")
+    return ok(f"Qt {facts.qt}, platform “{facts.platform}”.")
 
 
-def _skipped_without_qt() -> Finding:
-    return skipped("Skipped: Qt is not available.")
-
-
-def _check_display(windows: QtFacts) -> Finding:
-    if not windows.qt:
-        return _skipped_without_qt()
-    if not windows.has_display:
+def _check_display(facts: QtFacts) -> Finding:
+    if not facts.qt:
+        return _WITHOUT_QT
+    if not facts.has_display:
         return note(
-            "No display found.",
-            "Use “helios-desktop tail” in this terminal, or --screenshot FILE for a picture.",
+            "No display found.", "Use “helios-desktop tail” in this terminal, or --screenshot FILE for a picture."
         )
-    screens = ", ".join(f"{screen.width}×{screen.height} @ {screen.scale:g}" for screen in windows.screens)
-    return ok(f"One screen: {screens}." if len(windows.screens) == 1 else f"{len(windows.screens)} screens: {screens}.")
+    screens = ", ".join(f"{screen.width}×{screen.height} @ {screen.scale:g}" for screen in facts.screens)
+    return ok(f"One screen: {screens}." if len(facts.screens) == 1 else f"{len(facts.screens)} screens: {screens}.")
 
 
-def _check_fonts(windows: QtFacts) -> Finding:
-    if not windows.qt:
-        return _skipped_without_qt()
-    if windows.font_problem:
-        return _failed(
-            f"Cannot load the program's fonts: {windows.font_problem}.",
-            "Reinstall Helios Desktop.",
-        )
+def _check_fonts(facts: QtFacts) -> Finding:
+    if not facts.qt:
+        return _WITHOUT_QT
+    if facts.font_problem:
+        return _failed(f"Cannot load the program's fonts: {facts.font_problem}.", "Reinstall Helios Desktop.")
     return ok("Fonts OK.")
 
 
-def _check_drawing(windows: QtFacts) -> Finding:
-    if not windows.qt:
-        return _skipped_without_qt()
-    if not windows.draws:
+def _check_drawing(facts: QtFacts) -> Finding:
+    if not facts.qt:
+        return _WITHOUT_QT
+    if not facts.draws:
         return _failed("Qt draws empty windows.", "Reinstall Qt, or install another version of it.")
     return ok("Software rendering; no GPU needed.")
 
@@ -317,8 +292,7 @@ async def _check_keyring(secrets: Secrets) -> Finding:
     if secrets.is_persistent:
         return ok(secrets.where)
     return note(
-        secrets.where,
-        "Install and unlock one (GNOME Keyring, KWallet), or use --password-file or --token-file.",
+        secrets.where, "Install and unlock one (GNOME Keyring, KWallet), or use --password-file or --token-file."
     )
 
 
@@ -343,10 +317,9 @@ def _check_settings(file: SettingsFile, profiles: Profiles) -> Finding:
 def _check_folders(machine: Machine) -> Finding:
     folders = (machine.settings.path.parent, machine.journals, machine.log.parent)
     for folder in folders:
-        if not os.access(_existing(folder), os.W_OK | os.X_OK):
+        if not os.access(_nearest_existing(folder), os.W_OK | os.X_OK):
             return _failed(
-                f"Cannot write to {short_path(folder)}: permission denied.",
-                "Check its permissions and its owner.",
+                f"Cannot write to {short_path(folder)}: permission denied.", "Check its permissions and its owner."
             )
     return ok(
         f"Settings in {short_path(folders[0])}, recordings in {short_path(folders[1])}, the log in "
@@ -360,7 +333,7 @@ def short_path(path: Path) -> str:
     return f"~/{path.relative_to(home).as_posix()}" if path.is_relative_to(home) else str(path)
 
 
-def _existing(folder: Path) -> Path:
+def _nearest_existing(folder: Path) -> Path:
     """Return the folder, or its nearest parent that exists."""
     # Before Python 3.14 `Path.exists` raises PermissionError.
     return next(path for path in (folder, *folder.parents) if os.access(path, os.F_OK))
@@ -368,14 +341,11 @@ def _existing(folder: Path) -> Path:
 
 def _check_disk(machine: Machine) -> Finding:
     min_free_gb = machine.settings.read()[0].recording.free_gb
-    free = free_bytes(_existing(machine.journals))
-    used = sum(size_of(path) for path in _files_in(machine.journals, f"*{SUFFIX}"))
+    free = free_bytes(_nearest_existing(machine.journals))
+    used = sum(size_of(path) for path in _journals_in(machine.journals))
     text = f"{size_text(free)} free; recordings use {size_text(used)}."
     if free < min_free_gb * GIB:
-        return _failed(
-            f"{text} Recording stops below {amount_text(min_free_gb, 'GB')}.",
-            "Free some space.",
-        )
+        return _failed(f"{text} Recording stops below {amount_text(min_free_gb, 'GB')}.", "Free some space.")
     return ok(text)
 
 
@@ -404,9 +374,9 @@ def is_clock_synchronised() -> bool | None:
     return None if state < 0 else state != _TIME_ERROR
 
 
-def _files_in(folder: Path, pattern: str) -> list[Path]:
-    """Return the matching files in order, none if the folder cannot be read."""
+def _journals_in(folder: Path) -> list[Path]:
+    """Return the journals, or none if the folder cannot be read."""
     try:
-        return sorted(folder.glob(pattern))
+        return list(folder.glob(f"*{SUFFIX}"))
     except OSError:  # only before Python 3.13
         return []

@@ -5,9 +5,8 @@ from collections.abc import Callable
 from datetime import tzinfo
 from typing import Final, TextIO
 
-from helios_desktop.cli.output import is_utf_8
+from helios_desktop.cli.output import json_text, print_message
 from helios_desktop.core.export.event_json import event_record
-from helios_desktop.core.export.events_file import json_line
 from helios_desktop.core.model.event import Event, summary
 from helios_desktop.core.model.event_types import EVENT_TYPES, Severity
 from helios_desktop.core.model.formatting import log_time_text
@@ -15,43 +14,30 @@ from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.system.terminal import escaped, printable, unescaped
 
 SEVERITY_SIGNS: Final = {Severity.INFO: " ", Severity.NOTICE: "•", Severity.WARNING: "!", Severity.CRITICAL: "✖"}
-
 _COLOURS: Final = {
     Severity.INFO: "",
     Severity.NOTICE: "\x1b[36m",
     Severity.WARNING: "\x1b[33m",
     Severity.CRITICAL: "\x1b[1;31m",
 }
-
 _DIM: Final = "\x1b[2m"
-
 _RESET: Final = "\x1b[0m"
-
 _INFERRED_SIGN: Final = "ƒ"
-
 _TYPE_WIDTH: Final = 18
-
 _MAX_TYPE_CHARACTERS: Final = 64
-
 _MAX_NAME_WIDTH: Final = 32
-
 _NODE_WIDTH: Final = len(" node1")
 
 
-def unknown_types_warning(types: frozenset[str] | None, *, is_live: bool = True) -> str:
-    """Return a warning if some types are unknown, or "". A newer gateway may send them, so this is no error."""
-    unknown = sorted((types or frozenset()) - EVENT_TYPES.keys())
-    if not unknown:
-        return ""
+def warn_of_unknown_types(types: frozenset[str] | None, err: TextIO, *, is_live: bool) -> None:
+    """Write a warning if some types are unknown. A newer gateway may send them, so this is not an error."""
     hints = []
-    for name in unknown:
+    for name in sorted((types or frozenset()) - EVENT_TYPES.keys()):
         nearest = difflib.get_close_matches(name, EVENT_TYPES, 1)
         hints.append(f"“{name}” (did you mean {nearest[0]}?)" if nearest else name)
-    return (
-        f"helios-desktop: unknown event type: {', '.join(hints)}. Waiting for it anyway."
-        if is_live
-        else f"helios-desktop: unknown event type: {', '.join(hints)}. Searching for it anyway."
-    )
+    if hints:
+        action = "Waiting" if is_live else "Searching"
+        print_message(err, f"unknown event type: {', '.join(hints)}. {action} for it anyway.")
 
 
 def line_stream(out: TextIO, *, as_json: bool, colour: bool, is_raw: bool = False) -> TextIO:
@@ -63,8 +49,7 @@ def line_formatter(out: TextIO, *, as_json: bool, colour: bool) -> Callable[[Eve
     """Return a function that formats an event as one line without its line end, as text or as JSON."""
     if not as_json:
         return EventFormatter(None, is_coloured=colour).line
-    is_ascii = not is_utf_8(out)
-    return lambda event: _escape_number_signs(json_line(event_record(event), is_ascii=is_ascii).rstrip("\n"))
+    return lambda event: _escape_number_signs(json_text(event_record(event), out))
 
 
 def raw_line(frame: Observation, *, is_terminal: bool) -> str:
@@ -113,6 +98,6 @@ def _coloured(text: str, colour: str) -> str:
     return f"{colour}{text}{_RESET}" if colour else text
 
 
-def _escape_number_signs(json_text: str) -> str:
+def _escape_number_signs(text: str) -> str:
     """Escape the characters that the output would replace in numbers: the data of a server must keep them."""
-    return json_text.replace("\xa0", "\\u00a0").replace("\u2212", "\\u2212")
+    return text.replace("\xa0", "\\u00a0").replace("\u2212", "\\u2212")

@@ -10,7 +10,7 @@ from functools import partial
 from typing import Final, TextIO
 
 from helios_desktop.cli.exit_codes import CommandError, CommandResult, ExitCode, StopReason
-from helios_desktop.cli.output import Output, print_message
+from helios_desktop.cli.output import Output, print_ending, print_message
 from helios_desktop.cli.signals import caught_signals
 from helios_desktop.cli.source_options import GivenSource, open_cluster_config
 from helios_desktop.core.cluster.role_history import leaderless_ns, leadership_intervals, unknown_ns
@@ -42,13 +42,11 @@ from helios_desktop.core.system.terminal import escaped_line
 
 RETRY_INTERVAL_S: Final = 30.0
 """How often to retry gateways that have rejected the connection after it had worked, for example without admin role."""
-CLOSING_S: Final = 1.5
+CLOSE_TIMEOUT_S: Final = 1.5
 
 _STOPPED_PHASES: Final = frozenset({Phase.REJECTED, Phase.CLOSED})
 _PERMANENT_CAUSES: Final = frozenset({Cause.BAD_CREDENTIALS, Cause.LOGIN_EXPIRED})
 """A command cannot ask for other credentials, and to retry the same ones would lock the account."""
-
-
 _EXIT_CODES: Final = {
     FailureKind.CREDENTIALS_REFUSED: ExitCode.CREDENTIALS_REFUSED,
     FailureKind.NOT_ADMIN: ExitCode.NOT_ADMIN,
@@ -56,7 +54,6 @@ _EXIT_CODES: Final = {
     FailureKind.NO_STATUS: ExitCode.NO_STATUS,
     FailureKind.CANNOT_CONNECT: ExitCode.CANNOT_CONNECT,
 }
-
 
 Listener = Callable[[Observation, tuple[Event, ...]], None]
 
@@ -72,7 +69,7 @@ class LiveCluster:
 
 @asynccontextmanager
 async def open_cluster(source: GivenSource, *, notifies: bool = False) -> AsyncIterator[LiveCluster]:
-    """Give the live cluster of the command line. Raises `ResolveError` and `CommandError`.
+    """Yield the live cluster of the command line. Raises `ResolveError` and `CommandError`.
 
     notifies: send its alerts to the webhook and the command in the settings
     """
@@ -96,9 +93,9 @@ def alert_settings(file: SettingsFile) -> AlertSettings:
     """Return the settings of alerts. Raises `CommandError` if there is neither a webhook nor a command."""
     settings, mistakes = file.read()
     if not settings.alerts.webhook.strip() and not settings.alerts.command.strip():
-        sentence = "No webhook and no command for alerts is set. Set one in the section [alerts] of {path}."
-        lines = [f"Line {one.line}: {one.reason}" for one in mistakes]
-        raise CommandError(ExitCode.FAILURE, " ".join([sentence.format(path=file.path), *lines]))
+        sentence = f"No webhook and no command for alerts is set. Set one in the section [alerts] of {file.path}."
+        lines = [f"Line {mistake.line}: {mistake.reason}" for mistake in mistakes]
+        raise CommandError(ExitCode.FAILURE, " ".join([sentence, *lines]))
     return settings.alerts
 
 
@@ -145,7 +142,7 @@ class Watch:
                 if timer is not None:
                     timer.cancel()
             running.cancel()
-            await asyncio.wait({running}, timeout=CLOSING_S)
+            await asyncio.wait({running}, timeout=CLOSE_TIMEOUT_S)
 
     def _on_observation(self, observation: Observation, events: tuple[Event, ...]) -> None:
         first_connection = self._first_connection
@@ -230,27 +227,21 @@ class EventCounters:
         """Return one line with the duration, the counters and the leader, then a line per gateway on data quality."""
         now_ns = self._monitor.now_ns()
         state = self._monitor.state
-        messages, inferred, lost_connections = self._messages, self._inferred, self._lost_connections
         parts = [
             duration_text(now_ns - self._since_ns),
-            plural(messages, "message"),
-            plural(inferred, "inferred event"),
+            plural(self._messages, "message"),
+            plural(self._inferred, "inferred event"),
         ]
         if self._malformed:
             parts.append(f"{self._malformed} malformed")
-        if lost_connections:
-            parts.append(f"{plural(lost_connections, 'connection')} lost")
+        if self._lost_connections:
+            parts.append(f"{plural(self._lost_connections, 'connection')} lost")
         dropped = sum(observer.lost for observer in state.observers.values())
         if dropped:
             parts.append(f"{plural(dropped, 'gap')} in the messages")
         if state.leader is not None:
-            is_current = all(lead.is_known for lead in leadership_intervals(state)[-1:])
-            words = (
-                f"{state.leader} is leader in term {state.cluster_term}"
-                if is_current
-                else f"{state.leader} was leader in term {state.cluster_term}"
-            )
-            parts.append(words)
+            verb = "is" if all(last.is_known for last in leadership_intervals(state)[-1:]) else "was"
+            parts.append(f"{state.leader} {verb} leader in term {state.cluster_term}")
         if without_leader_ns := leaderless_ns(state, self._since_ns, state.now_ns):
             parts.append(f"{duration_text(without_leader_ns)} without a leader")
         if without_data_ns := unknown_ns(state, self._since_ns, state.now_ns):
@@ -287,11 +278,7 @@ async def print_live(
         for remove_listener in remove_listeners:
             remove_listener()
     output.flush()
-    if result.reason is StopReason.INTERRUPTED and err.isatty():
-        err.write("\n")  # after the ^C that the terminal shows
-    if result.error is not None:
-        print_message(err, result.error)
-    elif result.reason is not StopReason.OUTPUT_CLOSED:
+    print_ending(err, result)
+    if result.error is None and result.reason is not StopReason.OUTPUT_CLOSED:
         err.write(counters.summary() + "\n")
-    err.flush()
     return result.code

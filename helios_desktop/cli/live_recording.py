@@ -13,7 +13,7 @@ from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.journal.retention import RetentionLimits
 from helios_desktop.core.journal.writer_thread import Opening
 from helios_desktop.core.model.event import Event
-from helios_desktop.core.model.formatting import age_text, size_text
+from helios_desktop.core.model.formatting import age_text, amount_text, size_text
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.monitor.recorded import describe_run
@@ -52,33 +52,21 @@ class RecordingResult:
         """What is missing in the file, in a sentence or two; "" if it is complete."""
         sentences = []
         if self.lost or self.problem:
-            sentence = (
-                ("{n} record is missing because it could not be saved: {reason}.")
-                if self.lost == 1
-                else ("{n} records are missing because they could not be saved: {reason}.")
+            subject = (
+                "1 record is missing because it" if self.lost == 1 else f"{self.lost} records are missing because they"
             )
-            reason = self.problem or "the disk failed for a while"
-            sentences.append(sentence.format(n=self.lost, reason=reason))
+            sentences.append(f"{subject} could not be saved: {self.problem or 'the disk failed for a while'}.")
         if self.damaged_file is not None:
             sentences.append("The file was damaged during the recording; everything before that is missing.")
         return " ".join(sentences)
 
 
 async def record_live(
-    cluster: LiveCluster,
-    path: Path,
-    *,
-    for_s: float | None,
-    activity: str,
-    connected: str,
-    hint: str,
-    err: TextIO,
+    cluster: LiveCluster, path: Path, *, for_s: float | None, hint: str, err: TextIO
 ) -> RecordingResult:
     """Record in the new file `path` until the time is over, a signal arrives, or the first connection fails.
 
-    activity:  what a terminal shows before the counters, like "recording"
-    connected: the message after the first status
-    hint:      what to do if the file cannot be written
+    hint: what to do if the file cannot be written
 
     Data is on the disk within a quarter of a second. Raises `CommandError` and leaves no file if it cannot be written,
     or if the first connection fails.
@@ -96,16 +84,18 @@ async def record_live(
         case Opening.RECORDING:
             pass
     monitor = cluster.make_monitor(recorder)
-    progress = _RecordingProgress(recorder, activity, cluster.now_ns, err)
+    progress = _RecordingProgress(recorder, cluster.now_ns, err)
+    duration = "until Ctrl-C" if for_s is None else f"for {amount_text(for_s, 's')}, or until Ctrl-C"
+    connected = f"connected; recording {duration}"
     watch = Watch(monitor, progress.print_message, on_connected=lambda: progress.print_message(connected))
     counters = EventCounters(monitor)
     remove_listeners = [monitor.listen(progress.count), monitor.listen(counters.count)]
-    showing = Tasks()  # the recording continues without its progress
-    showing.start(progress.run(), "progress")
+    display = Tasks()  # the recording continues without its progress
+    display.start(progress.run(), "progress")
     try:
         result = await watch.run(for_s)
     finally:
-        await showing.close()
+        await display.close()
         progress.line.clear()
         for remove_listener in remove_listeners:
             remove_listener()
@@ -121,10 +111,9 @@ async def record_live(
 class _RecordingProgress:
     """Shows the counters once per second on a terminal, and a message when the disk fails or works again."""
 
-    def __init__(self, recorder: Recorder, activity: str, now_ns: Callable[[], int], err: TextIO) -> None:
+    def __init__(self, recorder: Recorder, now_ns: Callable[[], int], err: TextIO) -> None:
         self.line = ProgressLine(err)
         self._recorder = recorder
-        self._activity = activity
         self._now_ns = now_ns
         self._since_ns = now_ns()
         self._err = err
@@ -153,15 +142,13 @@ class _RecordingProgress:
         status = self._recorder.status
         if status.problem != self._problem:
             self._problem = status.problem
-            if status.problem:
-                self.print_message(f"not recording: {status.problem}; trying again")
-            else:
-                self.print_message("recording again")
-        observations, events = self._observations, self._events
+            self.print_message(
+                f"not recording: {status.problem}; trying again" if status.problem else "recording again"
+            )
         parts = [
             age_text(self._now_ns() - self._since_ns),
-            plural(observations, "record"),
-            plural(events, "event"),
+            plural(self._observations, "record"),
+            plural(self._events, "event"),
             size_text(status.size_bytes),
         ]
-        self.line.show(f"helios-desktop: {self._activity}: {', '.join(parts)}")
+        self.line.show(f"helios-desktop: recording: {', '.join(parts)}")

@@ -1,11 +1,14 @@
 """The commands of `helios-desktop`, and what surrounds each of them: signals, the log, and errors."""
 
 import asyncio
+import io
 import logging
 import os
 import sys
 from collections.abc import Coroutine, Sequence
+from contextlib import redirect_stdout
 from importlib import import_module
+from itertools import pairwise
 from typing import Any, Final
 
 import click
@@ -13,7 +16,7 @@ import click
 from helios_desktop.cli.commands import window
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
 from helios_desktop.cli.options import LOG_LEVEL
-from helios_desktop.cli.output import print_message
+from helios_desktop.cli.output import print_message, write_all
 from helios_desktop.cli.signals import exit_on_signals
 from helios_desktop.core.config.resolve import InvalidSourceError, ResolveError
 from helios_desktop.core.system.log_file import log_path, logging_to
@@ -47,6 +50,21 @@ def load_command(name: str) -> click.Command:
     return command
 
 
+def _check_arguments(command: click.Command, args: Sequence[str]) -> None:
+    """Raise `click.UsageError` for mistakes that must be found before click parses the arguments."""
+    if any(word.partition("=")[0] in _SECRET_OPTIONS for word in args):
+        # The errors of click could repeat the secret.
+        raise click.UsageError(
+            "a password or token is never an argument, because every user of this machine could read it: "
+            "use HELIOS_PASSWORD or HELIOS_TOKEN, --password-file or --token-file, or the prompt."
+        )
+    # For `--out --force`, click would write a file named “--force”.
+    options = [option for option in command.params if isinstance(option, click.Option) and not option.is_flag]
+    for word, following in pairwise(args):
+        if following.startswith("--") and any(word in option.opts for option in options):
+            raise click.UsageError(f"Option '{word}' requires an argument.")
+
+
 class _Program(click.Group):
     """Runs the command that the first argument names. Any other command line is that of the window."""
 
@@ -57,26 +75,33 @@ class _Program(click.Group):
         self, info_name: str | None, args: list[str], parent: click.Context | None = None, **extra: Any
     ) -> click.Context:
         """Parse the arguments, and return the context of the command or the window."""
-        if not extra.get("resilient_parsing") and any(word.partition("=")[0] in _SECRET_OPTIONS for word in args):
-            # Before parsing, whose errors could repeat the secret.
-            raise click.UsageError(
-                "a password or token is never an argument, because every user of this machine could read it: "
-                "use HELIOS_PASSWORD or HELIOS_TOKEN, --password-file or --token-file, or the prompt."
-            )
-        if not args or args[0] not in self.commands:
-            return super().make_context(info_name, args, parent, **extra)
-        return load_command(args[0]).make_context(
-            f"{info_name} {args[0]}", args[1:], parent, **self.context_settings, **extra
-        )
+        is_command = bool(args) and args[0] in self.commands
+        command = load_command(args[0]) if is_command else self
+        if not extra.get("resilient_parsing"):
+            _check_arguments(command, args)
+        # With the help, click would end in a traceback if the disk is full.
+        printed = io.StringIO()
+        try:
+            with redirect_stdout(printed):
+                if is_command:
+                    name = f"{info_name} {args[0]}"
+                    return command.make_context(name, args[1:], parent, **self.context_settings, **extra)
+                return super().make_context(info_name, args, parent, **extra)
+        finally:
+            write_all(sys.stdout, printed.getvalue().splitlines())
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """Parse the arguments of the window. If there are too many, suggest a command like the first one."""
+        """Parse the arguments of the window. If that fails, suggest the command that the user may mean."""
         first = args[0] if args else ""
+        misplaced = next((word for word in args if word in self.commands), "")
         try:
             return click.Command.parse_args(self, ctx, args)
         except click.BadParameter:
             raise
         except click.UsageError as error:
+            if misplaced:
+                hint = f"If you mean the command “{misplaced}”, put it first."
+                raise click.UsageError(f"{error.format_message()} {hint}", ctx) from error
             similar = "" if first.startswith("-") else window.command_like(first, self.commands)
             if not similar:
                 raise
@@ -144,4 +169,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
             print(f"{name}: error: {error.format_message()}", file=sys.stderr)
             print(f"Try “{name} --help” for more information.", file=sys.stderr)
             return ExitCode.USAGE
+        except CommandError as error:
+            print_message(sys.stderr, error)
+            return error.code
     return code

@@ -2,10 +2,13 @@
 
 import asyncio
 import contextlib
+import json
 import os
 import sys
 from collections.abc import Callable, Iterable
 from typing import Final, TextIO, TypeVar
+
+import msgspec
 
 from helios_desktop.cli.exit_codes import CommandError, CommandResult, ExitCode, StopReason
 from helios_desktop.cli.signals import caught_signals
@@ -25,11 +28,10 @@ class Output:
     """
 
     def __init__(self, stream: TextIO, on_closed: Callable[[CommandResult], None]) -> None:
-        self._stream = stream
+        self.stream = stream
         self._on_closed = on_closed
         self._lines: list[str] = []
         self._is_closed = False
-        self._encoding = stream.encoding or "utf-8"
 
     def write(self, line: str) -> None:
         """Write a line, given without its line end, at the end of this turn of the loop."""
@@ -43,44 +45,60 @@ class Output:
         """Write the waiting lines now."""
         if self._is_closed or not self._lines:
             return
-        text = "\n".join(self._lines) + "\n"
-        self._lines.clear()
-        if not is_utf_8(self._stream):
-            text = plain_numbers(text).replace("µs", "us")
-        try:
-            # Characters that the encoding does not have become question marks.
-            self._stream.write(text.encode(self._encoding, "replace").decode(self._encoding))
-            self._stream.flush()
-        except BrokenPipeError:
-            self._close(None)
-        except OSError as error:
-            sentence = f"Cannot write the output: {error.strerror}. Choose another destination."
-            self._close(CommandError(ExitCode.FAILURE, sentence))
-
-    def _close(self, error: CommandError | None) -> None:
-        self._is_closed = True
-        # The interpreter flushes the stream once more at exit, which must not fail.
-        with contextlib.suppress(OSError):
-            null = os.open(os.devnull, os.O_WRONLY)
-            os.dup2(null, self._stream.fileno())
-            os.close(null)
-        self._on_closed(CommandResult(StopReason.OUTPUT_CLOSED, error))
+        lines, self._lines = self._lines, []
+        if (result := _write(self.stream, lines)) is not None:
+            self._is_closed = True
+            self._on_closed(result)
 
 
 def write_all(stream: TextIO, lines: Iterable[str]) -> None:
     """Write these lines, given without their line ends. Raises `CommandError`, except for a closed pipe."""
-    results: list[CommandResult] = []
-    output = Output(stream, results.append)
-    for line in lines:
-        output.write(line)
-    output.flush()
-    if results and results[0].error is not None:
-        raise results[0].error
+    result = _write(stream, lines)
+    if result is not None and result.error is not None:
+        raise result.error
+
+
+def _write(stream: TextIO, lines: Iterable[str]) -> CommandResult | None:
+    """Write and flush the lines. If that fails, return how the command ends."""
+    text = "".join(f"{line}\n" for line in lines)
+    if not is_utf_8(stream):
+        text = plain_numbers(text).replace("µs", "us")
+    encoding = stream.encoding or "utf-8"
+    try:
+        # Characters that the encoding does not have become question marks.
+        stream.write(text.encode(encoding, "replace").decode(encoding))
+        stream.flush()
+    except OSError as error:
+        # The interpreter flushes the stream once more at exit, which must not fail.
+        with contextlib.suppress(OSError):
+            null = os.open(os.devnull, os.O_WRONLY)
+            os.dup2(null, stream.fileno())
+            os.close(null)
+        if isinstance(error, BrokenPipeError):
+            return CommandResult(StopReason.OUTPUT_CLOSED)
+        sentence = f"Cannot write the output: {error.strerror}. Choose another destination."
+        return CommandResult(StopReason.OUTPUT_CLOSED, CommandError(ExitCode.FAILURE, sentence))
+    return None
+
+
+def json_text(value: object, stream: TextIO) -> str:
+    """Return the value as one line of JSON, with only ASCII characters if the stream is not UTF-8."""
+    text = msgspec.json.encode(value).decode()
+    return text if is_utf_8(stream) else json.dumps(msgspec.json.decode(text))
 
 
 def print_message(stream: TextIO, sentence: object) -> None:
-    """Write a message of the program, which is no part of the command's output, to standard error."""
-    stream.write(f"helios-desktop: {sentence}" + "\n")
+    """Write a message of the program, which is not part of the command's output, to standard error."""
+    stream.write(f"helios-desktop: {sentence}\n")
+
+
+def print_ending(stream: TextIO, result: CommandResult) -> None:
+    """Write the error of a command that has stopped, or end the line with the ^C that a terminal shows."""
+    if result.error is not None:
+        print_message(stream, result.error)
+    elif result.reason is StopReason.INTERRUPTED and stream.isatty():
+        stream.write("\n")
+    stream.flush()
 
 
 def has_colours() -> bool:
@@ -94,7 +112,7 @@ def is_utf_8(stream: TextIO) -> bool:
 
 
 class ProgressLine:
-    """The last line of a terminal, which is overwritten again and again. Writes nothing if `stream` is no terminal."""
+    """The last line of a terminal, which is overwritten again and again. Other streams get nothing."""
 
     def __init__(self, stream: TextIO) -> None:
         self._stream = unescaped(stream)

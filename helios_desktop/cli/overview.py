@@ -27,9 +27,9 @@ _RESET: Final = "\x1b[0m"
 
 
 async def show_overview(monitor: Monitor, *, out: TextIO, err: TextIO, colour: bool) -> int:
-    """Run `monitor`, and write how the cluster is. Returns the exit code.
+    """Run `monitor`, and write the status of the cluster. Returns the exit code.
 
-    A terminal always shows the present. Anything else gets a new paragraph if the headline or a member changes.
+    A terminal is redrawn at each tick. A pipe or file gets a new paragraph if the headline or a member changes.
     """
     incidents: deque[str] = deque(maxlen=MAX_INCIDENTS)
     is_terminal = out.isatty()
@@ -72,17 +72,17 @@ def _members(health: ClusterHealth, state: ClusterState) -> list[str]:
     width = max((len(printable(member.id)) for member in members), default=0)
     problems = {problem.node: f", {problem.word.lower()} ({problem.detail})" for problem in reversed(health.problems)}
     return [
-        f"  {printable(member.id):{width}}  {_words(member, state)}{printable(problems.get(member.id, ''))}"
+        f"  {printable(member.id):{width}}  {_member_status(member, state)}{printable(problems.get(member.id, ''))}"
         for member in members
     ] + [""]
 
 
-def _words(member: MemberHealth, state: ClusterState) -> str:
+def _member_status(member: MemberHealth, state: ClusterState) -> str:
     if member.reachability in LOST:
-        return f"✖ {member.reachability}" if member.is_started else f"✖ {'never started'}"
+        return f"✖ {member.reachability}" if member.is_started else "✖ never started"
     sign = "★" if member.role is Role.LEADER else " "
     node = state.nodes.get(member.id)
     term = "" if node is None or node.term is None else f", term {node.term}"
-    # Fewer entries are only being sent, which is not worth a new line each second.
+    # A small lag is only entries in flight, which are not worth a new line each second.
     lag = "" if node is None or (node.lag or 0) <= IN_FLIGHT_LAG else f", lag {node.lag}"
     return f"{sign} {str(member.role).lower()}{term}{lag}"

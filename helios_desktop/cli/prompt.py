@@ -1,10 +1,8 @@
 """Asks for a password at the terminal."""
 
-import contextlib
 import getpass
 import signal
 import sys
-from collections.abc import Iterator
 from typing import TextIO
 
 from helios_desktop.core.config.resolve import Prompt
@@ -22,20 +20,12 @@ def ask_secret(question: str) -> str:
 
     This blocks the event loop, so call it before anything runs there.
     """
-    with _plain_interrupt():
-        try:
-            return getpass.getpass(question, sys.stderr)
-        except (EOFError, KeyboardInterrupt):
-            sys.stderr.write("\n")
-            raise
-
-
-@contextlib.contextmanager
-def _plain_interrupt() -> Iterator[None]:
     # With asyncio's own handler, Ctrl-C only cancels the task, and that has no effect before the user answers.
-    before = signal.getsignal(signal.SIGINT)
-    signal.signal(signal.SIGINT, signal.default_int_handler)
+    previous = signal.signal(signal.SIGINT, signal.default_int_handler)
     try:
-        yield
+        return getpass.getpass(question, sys.stderr)
+    except (EOFError, KeyboardInterrupt):
+        sys.stderr.write("\n")
+        raise
     finally:
-        signal.signal(signal.SIGINT, before)
+        signal.signal(signal.SIGINT, previous)

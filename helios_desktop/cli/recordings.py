@@ -1,4 +1,4 @@
-"""What the commands that read or write a recording have in common."""
+"""Shared by the commands that read or write a recording: its time range, and the check of a new file."""
 
 import shlex
 from datetime import tzinfo
@@ -15,6 +15,9 @@ from helios_desktop.core.journal.reader import Extent
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, InstantError, resolve
 from helios_desktop.core.system.atomic_file import ExportError, check_writable
+
+SAVE_ERRORS: Final = (RecordingError, CancelledError)
+"""The errors of the functions that save a recording."""
 
 
 def extent_of(path: Path) -> Extent:
@@ -47,17 +50,14 @@ def resolve_range(path: Path, bounds: TimeRange, zone: tzinfo | None) -> Within:
     begin_ns = first_ns if since_ns is None else since_ns
     end_ns = last_ns + 1 if until_ns is None else until_ns
     if begin_ns >= end_ns or begin_ns > last_ns or end_ns <= first_ns:
-        sentence = "{path} has no data in this time range. “{command}” shows what it contains."
         command = f"helios-desktop info {shlex.quote(str(path))}"
-        raise CommandError(ExitCode.FAILURE, sentence.format(path=path, command=command))
+        raise CommandError(
+            ExitCode.FAILURE, f"{path} has no data in this time range. “{command}” shows what it contains."
+        )
     return Within(since_ns, until_ns)
 
 
-SAVE_ERRORS: Final = (RecordingError, CancelledError)
-"""What the functions that save a recording raise."""
-
-
-def check_new_recording(path: Path, *, overwrites: bool) -> None:
+def check_new_file(path: Path, *, overwrites: bool) -> None:
     """Raise `CommandError` if `path` cannot be written, or if it exists and must not be replaced."""
     try:
         check_writable(path)
@@ -69,5 +69,4 @@ def check_new_recording(path: Path, *, overwrites: bool) -> None:
 
 def print_saved(path: Path, manifest: Manifest, err: TextIO) -> None:
     """Write how many events a new recording has."""
-    count = manifest.events
-    print_message(err, f"{plural(count, 'event')} in {path}")
+    print_message(err, f"{plural(manifest.events, 'event')} in {path}")

@@ -23,7 +23,7 @@ _WAKE_UP_INTERVAL_S: Final = 0.2
 
 def exit_on_signals() -> AbstractContextManager[None]:
     """Raise SystemExit for each of `exit_signals`, with its exit code."""
-    return _handling(None)
+    return _signal_handlers(None)
 
 
 @contextmanager
@@ -34,7 +34,6 @@ def caught_signals(on_signal: Callable[[CommandResult], None]) -> Iterator[None]
     """
     # Not `loop.add_signal_handler`: signals must work even if the loop is blocked.
     loop = asyncio.get_running_loop()
-
     timer: asyncio.TimerHandle
 
     def wake_up() -> None:
@@ -44,14 +43,14 @@ def caught_signals(on_signal: Callable[[CommandResult], None]) -> Iterator[None]
 
     timer = loop.call_later(_WAKE_UP_INTERVAL_S, wake_up)
     try:
-        with _handling(lambda result: loop.call_soon_threadsafe(on_signal, result)):
+        with _signal_handlers(lambda result: loop.call_soon_threadsafe(on_signal, result)):
             yield
     finally:
         timer.cancel()
 
 
 @contextmanager
-def _handling(on_first_signal: Callable[[CommandResult], object] | None) -> Iterator[None]:
+def _signal_handlers(on_first_signal: Callable[[CommandResult], object] | None) -> Iterator[None]:
     deadline: threading.Timer | None = None
     is_exiting = False
 

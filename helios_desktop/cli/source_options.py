@@ -71,7 +71,7 @@ class GivenSource:
 
 @asynccontextmanager
 async def open_cluster_config(source: GivenSource, *, allows_anonymous: bool = False) -> AsyncIterator[ClusterConfig]:
-    """Give the addresses and credentials of a live cluster. The demo runs meanwhile. Raises `ResolveError`.
+    """Yield the addresses and credentials of a live cluster. The demo runs meanwhile. Raises `ResolveError`.
 
     allows_anonymous: no credentials are needed without a username
     """

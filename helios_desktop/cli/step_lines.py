@@ -1,24 +1,23 @@
 """Formats the result of one step of `check` or `doctor`."""
 
-from typing import Final
+from typing import Final, TextIO
 
 from helios_desktop.cli.diagnostics import DiagnosticResult
+from helios_desktop.cli.output import is_utf_8
 from helios_desktop.core.model.formatting import latency_text
 from helios_desktop.core.monitor.notifications import ChannelResult
 from helios_desktop.core.sources.check_results import CheckResult, Outcome
 from helios_desktop.core.system.terminal import printable
 
 _SIGNS: Final = {Outcome.OK: "✓", Outcome.FAILED: "✗", Outcome.SKIPPED: "–", Outcome.NOTE: "!"}
-
 _ASCII_SIGNS: Final = {Outcome.OK: "+", Outcome.FAILED: "x", Outcome.SKIPPED: "-", Outcome.NOTE: "!"}
-
 _DURATION_WIDTH: Final = len(latency_text(1_250))
 
 
-def step_lines(name: str, result: CheckResult | DiagnosticResult | ChannelResult, *, has_unicode: bool) -> str:
+def step_lines(name: str, result: CheckResult | DiagnosticResult | ChannelResult, out: TextIO) -> str:
     """Return a line with the sign, the padded name, the duration and the text, and the advice in a line below."""
     duration = "" if result.outcome is Outcome.SKIPPED else latency_text(round(result.took_s * 1000))
-    sign = (_SIGNS if has_unicode else _ASCII_SIGNS)[result.outcome]
+    sign = (_SIGNS if is_utf_8(out) else _ASCII_SIGNS)[result.outcome]
     head = f"{sign} {name}  {duration.rjust(_DURATION_WIDTH)}  "
     line = head + printable(result.text)
     return f"{line}\n{' ' * len(head)}{printable(result.advice)}" if result.advice else line

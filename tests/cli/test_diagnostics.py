@@ -37,9 +37,9 @@ async def test_all_checks_run_in_order_and_have_names(machine: Machine, monkeypa
 @pytest.mark.parametrize(
     ("facts", "step", "outcome", "word"),
     [
-        (QtFacts(missing="PySide6"), DiagnosticStep.WINDOWS, Outcome.NOTE, "pip install '.[gui]'"),
-        (QtFacts(libraries={"libdbus-1.so.3": "libdbus-1-3"}), DiagnosticStep.WINDOWS, Outcome.NOTE, "libdbus-1-3"),
-        (QtFacts(failure="no plugin"), DiagnosticStep.WINDOWS, Outcome.FAILED, "QT_QPA_PLATFORM"),
+        (QtFacts(missing="PySide6"), DiagnosticStep.QT, Outcome.NOTE, "pip install '.[gui]'"),
+        (QtFacts(libraries={"libdbus-1.so.3": "libdbus-1-3"}), DiagnosticStep.QT, Outcome.NOTE, "libdbus-1-3"),
+        (QtFacts(failure="no plugin"), DiagnosticStep.QT, Outcome.FAILED, "QT_QPA_PLATFORM"),
         (QtFacts(missing="PySide6"), DiagnosticStep.DRAWING, Outcome.SKIPPED, ""),
         (replace(WINDOWS, has_display=False), DiagnosticStep.DISPLAY, Outcome.NOTE, "helios-desktop tail"),
         (replace(WINDOWS, font_problem="gone"), DiagnosticStep.FONTS, Outcome.FAILED, "Reinstall"),

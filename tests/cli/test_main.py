@@ -1,7 +1,10 @@
 """The command line: what each command receives, usage errors, and the help."""
 
+import errno
 import faulthandler
+import io
 import os
+import sys
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import asynccontextmanager
 from datetime import UTC
@@ -240,9 +243,6 @@ def test_password_and_token_are_removed_from_the_environment(passed: Passed, mon
         "trim a.helios --last 3x --out b",
         "trim a.helios --last 3",
         "trim a.helios --recover --last 3 --out b",
-        "merge a b --out x",
-        "trim a.helios --anonymise --out b",
-        "doctor --bundle a.zip",
         "tail a.helios --notify",
         "tail --demo --speed nan",
         "check",
@@ -254,6 +254,9 @@ def test_password_and_token_are_removed_from_the_environment(passed: Passed, mon
         "--user ada helios://gw:8443",
         "--screenshot a.png helios://gw:8443",
         "changes a",
+        "export a.helios --out --utc",
+        "tail a.helios --type --json",
+        "--demo --screenshot --no-faults",
         "changes --since -3m",
     ],
 )
@@ -270,6 +273,7 @@ def test_usage_errors(line: str, capsys: pytest.CaptureFixture[str]) -> None:
     ("line", "words"),
     [
         ("tial prod-eu", "“tial” is not a command. Did you mean “tail”?"),
+        ("--log-level debug tail --demo --for 1", "the command “tail”, put it first"),
         ("prod-eu staging", "(staging)\n"),
         ("prod --password x", "never an argument"),
         ("export a.helios --out -", "“-” is not a file. To write to the terminal or a pipe, use “tail”."),
@@ -303,3 +307,17 @@ def test_version_and_help_exit_with_success(line: str, words: str, capsys: pytes
     assert words in text
     assert "--or-terminal" not in text
     assert "--password " not in text
+
+
+@pytest.mark.parametrize("line", ["--help", "tail --help", "--version"])
+def test_help_on_a_full_disk_is_an_error(
+    line: str, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    class Full(io.StringIO):
+        def flush(self) -> None:
+            raise OSError(errno.ENOSPC, "No space left on device")
+
+    with monkeypatch.context() as patch:
+        patch.setattr(sys, "stdout", Full())
+        assert main.main(line.split()) == 1
+    assert "Cannot write the output: No space left on device." in capsys.readouterr().err

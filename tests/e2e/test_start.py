@@ -1,7 +1,10 @@
-"""Which modules a start loads."""
+"""Which modules a start loads, and the options that exit at once."""
 
+import os
 import subprocess
 import sys
+
+import pytest
 
 VERSION = """
 import sys
@@ -51,3 +54,12 @@ def test_window_and_commands_load_the_http_client_only_when_they_need_it() -> No
 
 def test_help_loads_no_command_and_no_large_modules() -> None:
     assert run(HELP)[-2] == "[]"
+
+
+@pytest.mark.parametrize("option", ["--help", "--version"])
+def test_closed_pipe_is_not_an_error(option: str) -> None:
+    reader, writer = os.pipe()
+    os.close(reader)
+    with os.fdopen(writer, "wb") as pipe:
+        done = subprocess.run([sys.executable, "-m", "helios_desktop", option], stdout=pipe, stderr=subprocess.PIPE)
+    assert (done.returncode, done.stderr) == (0, b"")

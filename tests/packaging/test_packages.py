@@ -4,6 +4,7 @@ import re
 import shlex
 import shutil
 import subprocess
+import sys
 import tomllib
 from configparser import ConfigParser
 from pathlib import Path
@@ -55,6 +56,12 @@ def test_version_is_defined_in_one_place() -> None:
     files = [path for path in found if path.suffix not in (".pyc", ".lock")]
     assert len(files) > 10
     assert [path.name for path in files if version.search(path.read_text())] == []
+
+
+def test_each_program_has_its_own_script_for_pyinstaller() -> None:
+    for name in project()["scripts"]:
+        script = ROOT / "packaging" / "launchers" / f"{name}.py"
+        assert subprocess.check_output([sys.executable, script, "--help"], text=True).startswith(f"Usage: {name} ")
 
 
 def test_packages_use_the_tested_dependency_versions() -> None:

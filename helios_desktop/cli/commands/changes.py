@@ -13,13 +13,12 @@ from helios_desktop.cli import options as shared
 from helios_desktop.cli import time_options
 from helios_desktop.cli.event_lines import SEVERITY_SIGNS
 from helios_desktop.cli.exit_codes import ExitCode
-from helios_desktop.cli.output import is_utf_8, run_job, write_all
+from helios_desktop.cli.output import json_text, run_job, write_all
 from helios_desktop.cli.recordings import resolve_range
 from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
 from helios_desktop.core.cluster.diff import difference
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.export.changes import change_lines, change_record, missing_data_warning
-from helios_desktop.core.export.events_file import json_line
 from helios_desktop.core.journal.copying import Within
 from helios_desktop.core.journal.files import RecordingError, opened
 from helios_desktop.core.journal.reader import LAST
@@ -27,6 +26,7 @@ from helios_desktop.core.model.formatting import Clock
 from helios_desktop.core.recordings.state_at import EmptyError, known_ns, state_then
 from helios_desktop.core.recordings.time_arguments import Instant
 from helios_desktop.core.system.terminal import printable
+from helios_desktop.core.system.threads import IsCancelled, Progress
 
 
 @dataclass(frozen=True)
@@ -56,16 +56,14 @@ async def command(
 async def changes(path: Path, options: ChangesOptions, *, out: TextIO, err: TextIO) -> int:
     """Write what changed between two points in time. Returns the exit code. Raises `CommandError`."""
 
-    def read() -> tuple[Within, ClusterState, ClusterState]:
+    def read(_progress: Progress, _is_cancelled: IsCancelled) -> tuple[Within, ClusterState, ClusterState]:
         times = resolve_range(path, options.bounds, options.zone)
         return times, *_states_at(path, times)
 
-    times, before, after = await run_job(
-        lambda _progress, _is_cancelled: read(), "reading", failures=(RecordingError,), err=err
-    )
+    times, before, after = await run_job(read, "reading", failures=(RecordingError,), err=err)
     if options.as_json:
         record = change_record(difference(before, after), before, after)
-        write_all(out, [json_line(record, is_ascii=not is_utf_8(out)).rstrip("\n")])
+        write_all(out, [json_text(record, out)])
     else:
         write_all(out, [printable(line) for line in _change_lines(before, after, times, options.zone)])
     return ExitCode.SUCCESS
@@ -88,6 +86,5 @@ def _change_lines(before: ClusterState, after: ClusterState, times: Within, zone
         difference(before, after), before, after, clock, lambda severity: SEVERITY_SIGNS[severity].strip() or "·"
     )
     for state, requested_ns in ((before, times.since_ns), (after, times.until_ns)):
-        sentence = "" if requested_ns is None else missing_data_warning(state, requested_ns, clock)
-        if sentence:
-            yield sentence
+        if requested_ns is not None and (warning := missing_data_warning(state, requested_ns, clock)):
+            yield warning

@@ -13,14 +13,13 @@ import click
 
 from helios_desktop.cli import options as shared
 from helios_desktop.cli import time_options
-from helios_desktop.cli.exit_codes import CommandResult, ExitCode, StopReason
+from helios_desktop.cli.exit_codes import CommandResult, ExitCode
 from helios_desktop.cli.live_cluster import exit_code_for
-from helios_desktop.cli.output import Output, is_utf_8, print_message
+from helios_desktop.cli.output import Output, json_text, print_ending
 from helios_desktop.cli.signals import caught_signals
 from helios_desktop.cli.source_options import GivenSource, cluster_argument, open_cluster_config
 from helios_desktop.cli.step_lines import step_lines, step_record
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.export.events_file import json_line
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.connection_check import check
@@ -37,7 +36,7 @@ from helios_desktop.core.system.tasks import in_background
 from helios_desktop.core.system.terminal import printable
 
 _CHECK_NAME_WIDTH: Final = max(len(step_name(step)) for step in CheckStep)
-CLOSING_S: Final = 4.0
+CLOSE_TIMEOUT_S: Final = 4.0
 """How long to wait until an interrupted check has closed its connection."""
 
 
@@ -93,26 +92,21 @@ async def check_all(
         is_done.set()
 
     output = Output(out, stop)
-    checking = asyncio.create_task(_check_gateways(target, options, now_ns, output, has_unicode=is_utf_8(out)))
+    checking = asyncio.create_task(_check_gateways(target, options, now_ns, output))
     checking.add_done_callback(lambda _checking: is_done.set())
     with caught_signals(stop):
         await is_done.wait()
         checking.cancel()
-        await asyncio.wait({checking}, timeout=CLOSING_S)
+        await asyncio.wait({checking}, timeout=CLOSE_TIMEOUT_S)
     output.flush()
     if not stopped:
         return checking.result()
-    result = stopped[0]
-    if result.reason is StopReason.INTERRUPTED and err.isatty():
-        err.write("\n")  # after the ^C that the terminal shows
-    if result.error is not None:
-        print_message(err, result.error)
-    err.flush()
-    return result.code
+    print_ending(err, stopped[0])
+    return stopped[0].code
 
 
 async def _check_gateways(
-    target: ClusterConfig, options: CheckCommandOptions, now_ns: Callable[[], int], output: Output, *, has_unicode: bool
+    target: ClusterConfig, options: CheckCommandOptions, now_ns: Callable[[], int], output: Output
 ) -> ExitCode:
     code = ExitCode.SUCCESS
     for address in target.addresses:
@@ -120,7 +114,7 @@ async def _check_gateways(
             output.write(printable(address.host_and_port))
         async with aclosing(check(target, address, now_ns=now_ns, watch_s=options.watch_s)) as results:
             async for result in results:
-                output.write(_check_line(result, as_json=options.as_json, has_unicode=has_unicode))
+                output.write(_check_line(result, output.stream, as_json=options.as_json))
                 if result.outcome is Outcome.FAILED and code is ExitCode.SUCCESS:
                     # Whatever the cause is, the connection worked if only the status is missing.
                     is_connected = result.step is CheckStep.STATUS
@@ -129,11 +123,11 @@ async def _check_gateways(
         if not options.as_json:
             output.write("Comparing the data of all members. This can take minutes.")
         monitor = Monitor(target, now_ns=now_ns, rng=random.SystemRandom())
-        return await _compare_data(monitor, output, as_json=options.as_json, has_unicode=has_unicode)
+        return await _compare_data(monitor, output, as_json=options.as_json)
     return code
 
 
-async def _compare_data(monitor: Monitor, output: Output, *, as_json: bool, has_unicode: bool) -> ExitCode:
+async def _compare_data(monitor: Monitor, output: Output, *, as_json: bool) -> ExitCode:
     """Compare the data of all members that respond, and write the result."""
     is_complete = asyncio.Event()
 
@@ -159,15 +153,15 @@ async def _compare_data(monitor: Monitor, output: Output, *, as_json: bool, has_
             "missing": list(result.not_compared),
             "errors": [f"{node}: {reason}" for node, reason in result.not_compared.items()],
         }
-        output.write(json_line(record, is_ascii=not has_unicode).rstrip("\n"))
+        output.write(json_text(record, output.stream))
     else:
         for line in result.lines:
             output.write(printable(line))
     return ExitCode.SUCCESS if result.is_same else ExitCode.FAILURE
 
 
-def _check_line(result: CheckResult, *, as_json: bool, has_unicode: bool) -> str:
+def _check_line(result: CheckResult, out: TextIO, *, as_json: bool) -> str:
     if as_json:
         record = {"type": "check", "gateway": result.gateway} | step_record(result) | {"cause": result.cause}
-        return json_line(record, is_ascii=not has_unicode).rstrip("\n")
-    return step_lines(step_name(result.step).ljust(_CHECK_NAME_WIDTH), result, has_unicode=has_unicode)
+        return json_text(record, out)
+    return step_lines(step_name(result.step).ljust(_CHECK_NAME_WIDTH), result, out)

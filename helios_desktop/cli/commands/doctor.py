@@ -21,12 +21,11 @@ from helios_desktop.cli.diagnostics import (
 from helios_desktop.cli.diagnostics import step_name as diagnostic_name
 from helios_desktop.cli.exit_codes import ExitCode
 from helios_desktop.cli.live_cluster import alert_settings
-from helios_desktop.cli.output import is_utf_8, write_all
+from helios_desktop.cli.output import json_text, write_all
 from helios_desktop.cli.step_lines import step_lines, step_record
 from helios_desktop.core.config.saved_clusters import Profiles
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
-from helios_desktop.core.export.events_file import json_line
 from helios_desktop.core.journal.paths import journal_folder
 from helios_desktop.core.monitor.notifications import Notifier, channel_name
 from helios_desktop.core.sources.check_results import Outcome
@@ -61,12 +60,9 @@ async def doctor(machine: Machine, *, as_json: bool, out: TextIO) -> int:
     async for result in examine(machine):
         if result.outcome is Outcome.FAILED:
             code = ExitCode.FAILURE
-        if as_json:
-            line = json_line({"type": "doctor"} | step_record(result), is_ascii=not is_utf_8(out)).rstrip("\n")
-        else:
-            name = diagnostic_name(result.step).ljust(_DIAGNOSTIC_NAME_WIDTH)
-            line = step_lines(name, result, has_unicode=is_utf_8(out))
-        write_all(out, [line])
+        name = diagnostic_name(result.step).ljust(_DIAGNOSTIC_NAME_WIDTH)
+        record = {"type": "doctor"} | step_record(result)
+        write_all(out, [json_text(record, out) if as_json else step_lines(name, result, out)])
     return code
 
 
@@ -78,11 +74,8 @@ async def send_test_alert(file: SettingsFile, *, as_json: bool, out: TextIO) -> 
     settings = alert_settings(file)
     results = await Notifier(lambda: settings).send_test()
     for result in results:
-        if as_json:
-            record = {"type": "test_alert"} | step_record(result)
-            write_all(out, [json_line(record, is_ascii=not is_utf_8(out)).rstrip("\n")])
-        else:
-            write_all(out, [step_lines(channel_name(result.step), result, has_unicode=is_utf_8(out))])
+        record = {"type": "test_alert"} | step_record(result)
+        write_all(out, [json_text(record, out) if as_json else step_lines(channel_name(result.step), result, out)])
     return ExitCode.FAILURE if any(result.outcome is Outcome.FAILED for result in results) else ExitCode.SUCCESS
 
 

@@ -14,23 +14,22 @@ import click
 
 from helios_desktop.cli import options as shared
 from helios_desktop.cli import time_options
-from helios_desktop.cli.event_lines import unknown_types_warning
-from helios_desktop.cli.exit_codes import CommandError, ExitCode, StopReason
+from helios_desktop.cli.event_lines import warn_of_unknown_types
+from helios_desktop.cli.exit_codes import ExitCode, StopReason
 from helios_desktop.cli.live_cluster import LiveCluster, open_cluster
 from helios_desktop.cli.live_recording import record_live
 from helios_desktop.cli.output import print_message, run_job
-from helios_desktop.cli.recordings import resolve_range
+from helios_desktop.cli.recordings import check_new_file, resolve_range
 from helios_desktop.cli.source_options import GivenSource, source_argument
 from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
 from helios_desktop.core.export.event_source import EventSource
 from helios_desktop.core.export.events_file import ExportRequest, Format, write_export
 from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
-from helios_desktop.core.model.formatting import amount_text
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.recordings.time_arguments import Instant
-from helios_desktop.core.system.atomic_file import ExportError, check_writable
+from helios_desktop.core.system.atomic_file import ExportError
 from helios_desktop.core.system.threads import IsCancelled, Progress
 
 _WRITE_ERRORS: Final = (ExportError, RecordingError, PatternError)
@@ -95,7 +94,7 @@ async def command(
 
 
 def open_source(source: GivenSource, options: ExportOptions) -> AbstractAsyncContextManager[Path | LiveCluster]:
-    """Give the recording or the live cluster. Raises `click.UsageError` if the times do not fit it."""
+    """Open the recording or the live cluster. Raises `click.UsageError` if the times do not fit it."""
     source.check_times(options.bounds, options.for_s)
     if source.recording is not None:
         return nullcontext(source.recording)
@@ -108,7 +107,14 @@ async def export(
     source: Path | LiveCluster, options: ExportOptions, file_format: Format, *, now_ns: Callable[[], int], err: TextIO
 ) -> int:
     """Save the events of `source` in a file, as `write_file` does. Returns the exit code."""
-    count, code = await write_file(source, options, _events_writer(options, file_format, now_ns), err)
+
+    def write(
+        recording: Path, events: EventFilter, progress: Progress, is_cancelled: IsCancelled, *, is_complete: bool
+    ) -> int:
+        request = ExportRequest(file_format, now_ns(), events, options.zone, is_complete=is_complete)
+        return write_export(options.path, EventSource(recording), request, progress=progress, is_cancelled=is_cancelled)
+
+    count, code = await write_file(source, options, write, err)
     print_message(err, f"{plural(count, 'record' if file_format is Format.FRAMES else 'event')} in {options.path}")
     return code
 
@@ -121,31 +127,11 @@ async def write_file(
     While it records, Ctrl-C stops that early, and what was recorded is saved; a second Ctrl-C cancels the command.
     Raises `CommandError`, before anything is recorded if the file cannot be written.
     """
-    warning = unknown_types_warning(options.types, is_live=isinstance(source, LiveCluster))
-    if warning:
-        err.write(warning + "\n")
-    try:
-        check_writable(options.path)
-    except ExportError as error:
-        raise CommandError(ExitCode.FAILURE, str(error)) from None
+    warn_of_unknown_types(options.types, err, is_live=isinstance(source, LiveCluster))
+    check_new_file(options.path, overwrites=True)
     if isinstance(source, Path):
         return await _export_recording(source, options, write, err), ExitCode.SUCCESS
     return await _export_live(source, options, write, err)
-
-
-def _events_writer(options: ExportOptions, file_format: Format, now_ns: Callable[[], int]) -> WriteFile:
-    def write(
-        recording: Path, events: EventFilter, progress: Progress, is_cancelled: IsCancelled, *, is_complete: bool
-    ) -> int:
-        return write_export(
-            options.path,
-            EventSource(recording),
-            ExportRequest(file_format, now_ns(), events, options.zone, is_complete=is_complete),
-            progress=progress,
-            is_cancelled=is_cancelled,
-        )
-
-    return write
 
 
 async def _export_recording(source: Path, options: ExportOptions, write: WriteFile, err: TextIO) -> int:
@@ -166,8 +152,6 @@ async def _export_live(
             source,
             journal,
             for_s=options.for_s,
-            activity="recording",
-            connected=f"connected; recording for {amount_text(options.for_s or 0, 's')}, or until Ctrl-C",
             hint="Free some space there, or choose another folder with TMPDIR.",
             err=err,
         )

@@ -17,7 +17,7 @@ from helios_desktop.cli import time_options
 from helios_desktop.cli.exit_codes import CommandError, CommandResult, ExitCode
 from helios_desktop.cli.live_cluster import exit_code_for
 from helios_desktop.cli.output import ProgressLine, run_job
-from helios_desktop.cli.recordings import SAVE_ERRORS, check_new_recording, print_saved
+from helios_desktop.cli.recordings import SAVE_ERRORS, check_new_file, print_saved
 from helios_desktop.cli.signals import caught_signals
 from helios_desktop.cli.source_options import GivenSource, cluster_argument, open_cluster_config
 from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
@@ -35,6 +35,7 @@ from helios_desktop.core.system.root import check_owner
 from helios_desktop.core.system.version import program_version
 
 _DAY_NS: Final = 86_400 * NS
+_RESUME_HINT: Final = "The same command continues where it ended."
 
 
 @dataclass(frozen=True)
@@ -88,7 +89,7 @@ async def fetch(target: ClusterConfig, options: FetchOptions, *, now_ns: Callabl
     If it is interrupted, the same command continues where it ended. Raises `CommandError`.
     """
     path, at_ns = options.path, now_ns()
-    check_new_recording(path, overwrites=options.overwrites)
+    check_new_file(path, overwrites=options.overwrites)
     try:
         since_ns, until_ns = find_range(options, at_ns)
     except InstantError as error:
@@ -108,18 +109,17 @@ async def fetch(target: ClusterConfig, options: FetchOptions, *, now_ns: Callabl
     except asyncio.CancelledError:
         if not stopped:
             raise
-        raise CommandError(stopped[0].code, "Interrupted. The same command continues where it ended.") from None
+        raise CommandError(stopped[0].code, f"Interrupted. {_RESUME_HINT}") from None
     except CallError as error:
         raise _command_error(error.failure) from None
     except OSError as error:
-        hint = "The same command continues where it ended."
-        raise CommandError(ExitCode.FAILURE, f"{write_error(path, error)} {hint}") from None
+        raise CommandError(ExitCode.FAILURE, f"{write_error(path, error)} {_RESUME_HINT}") from None
     finally:
         line.clear()
     if not parts:
         folder.rmdir()
-        times = (format_timestamp(time_ns // NS * NS) for time_ns in (since_ns, until_ns))
-        raise CommandError(ExitCode.FAILURE, "Nothing was recorded between {} and {}.".format(*times))
+        since, until = (format_timestamp(time_ns // NS * NS) for time_ns in (since_ns, until_ns))
+        raise CommandError(ExitCode.FAILURE, f"Nothing was recorded between {since} and {until}.")
     manifest = await run_job(
         lambda progress, is_cancelled: concatenate(
             parts, path, Creator(program_version(), at_ns), progress=progress, is_cancelled=is_cancelled
@@ -172,5 +172,4 @@ def _command_error(failure: Failure) -> CommandError:
         sentence = "This gateway does not record its cluster. Only helios-gateway with --cluster does."
         return CommandError(ExitCode.FAILURE, sentence)
     message = explain(failure.cause, failure.detail)
-    hint = "The same command continues where it ended."
-    return CommandError(exit_code_for(failure.cause), f"{message.sentence} {message.next_step} {hint}")
+    return CommandError(exit_code_for(failure.cause), f"{message.sentence} {message.next_step} {_RESUME_HINT}")

@@ -13,13 +13,12 @@ from helios_desktop.cli import time_options
 from helios_desktop.cli.event_lines import line_start, line_stream
 from helios_desktop.cli.exit_codes import ExitCode
 from helios_desktop.cli.live_cluster import Listener, open_cluster, print_live
-from helios_desktop.cli.output import Output, has_colours, is_utf_8, print_message, run_job, write_all
+from helios_desktop.cli.output import Output, has_colours, json_text, print_message, run_job, write_all
 from helios_desktop.cli.recordings import SAVE_ERRORS, resolve_range
 from helios_desktop.cli.source_options import GivenSource, source_argument
 from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
 from helios_desktop.core.cluster.incidents import open_incident_events
 from helios_desktop.core.export.event_source import EventSource
-from helios_desktop.core.export.events_file import json_line
 from helios_desktop.core.journal.copying import Within
 from helios_desktop.core.journal.files import opened
 from helios_desktop.core.model.event import Event, Incident, summary
@@ -116,7 +115,7 @@ def _read(path: Path, within: Within) -> list[IncidentRow]:
     with opened(path) as reader:
         last_ns = reader.extent().last_ns or 0
         ends_ns = [run.ended_ns for run in reader.runs() if run.ended_ns is not None]
-        # The events about these are not in a part of a recording, or were deleted by retention.
+        # These began before the recording: it was trimmed, or retention has deleted their events.
         begun = list(open_incident_events(state_before(reader)))
     with EventSource(path).open(EventFilter(types=INCIDENT_TYPES)) as source:
         events = chain(begun, (event for block in source.events() for event in block))
@@ -132,8 +131,7 @@ def _read(path: Path, within: Within) -> list[IncidentRow]:
 
 def _formatter(out: TextIO, *, as_json: bool, colour: bool) -> Callable[[IncidentRow], str]:
     if as_json:
-        is_ascii = not is_utf_8(out)
-        return lambda row: json_line(_record(row), is_ascii=is_ascii).rstrip("\n")
+        return lambda row: json_text(_record(row), out)
     return lambda row: _line(row, is_coloured=colour)
 
 

@@ -3,7 +3,6 @@
 import sys
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from datetime import tzinfo
 from pathlib import Path
 from typing import Final, TextIO
 
@@ -11,9 +10,8 @@ import click
 
 from helios_desktop.cli import options as shared
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
-from helios_desktop.cli.output import is_utf_8, run_job, write_all
+from helios_desktop.cli.output import json_text, run_job, write_all
 from helios_desktop.core.export.event_source import EVERYTHING
-from helios_desktop.core.export.events_file import json_line
 from helios_desktop.core.export.meta import notes_record, span_record, states_of
 from helios_desktop.core.journal.errors import DamagedError
 from helios_desktop.core.journal.files import RecordingError, opened, unreadable
@@ -78,9 +76,9 @@ async def info(path: Path, options: InfoOptions, *, out: TextIO, err: TextIO) ->
         err=err,
     )
     if options.as_json:
-        write_all(out, [json_line(_info_record(found), is_ascii=not is_utf_8(out)).rstrip("\n")])
+        write_all(out, [json_text(_info_record(found), out)])
     else:
-        write_all(out, _info_lines(found, None))
+        write_all(out, _info_lines(found))
     if found.integrity_errors:
         raise CommandError(ExitCode.FAILURE, str(unreadable(path, DamagedError(found.integrity_errors[0]))))
     return ExitCode.SUCCESS
@@ -147,18 +145,18 @@ def _info_record(found: RecordingInfo) -> dict[str, object]:
     }
 
 
-def _info_lines(found: RecordingInfo, zone: tzinfo | None) -> Iterator[str]:
-    """Yield the lines for a terminal, with times in `zone`, or in local time if it is None."""
+def _info_lines(found: RecordingInfo) -> Iterator[str]:
+    """Yield the lines for a terminal, with local times."""
     manifest = found.manifest
     rows = [
         ("file", f"{found.path}, {size_text(found.size_bytes)}"),
         ("cluster", " ".join(part for part in (manifest.cluster, manifest.environment) if part) or "—"),
         ("gateways", ", ".join(manifest.sources) or "—"),
         ("sources", ", ".join(manifest.observers) or "—"),
-        ("range", _range_text(manifest, zone)),
+        ("range", _range_text(manifest)),
         ("records", str(manifest.observations)),
         ("events", str(manifest.events)),
-        ("program", "{program}, format {format}".format(program=manifest.program or "—", format=manifest.format)),
+        ("program", f"{manifest.program or '—'}, format {manifest.format}"),
     ]
     if not found.is_finished:
         rows.append(("end", "incomplete: trimmed, still recording, or the recorder was killed"))
@@ -170,10 +168,10 @@ def _info_lines(found: RecordingInfo, zone: tzinfo | None) -> Iterator[str]:
     by_count = sorted(found.by_type.items(), key=lambda counted: (-counted[1], counted[0]))
     types = [f"  {count:>9}  {printable(name)}" for name, count in by_count]
     yield from _section("event types", types, max_lines=len(types))
-    yield from _section("sessions", [_session_text(session, zone) for session in found.sessions])
-    yield from _section("not recorded", [_span_text(span, zone) for span in manifest.gaps])
-    yield from _section("gaps", [_gap_text(gap, zone) for gap in found.gaps])
-    yield from _section("notes", [_note_text(note, zone) for note in found.notes])
+    yield from _section("sessions", [_session_text(session) for session in found.sessions])
+    yield from _section("not recorded", [_span_text(span) for span in manifest.gaps])
+    yield from _section("gaps", [_gap_text(gap) for gap in found.gaps])
+    yield from _section("notes", [_note_text(note) for note in found.notes])
 
 
 def _section(title: str, lines: Sequence[str], max_lines: int = _MAX_LINES) -> Iterator[str]:
@@ -183,38 +181,42 @@ def _section(title: str, lines: Sequence[str], max_lines: int = _MAX_LINES) -> I
     yield from lines[:max_lines]
     rest = len(lines) - max_lines
     if rest > 0:
-        yield (f"  and {rest} more: --json has all")
+        yield f"  and {rest} more: --json has all"
 
 
-def _range_text(manifest: Manifest, zone: tzinfo | None) -> str:
+def _local_time(at_ns: int) -> str:
+    return log_time_text(at_ns, None)
+
+
+def _range_text(manifest: Manifest) -> str:
     if manifest.first_ns is None or manifest.last_ns is None:
         return "no data"
     return (
-        f"{log_time_text(manifest.first_ns, zone)} to {log_time_text(manifest.last_ns, zone)}, "
+        f"{_local_time(manifest.first_ns)} to {_local_time(manifest.last_ns)}, "
         f"{age_text(manifest.last_ns - manifest.first_ns)}"
     )
 
 
-def _session_text(session: RunRow, zone: tzinfo | None) -> str:
-    until = "still open" if session.ended_ns is None else log_time_text(session.ended_ns, zone)
-    return f"  {log_time_text(session.started_ns, zone)} to {until}, {printable(session.program)}"
+def _session_text(session: RunRow) -> str:
+    until = "still open" if session.ended_ns is None else _local_time(session.ended_ns)
+    return f"  {_local_time(session.started_ns)} to {until}, {printable(session.program)}"
 
 
-def _span_text(span: MissingSpan, zone: tzinfo | None) -> str:
+def _span_text(span: MissingSpan) -> str:
     text = printable(span.reason)
     if span.lost:  # zero means that the number is unknown
         text = f"{text}, at least {span.lost} lost"
-    return f"  {log_time_text(span.since_ns, zone)} to {log_time_text(span.until_ns, zone)}, {text}"
+    return f"  {_local_time(span.since_ns)} to {_local_time(span.until_ns)}, {text}"
 
 
-def _gap_text(gap: Gap, zone: tzinfo | None) -> str:
-    until = "now" if gap.until_ns is None else log_time_text(gap.until_ns, zone)
+def _gap_text(gap: Gap) -> str:
+    until = "now" if gap.until_ns is None else _local_time(gap.until_ns)
     text = gap.cause if gap.topic is None else f"{gap.cause} ({gap.topic.value})"
     if gap.lost is not None:
         text = f"{text}, {gap.lost} lost"
-    return f"  {log_time_text(gap.since_ns, zone)} to {until}, {printable(gap.observer)}, {text}"
+    return f"  {_local_time(gap.since_ns)} to {until}, {printable(gap.observer)}, {text}"
 
 
-def _note_text(note: Note, zone: tzinfo | None) -> str:
-    until = "" if note.until_ns is None else f" to {log_time_text(note.until_ns, zone)}"
-    return f"  {log_time_text(note.at_ns, zone)}{until}  {printable(note.text) or 'bookmark'}"
+def _note_text(note: Note) -> str:
+    until = "" if note.until_ns is None else f" to {_local_time(note.until_ns)}"
+    return f"  {_local_time(note.at_ns)}{until}  {printable(note.text) or 'bookmark'}"

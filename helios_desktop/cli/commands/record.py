@@ -16,7 +16,7 @@ from helios_desktop.cli.live_recording import (
     record_live,
 )
 from helios_desktop.cli.output import print_message
-from helios_desktop.cli.recordings import check_new_recording, print_saved
+from helios_desktop.cli.recordings import check_new_file, print_saved
 from helios_desktop.cli.source_options import GivenSource, cluster_argument
 from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.errors import FAILURES, reason_of
@@ -32,7 +32,6 @@ from helios_desktop.core.journal.manifest import (
 )
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.writer import Writer
-from helios_desktop.core.model.formatting import amount_text
 from helios_desktop.core.system.files import move_existing, remove, restore_moved
 
 
@@ -62,31 +61,18 @@ async def record(cluster: LiveCluster, options: RecordOptions, err: TextIO) -> i
     If this process is killed, the file can be read as it is. If no connection can be made, no file is created, and an
     existing one stays. Returns the exit code. Raises `CommandError`.
     """
-    path, for_s = options.path, options.for_s
-    check_new_recording(path, overwrites=options.overwrites)
-    connected = (
-        "connected; recording until Ctrl-C"
-        if for_s is None
-        else f"connected; recording for {amount_text(for_s, 's')}, or until Ctrl-C"
-    )
+    path = options.path
+    check_new_file(path, overwrites=options.overwrites)
     old = move_existing(path)
     try:
-        recorded = await record_live(
-            cluster,
-            path,
-            for_s=for_s,
-            activity="recording",
-            connected=connected,
-            hint="Choose another file name or folder.",
-            err=err,
-        )
+        hint = "Choose another file name or folder."
+        recorded = await record_live(cluster, path, for_s=options.for_s, hint=hint, err=err)
         err.write(f"{recorded.summary}\n")
         manifest = _finish_file(path, recorded, err)
     except CommandError as error:
         if old is None or restore_moved(old, path):
             raise
-        backup = f"The previous file is now {old}."
-        raise CommandError(error.code, f"{error} {backup}") from None
+        raise CommandError(error.code, f"{error} The previous file is now {old}.") from None
     if old is not None:
         remove(old)
     print_saved(path, manifest, err)
@@ -121,17 +107,10 @@ def _missing_data(path: Path, recorded: RecordingResult, gaps: Sequence[MissingS
     """Return sentences about what is missing in the recording, and how to find it; none if it is complete."""
     sentences = [] if recorded.is_complete else [recorded.missing_data]
     if recorded.damaged_file is not None:
-        sentence = (
-            f"The damaged file is now {recorded.damaged_file}; "
-            "“helios-desktop trim --recover” saves what can be read of it."
-        )
-        sentences.append(sentence)
+        advice = "“helios-desktop trim --recover” saves what can be read of it."
+        sentences.append(f"The damaged file is now {recorded.damaged_file}; {advice}")
     missing = sum(gap.reason not in (BETWEEN_RUNS, DELETED) for gap in gaps)
     if missing and not sentences:
-        sentence = (
-            f"{path} has a gap: “helios-desktop info” shows when and why."
-            if missing == 1
-            else f"{path} has {missing} gaps: “helios-desktop info” shows when and why."
-        )
-        sentences.append(sentence)
+        count = "a gap" if missing == 1 else f"{missing} gaps"
+        sentences.append(f"{path} has {count}: “helios-desktop info” shows when and why.")
     return sentences

@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import Any, TextIO
 
 from helios_desktop.cli import options as shared
-from helios_desktop.cli.commands.export import ExportOptions, WriteFile, export_options, open_source, write_file
+from helios_desktop.cli.commands.export import ExportOptions, export_options, open_source, write_file
 from helios_desktop.cli.live_cluster import LiveCluster
 from helios_desktop.cli.output import print_message
 from helios_desktop.cli.source_options import GivenSource, source_argument
@@ -28,12 +28,7 @@ async def command(*, source: GivenSource, since: Instant | None, until: Instant 
 
 async def report(source: Path | LiveCluster, options: ExportOptions, *, err: TextIO) -> int:
     """Save the incident report of `source`, as `write_file` does. Returns the exit code."""
-    _count, code = await write_file(source, options, _report_writer(options), err)
-    print_message(err, f"saved the report in {options.path}")
-    return code
 
-
-def _report_writer(options: ExportOptions) -> WriteFile:
     def write(
         recording: Path, events: EventFilter, progress: Progress, is_cancelled: IsCancelled, *, is_complete: bool
     ) -> int:
@@ -46,8 +41,10 @@ def _report_writer(options: ExportOptions) -> WriteFile:
             is_cancelled=is_cancelled,
             since_ns=events.since_ns,
             until_ns=events.until_ns,
-            chosen=EventFilter(types=events.types),
+            event_filter=EventFilter(types=events.types),
         )
         return 0
 
-    return write
+    _count, code = await write_file(source, options, write, err)
+    print_message(err, f"saved the report in {options.path}")
+    return code

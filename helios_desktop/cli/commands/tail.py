@@ -6,27 +6,22 @@ from contextlib import closing
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
-from typing import Final, TextIO
+from typing import TextIO
 
 import click
 from msgspec.structs import replace
 
 from helios_desktop.cli import options as shared
 from helios_desktop.cli import time_options
-from helios_desktop.cli.event_lines import (
-    line_formatter,
-    line_stream,
-    raw_line,
-    unknown_types_warning,
-)
+from helios_desktop.cli.event_lines import line_formatter, line_stream, raw_line, warn_of_unknown_types
 from helios_desktop.cli.exit_codes import CommandError, CommandResult, ExitCode, StopReason
 from helios_desktop.cli.live_cluster import Listener, is_message, open_cluster, print_live
-from helios_desktop.cli.output import Output, has_colours
+from helios_desktop.cli.output import Output, has_colours, print_ending
 from helios_desktop.cli.recordings import resolve_range
 from helios_desktop.cli.signals import caught_signals
 from helios_desktop.cli.source_options import GivenSource, source_argument
 from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
-from helios_desktop.core.export.event_source import EventSource, SourceReader
+from helios_desktop.core.export.event_source import EVERYTHING, EventSource, SourceReader
 from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
@@ -35,8 +30,6 @@ from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.time_arguments import Instant
 from helios_desktop.core.system.threads import in_thread
-
-ALL_EVENTS: Final = EventFilter()
 
 
 @dataclass(frozen=True)
@@ -51,7 +44,7 @@ class TailOptions:
 
     as_json: bool = False
     is_raw: bool = False
-    events: EventFilter = ALL_EVENTS
+    events: EventFilter = EVERYTHING
     for_s: float | None = None
     bounds: TimeRange = WHOLE_RECORDING
 
@@ -114,9 +107,7 @@ async def command(
 
 async def tail(monitor: Monitor, options: TailOptions, *, out: TextIO, err: TextIO, colour: bool) -> int:
     """Run `monitor`, and write its events to `out`. Returns the exit code."""
-    warning = unknown_types_warning(options.events.types)
-    if warning:
-        err.write(warning + "\n")
+    warn_of_unknown_types(options.events.types, err, is_live=True)
 
     def make_listener(output: Output) -> Listener:
         if options.is_raw:
@@ -147,7 +138,7 @@ def _raw_listener(output: Output, events: EventFilter, *, is_terminal: bool) -> 
         if not is_message(observation):
             return
         # Without a filter, messages without any event are written as well.
-        if events == ALL_EVENTS or any(_admits(events, event) and not event.is_derived for event in new_events):
+        if events == EVERYTHING or any(_admits(events, event) and not event.is_derived for event in new_events):
             output.write(raw_line(observation, is_terminal=is_terminal))
 
     return listener
@@ -162,9 +153,7 @@ async def tail_recording(path: Path, options: TailOptions, *, out: TextIO, err: 
 
     Returns the exit code. Raises `CommandError`.
     """
-    warning = unknown_types_warning(options.events.types, is_live=False)
-    if warning:
-        err.write(warning + "\n")
+    warn_of_unknown_types(options.events.types, err, is_live=False)
     stopped: list[CommandResult] = []
     output = Output(line_stream(out, as_json=options.as_json, colour=colour, is_raw=options.is_raw), stopped.append)
     blocks = _line_blocks(path, options, out, colour=colour)
@@ -183,8 +172,7 @@ async def tail_recording(path: Path, options: TailOptions, *, out: TextIO, err: 
     result = stopped[0] if stopped else CommandResult(StopReason.FINISHED)
     if result.error is not None:
         raise result.error
-    if result.reason is StopReason.INTERRUPTED and err.isatty():
-        err.write("\n")  # after the ^C that the terminal shows
+    print_ending(err, result)
     return result.code
 
 
@@ -194,7 +182,7 @@ def _line_blocks(path: Path, options: TailOptions, out: TextIO, *, colour: bool)
     with EventSource(path).open(replace(options.events, since_ns=times.since_ns, until_ns=times.until_ns)) as reader:
         if options.is_raw:
             # Without a filter, messages without any event are written as well.
-            blocks = reader.observations() if options.events == ALL_EVENTS else _observations_of_events(reader)
+            blocks = reader.observations() if options.events == EVERYTHING else _observations_of_events(reader)
             for observations in blocks:
                 yield [raw_line(each, is_terminal=out.isatty()) for each in observations if is_message(each)]
         else:

@@ -1,12 +1,10 @@
 """`helios-desktop trim`: saves a part of a recording, or what can be read of a damaged one."""
 
 import sys
-from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import tzinfo
-from functools import partial
 from pathlib import Path
-from typing import Any, TextIO, TypeVar
+from typing import Any, TextIO
 
 import click
 
@@ -14,16 +12,15 @@ from helios_desktop.cli import options as shared
 from helios_desktop.cli import time_options
 from helios_desktop.cli.exit_codes import ExitCode
 from helios_desktop.cli.output import print_message, run_job
-from helios_desktop.cli.recordings import SAVE_ERRORS, check_new_recording, print_saved, resolve_range
+from helios_desktop.cli.recordings import SAVE_ERRORS, check_new_file, print_saved, resolve_range
 from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
 from helios_desktop.core.journal.manifest import Manifest
+from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.recordings.saving import Creator, Rebuilt, rebuild, save
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, Instant
 from helios_desktop.core.system.threads import IsCancelled, Progress
 from helios_desktop.core.system.version import program_version
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -69,9 +66,10 @@ async def command(
 
 async def trim(options: TrimOptions, *, now_ns: int, err: TextIO) -> int:
     """Save a part of a recording as a new one. Returns the exit code. Raises `CommandError`."""
-    path = options.recording
+    path, creator = options.recording, Creator(program_version(), now_ns)
+    check_new_file(options.path, overwrites=options.overwrites)
 
-    def work(creator: Creator, progress: Progress, is_cancelled: IsCancelled) -> Manifest:
+    def work(progress: Progress, is_cancelled: IsCancelled) -> Manifest:
         times = resolve_range(path, options.bounds, options.zone)
         return save(
             path,
@@ -83,7 +81,7 @@ async def trim(options: TrimOptions, *, now_ns: int, err: TextIO) -> int:
             is_cancelled=is_cancelled,
         )
 
-    print_saved(options.path, await _create(options, work, "writing", now_ns, err), err)
+    print_saved(options.path, await run_job(work, "writing", failures=SAVE_ERRORS, err=err), err)
     return ExitCode.SUCCESS
 
 
@@ -92,26 +90,17 @@ async def recover(options: TrimOptions, *, now_ns: int, err: TextIO) -> int:
 
     Returns the exit code. Raises `CommandError`.
     """
-    path = options.recording
+    path, creator = options.recording, Creator(program_version(), now_ns)
+    check_new_file(options.path, overwrites=options.overwrites)
 
-    def work(creator: Creator, progress: Progress, is_cancelled: IsCancelled) -> Rebuilt:
+    def work(progress: Progress, is_cancelled: IsCancelled) -> Rebuilt:
         return rebuild(path, options.path, creator, progress=progress, is_cancelled=is_cancelled)
 
-    rebuilt = await _create(options, work, "reading", now_ns, err)
+    rebuilt = await run_job(work, "reading", failures=SAVE_ERRORS, err=err)
     if rebuilt.lost:
-        sentence = (
-            f"At least {rebuilt.lost} record could not be read; the new recording has a gap there."
-            if rebuilt.lost == 1
-            else f"At least {rebuilt.lost} records could not be read; the new recording has gaps there."
+        gaps = "a gap" if rebuilt.lost == 1 else "gaps"
+        print_message(
+            err, f"At least {plural(rebuilt.lost, 'record')} could not be read; the new recording has {gaps} there."
         )
-        print_message(err, sentence)
     print_saved(options.path, rebuilt.manifest, err)
     return ExitCode.SUCCESS
-
-
-async def _create(
-    options: TrimOptions, work: Callable[[Creator, Progress, IsCancelled], T], activity: str, now_ns: int, err: TextIO
-) -> T:
-    check_new_recording(options.path, overwrites=options.overwrites)
-    creator = Creator(program_version(), now_ns)
-    return await run_job(partial(work, creator), activity, failures=SAVE_ERRORS, err=err)

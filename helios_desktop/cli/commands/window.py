@@ -18,7 +18,7 @@ from helios_desktop.cli.output import has_colours
 from helios_desktop.cli.source_options import GivenSource, optional_source_argument
 from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.system.system_libraries import install_command, missing_libraries
-from helios_desktop.core.system.version import PROGRAM, print_version
+from helios_desktop.core.system.version import PROGRAM, version_line
 
 if TYPE_CHECKING:
     from helios_desktop.core.monitor.monitor import Monitor
@@ -39,7 +39,7 @@ def _size(text: str) -> tuple[int, int]:
 
 def _print_version(context: click.Context, _option: click.Parameter, is_given: bool) -> None:
     if is_given and not context.resilient_parsing:
-        print_version()
+        click.echo(version_line())
         context.exit()
 
 
@@ -194,6 +194,5 @@ def _can_connect_to_x11() -> bool:
 def _check_system_libraries() -> None:
     """Raise `CommandError` if a system library is missing. Qt would end the process without naming it."""
     if missing := missing_libraries():
-        sentence = "The window needs system libraries that are missing: {names}. On Debian or Ubuntu: {command}"
-        command = install_command(missing.values())
-        raise CommandError(ExitCode.FAILURE, sentence.format(names=", ".join(missing), command=command))
+        sentence = f"The window needs system libraries that are missing: {', '.join(missing)}."
+        raise CommandError(ExitCode.FAILURE, f"{sentence} On Debian or Ubuntu: {install_command(missing.values())}")

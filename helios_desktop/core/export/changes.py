@@ -15,7 +15,7 @@ from helios_desktop.core.cluster.diff import (
     UnknownFacts,
     Value,
 )
-from helios_desktop.core.cluster.health import Health, assess, is_state_old
+from helios_desktop.core.cluster.health import assess, is_state_old
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import ConflictKind, timestamp_or_none
 from helios_desktop.core.model.event_types import Severity
@@ -25,13 +25,6 @@ from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.model.sentences import names_text, plural
 from helios_desktop.core.model.timestamps import NS
 
-HEALTH_NAMES: Final = {
-    Health.HEALTHY: "healthy",
-    Health.DEGRADED: "degraded",
-    Health.CRITICAL: "critical",
-    Health.UNKNOWN: "unknown",
-}
-"""The health of a cluster as programs read it."""
 _INDICES: Final = frozenset({FactKind.COMMIT_INDEX, FactKind.APPLIED_INDEX})
 _COUNTS: Final = frozenset({*_INDICES, FactKind.SNAPSHOT, FactKind.METRIC})
 """Large numbers: their difference says more than the values."""
@@ -40,9 +33,9 @@ _COUNTS: Final = frozenset({*_INDICES, FactKind.SNAPSHOT, FactKind.METRIC})
 class ChangeRow(Struct, frozen=True, gc=False):
     """One row of the table of changes.
 
-    what: the name of the field
+    what:    the name of the field
     subject: its node, term or gateway; "" for the cluster
-    how:  the difference as a number, or how often it changed; "" if neither applies
+    how:     the difference as a number, or how often it changed; "" if neither applies
     """
 
     change: FactChange
@@ -109,7 +102,7 @@ def _field_title(change: FactChange) -> str:
                 ConflictKind.COMMIT_INDEX_REGRESSED: "Commit index went down",
             }[ConflictKind(change.key.name)]
         case FactKind.LATENCY:
-            return "Latency {names}".format(names=" / ".join(name for name, _old, _new in _latency_values(change)))
+            return "Latency " + " / ".join(name for name, _old, _new in _latency_values(change))
         case FactKind.MEMBER:
             return "Member"
         case FactKind.RESTART:
@@ -237,11 +230,7 @@ def _difference_text(change: FactChange, leadership: LeadershipSummary) -> str:
 def _leadership_text(leadership: LeadershipSummary) -> str:
     parts = []
     if leadership.elections > 1:
-        parts.append(
-            f"{count_text(leadership.elections)} change"
-            if leadership.elections == 1
-            else f"{count_text(leadership.elections)} changes"
-        )
+        parts.append(f"{count_text(leadership.elections)} changes")
     if leadership.leaderless_ns:
         parts.append(f"no leader for {duration_text(leadership.leaderless_ns)}")
     return ", ".join(parts)
@@ -295,8 +284,7 @@ def _unknown_sentences(unknown: Sequence[UnknownFacts]) -> Iterator[str]:
         fields = names_text([aspect_name(aspect) for aspect in aspects])
         if nodes != [""]:
             fields = f"{fields} of {names_text(nodes)}"
-        sentence = f"Unknown before: {fields}." if is_before else f"Unknown after: {fields}."
-        yield sentence
+        yield f"Unknown {'before' if is_before else 'after'}: {fields}."
 
 
 def change_lines(
@@ -306,10 +294,8 @@ def change_lines(
 
     `mark` returns the sign of a severity.
     """
-    titles = ("Before", "After")
-    width = max(map(len, titles))
-    for title, state in zip(titles, (before, after), strict=True):
-        yield f"{title.ljust(width)}  {clock.full(state.now_ns)}  {assess(state).text}"
+    for title, state in (("Before", before), ("After", after)):
+        yield f"{title:6}  {clock.full(state.now_ns)}  {assess(state).text}"
     rows = change_rows(found)
     if rows:
         yield ""
@@ -323,7 +309,7 @@ def change_lines(
 
 
 def missing_data_warning(state: ClusterState, requested_ns: int, clock: Clock) -> str:
-    """Return a warning if nothing was recorded at `asked_ns` and `state` is from another time; otherwise ""."""
+    """Return a warning if nothing was recorded at `requested_ns` and `state` is from another time; otherwise ""."""
     if is_state_old(state, requested_ns):
         return f"Nothing was recorded at {clock.full(requested_ns)}; showing the last state before it."
     if state.now_ns > requested_ns:
@@ -338,8 +324,8 @@ def change_record(found: Difference, before: ClusterState, after: ClusterState) 
     """
     return {
         "type": "changes",
-        "before": {"at": timestamp_or_none(found.since_ns), "health": HEALTH_NAMES[assess(before).level]},
-        "after": {"at": timestamp_or_none(found.until_ns), "health": HEALTH_NAMES[assess(after).level]},
+        "before": {"at": timestamp_or_none(found.since_ns), "health": assess(before).level.value},
+        "after": {"at": timestamp_or_none(found.until_ns), "health": assess(after).level.value},
         "changes": [
             {
                 "field": change.key.kind.value,

@@ -46,7 +46,7 @@ class EventSource:
     dropped: int = 0
 
     @contextmanager
-    def open(self, chosen: EventFilter) -> Iterator["SourceReader"]:
+    def open(self, event_filter: EventFilter) -> Iterator["SourceReader"]:
         """Open the source for one thread. What is recorded in the meantime is not read.
 
         Raises `RecordingError` and `PatternError`.
@@ -57,11 +57,13 @@ class EventSource:
                 reader = stack.enter_context(opened(self.path))
                 stack.enter_context(reader.snapshot())
                 end = reader.end_event()
-            finder = TextMatcher(chosen)
+            matcher = TextMatcher(event_filter)
             unsaved = [
-                event for event in self.unsaved[max(0, end - self.first_unsaved) :] if _matches(chosen, finder, event)
+                event
+                for event in self.unsaved[max(0, end - self.first_unsaved) :]
+                if _matches(event_filter, matcher, event)
             ]
-            yield SourceReader(self, reader, chosen, unsaved)
+            yield SourceReader(self, reader, event_filter, unsaved)
 
 
 class SourceReader:
@@ -71,12 +73,12 @@ class SourceReader:
     """
 
     def __init__(
-        self, source: EventSource, reader: JournalReader | None, chosen: EventFilter, unsaved: Sequence[Event]
+        self, source: EventSource, reader: JournalReader | None, event_filter: EventFilter, unsaved: Sequence[Event]
     ) -> None:
         self.source = source
         self.reader = reader
-        self.chosen = chosen
-        self._file_events = None if reader is None else Search(reader, chosen)
+        self.event_filter = event_filter
+        self._file_events = None if reader is None else Search(reader, event_filter)
         self._unsaved = unsaved
 
     def count_events(self) -> Iterator[RecordingCounts]:
@@ -131,12 +133,12 @@ def source_of(cluster: ClusterSource) -> EventSource:
     return EventSource(history, log.events(first), first, cluster.state, target.name, addresses)
 
 
-def _matches(chosen: EventFilter, finder: TextMatcher, event: Event) -> bool:
+def _matches(event_filter: EventFilter, matcher: TextMatcher, event: Event) -> bool:
     return (
-        chosen.matches_type(event.type)
-        and chosen.matches_names(event.node, event.observer)
-        and chosen.matches_time(event.at_ns)
-        and matches_event(finder, event)
+        event_filter.matches_type(event.type)
+        and event_filter.matches_names(event.node, event.observer)
+        and event_filter.matches_time(event.at_ns)
+        and matches_event(matcher, event)
     )
 
 

@@ -4,7 +4,6 @@ Events are read and written in small blocks, so memory use does not depend on th
 written at all.
 """
 
-import json
 import re
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
@@ -20,6 +19,7 @@ from helios_desktop.core.export.csv_columns import BYTE_ORDER_MARK, csv_header, 
 from helios_desktop.core.export.event_json import event_record
 from helios_desktop.core.export.event_source import EVERYTHING, EventSource, SourceReader
 from helios_desktop.core.export.meta import meta_record, read_meta
+from helios_desktop.core.export.progress import Job
 from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.search import RecordingCounts
 from helios_desktop.core.model.event import Event
@@ -34,6 +34,7 @@ from helios_desktop.core.system.atomic_file import (
     check_not_source,
     write_error,
 )
+from helios_desktop.core.system.threads import IsCancelled, Progress
 
 T = TypeVar("T")
 
@@ -42,9 +43,7 @@ _GO_ESCAPES: Final = {"<": "\\u003c", ">": "\\u003e", "&": "\\u0026", "\u2028": 
 _GO_ESCAPED: Final = re.compile("[<>&\u2028\u2029]")
 _GO_EXPONENT_FROM: Final = 1e21
 
-_encode: Final = msgspec.json.Encoder().encode
 _encode_sorted: Final = msgspec.json.Encoder(order="sorted").encode
-_decode: Final[Callable[[str], Any]] = msgspec.json.Decoder().decode
 
 
 def _parse_go_number(text: str) -> float:
@@ -67,7 +66,7 @@ class Format(StrEnum):
     @property
     def suffix(self) -> str:
         """The extension of the file name, with its dot."""
-        return {"events": ".jsonl", "frames": ".jsonl"}.get(self.value, f".{self.value}")
+        return ".jsonl" if self in (Format.EVENTS, Format.FRAMES) else f".{self.value}"
 
     @property
     def has_zone(self) -> bool:
@@ -89,7 +88,7 @@ class Format(StrEnum):
 class ExportRequest:
     """Options of an export.
 
-    chosen:         selects the events; for `frames` it selects the observations that caused them
+    event_filter:   selects the events; for `frames` it selects the observations that caused them
     zone:           time zone for CSV and log; None for local time
     exported_at_ns: the current time, for the metadata
     is_complete:    False if the export ended before the requested time
@@ -97,15 +96,14 @@ class ExportRequest:
 
     format: Format
     exported_at_ns: int
-    chosen: EventFilter = EVERYTHING
+    event_filter: EventFilter = EVERYTHING
     zone: tzinfo | None = UTC
     is_complete: bool = True
 
 
-def json_line(value: object, *, is_ascii: bool = False) -> str:
-    """Return the value as JSON with a newline. `is_ascii` is for outputs that cannot encode other characters."""
-    text = _encode(value).decode()
-    return (json.dumps(_decode(text)) if is_ascii else text) + "\n"
+def json_line(value: object) -> str:
+    """Return the value as JSON with a newline."""
+    return msgspec.json.encode(value).decode() + "\n"
 
 
 def event_line(event: Event, file_format: Format, zone: tzinfo | None) -> str:
@@ -162,46 +160,44 @@ def _datetime(at_ns: int, zone: tzinfo | None) -> datetime:
 
 
 @contextmanager
-def reading(source: EventSource, chosen: EventFilter) -> Iterator[SourceReader]:
+def _open_source(source: EventSource, event_filter: EventFilter) -> Iterator[SourceReader]:
     """Open a source. All its errors, also later ones, become `ExportError`."""
     try:
-        with source.open(chosen) as reader:
+        with source.open(event_filter) as reader:
             yield reader
     except (RecordingError, PatternError) as error:
         raise ExportError(str(error)) from None
 
 
-def first_events(source: EventSource, chosen: EventFilter, most: int, is_cancelled: Callable[[], bool]) -> list[Event]:
-    """Return at most `most` events, oldest first, for a preview. Raises `ExportError`."""
-    with reading(source, chosen) as reader:
-        return _first(reader.events(), most, is_cancelled)
+def first_events(source: EventSource, event_filter: EventFilter, limit: int, is_cancelled: IsCancelled) -> list[Event]:
+    """Return at most `limit` events, oldest first, for a preview. Raises `ExportError`."""
+    with _open_source(source, event_filter) as reader:
+        return _first(reader.events(), limit, is_cancelled)
 
 
 def first_observations(
-    source: EventSource, chosen: EventFilter, most: int, is_cancelled: Callable[[], bool]
+    source: EventSource, event_filter: EventFilter, limit: int, is_cancelled: IsCancelled
 ) -> list[Observation]:
-    """Return at most `most` observations, oldest first, for a preview. Raises `ExportError`."""
-    with reading(source, chosen) as reader:
-        return _first(reader.observations(), most, is_cancelled)
+    """Return at most `limit` observations, oldest first, for a preview. Raises `ExportError`."""
+    with _open_source(source, event_filter) as reader:
+        return _first(reader.observations(), limit, is_cancelled)
 
 
-def _first(blocks: Iterator[list[T]], most: int, is_cancelled: Callable[[], bool]) -> list[T]:
+def _first(blocks: Iterator[list[T]], limit: int, is_cancelled: IsCancelled) -> list[T]:
     found: list[T] = []
     for block in blocks:
         found += block
         if is_cancelled():
             raise ExportCancelled
-        if len(found) >= most:
+        if len(found) >= limit:
             break
-    return found[:most]
+    return found[:limit]
 
 
-def count_events(
-    source: EventSource, chosen: EventFilter, progress: Callable[[float], None], is_cancelled: Callable[[], bool]
-) -> int:
+def count_events(source: EventSource, event_filter: EventFilter, progress: Progress, is_cancelled: IsCancelled) -> int:
     """Return how many events an export would have. Raises `ExportError`."""
-    with reading(source, chosen) as reader:
-        return _Job(progress, is_cancelled).last_count(reader.count_events()).total
+    with _open_source(source, event_filter) as reader:
+        return Job(progress, is_cancelled).last_count(reader.count_events()).total
 
 
 def meta_path(path: Path) -> Path:
@@ -212,10 +208,10 @@ def meta_path(path: Path) -> Path:
 def write_export(
     path: Path,
     source: EventSource,
-    wanted: ExportRequest,
+    request: ExportRequest,
     *,
-    progress: Callable[[float], None],
-    is_cancelled: Callable[[], bool],
+    progress: Progress,
+    is_cancelled: IsCancelled,
 ) -> int:
     """Write the selected events or observations to `path`, and return their number. Call it in a thread.
 
@@ -224,46 +220,26 @@ def write_export(
     """
     if source.path is not None:
         check_not_source(path, source.path)
-        if not wanted.format.has_meta_line:
+        if not request.format.has_meta_line:
             check_not_source(meta_path(path), source.path)
-    with reading(source, wanted.chosen) as reader:
-        job = _Job(progress, is_cancelled)
-        counts = job.last_count(reader.count_events() if wanted.format.has_events else reader.count_observations())
-        meta = json_line(_meta(reader, wanted, counts))
+    with _open_source(source, request.event_filter) as reader:
+        job = Job(progress, is_cancelled)
+        counts = job.last_count(reader.count_events() if request.format.has_events else reader.count_observations())
+        meta = json_line(_meta(reader, request, counts))
         try:
-            return _write_files(path, reader, wanted, meta, counts.total, job)
+            return _write_files(path, reader, request, meta, counts.total, job)
         except OSError as error:
             raise write_error(path, error) from None
 
 
-class _Job:
-    """Reports the progress, and raises `ExportCancelled` after a cancel."""
-
-    def __init__(self, progress: Callable[[float], None], is_cancelled: Callable[[], bool]) -> None:
-        self._progress = progress
-        self._is_cancelled = is_cancelled
-
-    def update(self, done: float) -> None:
-        self._progress(min(1.0, done))
-        if self._is_cancelled():
-            raise ExportCancelled
-
-    def last_count(self, counts: Iterator[RecordingCounts]) -> RecordingCounts:
-        counted = RecordingCounts({}, None, None)
-        for latest in counts:
-            counted = latest
-            self.update(0.0)
-        return counted
-
-
-def _meta(reader: SourceReader, wanted: ExportRequest, counts: RecordingCounts) -> dict[str, object]:
-    meta = read_meta(reader, exported_at_ns=wanted.exported_at_ns, is_complete=wanted.is_complete)
+def _meta(reader: SourceReader, request: ExportRequest, counts: RecordingCounts) -> dict[str, object]:
+    meta = read_meta(reader, exported_at_ns=request.exported_at_ns, is_complete=request.is_complete)
     return meta_record(
         meta,
         counts,
-        file_format=wanted.format.value,
-        time_zone=zone_name(wanted.zone if wanted.format.has_zone else UTC, counts.first_ns),
-        has_events=wanted.format.has_events,
+        file_format=request.format.value,
+        time_zone=zone_name(request.zone if request.format.has_zone else UTC, counts.first_ns),
+        has_events=request.format.has_events,
     )
 
 
@@ -276,17 +252,17 @@ def zone_name(zone: tzinfo | None, first_ns: int | None) -> str:
     return f"{at.tzname()} ({at:%z})"
 
 
-def _write_files(path: Path, reader: SourceReader, wanted: ExportRequest, meta: str, total: int, job: _Job) -> int:
+def _write_files(path: Path, reader: SourceReader, request: ExportRequest, meta: str, total: int, job: Job) -> int:
     with ExitStack() as stack:
         target = stack.enter_context(AtomicFile(path))
         files = [target]
-        if wanted.format.has_meta_line:
+        if request.format.has_meta_line:
             target.write(meta)
         else:
             meta_file = stack.enter_context(AtomicFile(meta_path(path)))
             meta_file.write(meta)
             files.insert(0, meta_file)
-        written = _write_rows(target, reader, wanted, total, job)
+        written = _write_rows(target, reader, request, total, job)
         for file in files:
             file.sync()
         job.update(1.0)
@@ -295,11 +271,11 @@ def _write_files(path: Path, reader: SourceReader, wanted: ExportRequest, meta: 
     return written
 
 
-def _write_rows(target: AtomicFile, reader: SourceReader, wanted: ExportRequest, total: int, job: _Job) -> int:
-    if wanted.format is Format.CSV:
+def _write_rows(target: AtomicFile, reader: SourceReader, request: ExportRequest, total: int, job: Job) -> int:
+    if request.format is Format.CSV:
         target.write(BYTE_ORDER_MARK + csv_header())
-    if wanted.format.has_events:
-        blocks = ([event_line(event, wanted.format, wanted.zone) for event in block] for block in reader.events())
+    if request.format.has_events:
+        blocks = ([event_line(event, request.format, request.zone) for event in block] for block in reader.events())
     else:
         blocks = ([frame_line(observation) for observation in block] for block in reader.observations())
     written = 0

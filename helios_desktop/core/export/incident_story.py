@@ -3,9 +3,9 @@
 It follows from the incidents that the fold found, and from the other notable events around them.
 """
 
+import dataclasses
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from dataclasses import replace as with_other
 from itertools import chain
 from typing import Final, NamedTuple
 
@@ -36,12 +36,12 @@ from helios_desktop.core.model.timestamps import NS
 _OTHER_TYPES: Final = frozenset(
     {"commit_stalled", "commit_resumed", "peer_change", "membership_mismatch", "commit_index_regressed"}
 )
-"""Events that are a line of their own."""
+"""Types of events that get a line of their own, although they are not incidents."""
 STORY_TYPES: Final = _OTHER_TYPES | {
     *("incident", "outage", "incident_resolved", "leader_lost", "leader_change", "data_lost")
 }
 MAX_NAMES: Final = 3
-_NOTICED_NS: Final = CUT_OFF_NS + CONTACT_NS
+_DETECTION_NS: Final = CUT_OFF_NS + CONTACT_NS
 """A member is known to be lost at the latest after this time."""
 SHORT_NS: Final = NS // 10
 """A shorter time without a leader is not worth mentioning."""
@@ -117,7 +117,7 @@ class LeaderlessTime:
         longest = duration_text(self.longest_ns)
         if not self.is_over:
             return f"at least {duration_text(shortest_ns)}"
-        if shortest_ns < NS // 10:
+        if shortest_ns < SHORT_NS:
             return f"up to {longest}"
         if self.longest_ns - shortest_ns <= self.longest_ns // 50:
             return longest
@@ -213,7 +213,7 @@ class Story:
 
     @property
     def longest_stop(self) -> LeaderlessTime | None:
-        """The longest of them."""
+        """The longest of `notable_stops`."""
         return max(self.notable_stops, key=lambda stop: stop.longest_ns, default=None)
 
     @property
@@ -245,7 +245,9 @@ def read_story(sessions: Sequence[RecordedPart], missing: Sequence[MissingSpan])
             for stop in _without_quorum(found, session.until_ns)
             if not any(other.overlaps(stop.since_ns[0], stop.until_ns[1]) for other in leaderless)
         )
-        incidents += (with_other(one, has_stopped=one.has_stopped or _has_stopped(one, leaderless)) for one in found)
+        incidents += (
+            dataclasses.replace(one, has_stopped=one.has_stopped or _has_stopped(one, leaderless)) for one in found
+        )
     losses = [event.body for one in sessions for event in one.events if isinstance(event.body, DataLost)]
     return Story(sessions, missing, incidents, sorted(stops, key=lambda stop: stop.since_ns), losses)
 
@@ -256,7 +258,7 @@ def _has_stopped(one: ReportedIncident, leaderless: Sequence[LeaderlessTime]) ->
         one.is_vote_lost
         and one.left < one.quorum
         and any(
-            stop.longest_ns >= SHORT_NS and abs(stop.since_ns[1] - one.since_ns) <= _NOTICED_NS for stop in leaderless
+            stop.longest_ns >= SHORT_NS and abs(stop.since_ns[1] - one.since_ns) <= _DETECTION_NS for stop in leaderless
         )
     )
 
@@ -272,7 +274,7 @@ def _incidents(session: RecordedPart, leaderless: Sequence[LeaderlessTime]) -> l
     found |= {(incident.subject, incident.since_ns): incident for incident in _open(session.end)}
     incidents = [_reported(incident, begins.get(key), session, leaderless) for key, incident in found.items()]
     incidents.sort(key=lambda one: one.since_ns)
-    return [with_other(one, left=one.members - _count_lost(incidents, one.since_ns)) for one in incidents]
+    return [dataclasses.replace(one, left=one.members - _count_lost(incidents, one.since_ns)) for one in incidents]
 
 
 def _reported(
@@ -281,7 +283,7 @@ def _reported(
     seen_ns = None if begin is None else begin.at_ns
     was_leader = incident.cause in LOSSES and any(
         stop.old_leader == incident.node
-        and incident.since_ns - _NOTICED_NS <= stop.since_ns[1] <= (seen_ns or incident.since_ns)
+        and incident.since_ns - _DETECTION_NS <= stop.since_ns[1] <= (seen_ns or incident.since_ns)
         for stop in leaderless
     )
     return ReportedIncident(
@@ -371,15 +373,14 @@ def _reason(story: Story, stop: LeaderlessTime | None) -> str:
     if not story.incidents:
         count, end = sum(bool(stop.new_leader) for stop in story.stops), _leader_text(story.health)
         changes = "The leader changed once" if count == 1 else f"The leader changed {count} times"
-        return (f"{changes}; {end}" if count else _capital(end) if story.health.leader is None else end) + "."
+        return (f"{changes}; {end}" if count else _capitalised(end) if story.health.leader is None else end) + "."
     during = [one for one in story.incidents if stop is not None and stop.overlaps(one.since_ns, one.end_ns)]
     severe = [one for one in story.incidents if one.incident.cause in _SEVERE]
     main = (severe or during or story.incidents)[-1]
-    text = _what(main).removesuffix(".")
+    text = _incident_sentence(main).removesuffix(".")
     earlier = [one for one in during if one is not main and one.is_loss]
     if main.is_loss and earlier and main.left < main.quorum:
-        was = "{node} was {cause}"
-        lost = [was.format(node=one.incident.node, cause=one.incident.cause_text) for one in earlier[:MAX_NAMES]]
+        lost = [f"{one.incident.node} was {one.incident.cause_text}" for one in earlier[:MAX_NAMES]]
         text = f"{text} while {names_text(lost)}, so no leader could be elected"
     elif main.incident.new_leader is not None and not main.is_transfer:
         text = f"{text}, and {main.incident.new_leader} took over"
@@ -388,8 +389,7 @@ def _reason(story: Story, stop: LeaderlessTime | None) -> str:
     text += "."
     more = len(story.incidents) - len(earlier) - 1
     if more:
-        others = ("There was {n} other incident.") if more == 1 else ("There were {n} other incidents.")
-        text = f"{text} {others.format(n=more)}"
+        text += f" There {'was' if more == 1 else 'were'} {plural(more, 'other incident')}."
     if all(one.is_transfer for one in story.incidents):
         return text
     if story.is_open and main.incident.until_ns is not None:
@@ -409,14 +409,14 @@ def figures(story: Story, clock: Clock) -> list[tuple[str, str, str]]:
         without = ("Without a leader", "None reported", "a short election can be missed")
     elif len(others) == 1:
         before = f"and {others[0].text} before" if others[0].since_ns < stop.since_ns else f"and {others[0].text} later"
-        without = ("Without a leader", _capital(stop.text), before)
+        without = ("Without a leader", _capitalised(stop.text), before)
     else:
         more = f"and {plural(len(others), 'shorter time')}"
-        without = ("Without a leader", _capital(stop.text), more if others else "once")
+        without = ("Without a leader", _capitalised(stop.text), more if others else "once")
     return [without, _lost_entries(story), _affected(story), _end(story, clock)]
 
 
-def _capital(text: str) -> str:
+def _capitalised(text: str) -> str:
     return text[:1].upper() + text[1:]
 
 
@@ -504,7 +504,7 @@ def gap_reason(gap: MissingSpan) -> str:
 
 
 def _incident_lines(one: ReportedIncident, story: Story) -> Iterator[Line]:
-    incident, what, more = one.incident, _what(one), []
+    incident, what, more = one.incident, _incident_sentence(one), []
     if incident.cause is IncidentCause.PARTITIONED:
         more.append("Its process ran, but it took no part in the cluster.")
     elif one.is_transfer:
@@ -513,12 +513,8 @@ def _incident_lines(one: ReportedIncident, story: Story) -> Iterator[Line]:
     elif incident.cause is IncidentCause.DATA_LOST:
         more += (as_sentence(loss_text(loss)) for loss in story.losses if loss.node_id == incident.node)
     if one.is_loss and one.left < one.quorum:
-        left = ((
-f"{one.left} of {one.members} votes was left, and a leader needs {one.quorum}."
-) if one.left == 1 else (
-f"{one.left} of {one.members} votes were left, and a leader needs {one.quorum}."
-))  # fmt: skip
-        more.append(left)
+        verb = "was" if one.left == 1 else "were"
+        more.append(f"{one.left} of {one.members} votes {verb} left, and a leader needs {one.quorum}.")
     elif one.is_vote_lost and one.left == one.quorum and not one.has_stopped:
         more.append("From here on, the cluster tolerated no failure.")
     if one.is_loss and one.has_stopped:
@@ -526,10 +522,9 @@ f"{one.left} of {one.members} votes were left, and a leader needs {one.quorum}."
     sign = "leader" if one.is_transfer else "critical" if one.has_stopped else "lost"
     yield Line(one.since_ns, sign, what, " ".join(more))
     if one.is_loss and incident.until_ns is not None:
-        is_started = incident.cause is IncidentCause.STOPPED
-        what = "{node} was started again" if is_started else "{node} was reachable again"
+        what = "was started again" if incident.cause is IncidentCause.STOPPED else "was reachable again"
         after = f"after {duration_text(incident.until_ns - one.since_ns)}."
-        yield Line(incident.until_ns, "back", what.format(node=incident.node), after)
+        yield Line(incident.until_ns, "back", f"{incident.node} {what}", after)
 
 
 def _leader_line(stop: LeaderlessTime, story: Story) -> Line:
@@ -545,7 +540,7 @@ def _leader_line(stop: LeaderlessTime, story: Story) -> Line:
     return Line(stop.until_ns[1], "leader", what, more + (" Writes resumed." if has_stopped else ""))
 
 
-def _what(one: ReportedIncident) -> str:
+def _incident_sentence(one: ReportedIncident) -> str:
     """Return what happened as a sentence. The new leader has a line of its own, except after a transfer."""
     node = f"{one.incident.node}, the leader," if one.was_leader else one.incident.node
     new_leader = one.incident.new_leader if one.is_transfer else None
@@ -557,7 +552,7 @@ def _what(one: ReportedIncident) -> str:
 _SEVERE: Final = frozenset(
     {IncidentCause.SPLIT_BRAIN, IncidentCause.DATA_LOST, IncidentCause.DATA_DIFFERS, IncidentCause.NO_SPACE}
 )
-"""Here the whole explanation matters, and not only its last sentence."""
+"""The causes for which the report has the whole explanation, and not only its last sentence."""
 
 
 def checks(story: Story, clock: Clock) -> list[tuple[str, str]]:

@@ -1,5 +1,6 @@
 """What an exported file says about itself: its source, filter and time range, and how complete the data are."""
 
+import dataclasses
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
@@ -51,41 +52,40 @@ class ExportMeta:
     quality: Mapping[str, object] = field(default_factory=dict)
     dropped_events: int = 0
     is_complete: bool = True
-    program_version: str = field(default_factory=program_version)
 
 
-def read_meta(reading: SourceReader, *, exported_at_ns: int, is_complete: bool = True) -> ExportMeta:
+def read_meta(opened: SourceReader, *, exported_at_ns: int, is_complete: bool = True) -> ExportMeta:
     """Collect the metadata of an open source. Gaps and notes outside the selected time range are left out.
 
     Raises `sqlite3.Error`. Call it in a thread, because it processes part of the recording.
     """
-    source, chosen, reader = reading.source, reading.chosen, reading.reader
-    states = [] if reader is None else states_of(reader, chosen)
+    source, event_filter, reader = opened.source, opened.event_filter, opened.reader
+    states = [] if reader is None else states_of(reader, event_filter)
     if source.state is not None:
         states[-1:] = [source.state]  # newer than the last recorded state
     meta = ExportMeta(
         cluster=source.cluster,
         sources=source.addresses,
         exported_at_ns=exported_at_ns,
-        filter=None if chosen == EVERYTHING else chosen,
+        filter=None if event_filter == EVERYTHING else event_filter,
         gaps=tuple(
-            gap for state in states for gap in state.gaps if _overlaps(chosen, gap.since_ns, gap.until_ns or LAST)
+            gap for state in states for gap in state.gaps if _overlaps(event_filter, gap.since_ns, gap.until_ns or LAST)
         ),
         quality=merged_quality(states),
         dropped_events=source.dropped,
         is_complete=is_complete,
     )
-    return meta if reader is None else _add_recording(meta, reader, chosen)
+    return meta if reader is None else _add_recording(meta, reader, event_filter)
 
 
-def states_of(reader: JournalReader, chosen: EventFilter) -> list[ClusterState]:
-    """Return the last state of each session in the selected time range, with the gaps since its part here begins.
+def states_of(reader: JournalReader, event_filter: EventFilter) -> list[ClusterState]:
+    """Return the last state of each session in the selected time range, without gaps from before the recording.
 
     Raises `sqlite3.Error`.
     """
     runs = reader.runs()
-    end = reader.seq_at(LAST if chosen.until_ns is None else chosen.until_ns - 1)
-    begin = 0 if chosen.since_ns is None else reader.seq_at(chosen.since_ns)
+    end = reader.seq_at(LAST if event_filter.until_ns is None else event_filter.until_ns - 1)
+    begin = 0 if event_filter.since_ns is None else reader.seq_at(event_filter.since_ns)
     states = []
     for number, run in enumerate(runs):
         last = min(end, runs[number + 1].first_seq - 1 if number + 1 < len(runs) else end)
@@ -98,26 +98,26 @@ def states_of(reader: JournalReader, chosen: EventFilter) -> list[ClusterState]:
     return states
 
 
-def _add_recording(meta: ExportMeta, reader: JournalReader, chosen: EventFilter) -> ExportMeta:
+def _add_recording(meta: ExportMeta, reader: JournalReader, event_filter: EventFilter) -> ExportMeta:
     manifest = read_manifest(reader)
     runs = reader.runs()
-    return ExportMeta(
+    return dataclasses.replace(
+        meta,
         cluster=meta.cluster or manifest.cluster,
         sources=meta.sources or manifest.sources,
-        exported_at_ns=meta.exported_at_ns,
-        filter=meta.filter,
-        gaps=meta.gaps,
-        unrecorded=tuple(span for span in manifest.gaps if _overlaps(chosen, span.since_ns, span.until_ns)),
-        notes=tuple(note for note in reader.notes() if _overlaps(chosen, note.at_ns, note.until_ns or note.at_ns)),
-        quality=meta.quality,
-        dropped_events=max(0, reader.first_event() - runs[0].first_event) if runs and chosen.since_ns is None else 0,
-        is_complete=meta.is_complete,
+        unrecorded=tuple(span for span in manifest.gaps if _overlaps(event_filter, span.since_ns, span.until_ns)),
+        notes=tuple(
+            note for note in reader.notes() if _overlaps(event_filter, note.at_ns, note.until_ns or note.at_ns)
+        ),
+        dropped_events=max(0, reader.first_event() - runs[0].first_event)
+        if runs and event_filter.since_ns is None
+        else 0,
     )
 
 
-def _overlaps(chosen: EventFilter, since_ns: int, until_ns: int) -> bool:
-    return (chosen.until_ns is None or since_ns < chosen.until_ns) and (
-        chosen.since_ns is None or until_ns >= chosen.since_ns
+def _overlaps(event_filter: EventFilter, since_ns: int, until_ns: int) -> bool:
+    return (event_filter.until_ns is None or since_ns < event_filter.until_ns) and (
+        event_filter.since_ns is None or until_ns >= event_filter.since_ns
     )
 
 
@@ -133,14 +133,14 @@ def meta_record(
         "type": "meta",
         "format": file_format,
         "program": DISTRIBUTION,
-        "version": meta.program_version,
+        "version": program_version(),
         "exported_at": format_timestamp(meta.exported_at_ns),
         "time_zone": time_zone,
         "cluster": meta.cluster,
         "source": meta.sources[0] if meta.sources else None,
         "sources": list(meta.sources),
         "range": {"from": timestamp_or_none(counted.first_ns), "to": timestamp_or_none(counted.last_ns)},
-        "filter": None if meta.filter is None else filter_record(meta.filter),
+        "filter": None if meta.filter is None else _filter_record(meta.filter),
         total: counted.total,
         parts: dict(sorted(counted.by_type.items())),
         "older_events_dropped": meta.dropped_events,
@@ -152,20 +152,22 @@ def meta_record(
     }
 
 
-def filter_record(chosen: EventFilter) -> dict[str, object]:
+def _filter_record(event_filter: EventFilter) -> dict[str, object]:
     """Return the filter as a JSON object. Null means that the filter has no such condition."""
     return {
-        "types": None if chosen.types is None else sorted(chosen.types),
-        "hidden_types": sorted(chosen.hidden_types),
-        "text": chosen.text,
-        "pattern": chosen.pattern,
-        "severities": None if chosen.severities is None else [s.name.lower() for s in sorted(chosen.severities)],
-        "nodes": None if chosen.nodes is None else sorted(chosen.nodes),
-        "hidden_nodes": sorted(chosen.hidden_nodes),
-        "gateways": None if chosen.observers is None else sorted(chosen.observers),
-        "hidden_gateways": sorted(chosen.hidden_observers),
-        "since": timestamp_or_none(chosen.since_ns),
-        "until": timestamp_or_none(chosen.until_ns),
+        "types": None if event_filter.types is None else sorted(event_filter.types),
+        "hidden_types": sorted(event_filter.hidden_types),
+        "text": event_filter.text,
+        "pattern": event_filter.pattern,
+        "severities": None
+        if event_filter.severities is None
+        else [s.name.lower() for s in sorted(event_filter.severities)],
+        "nodes": None if event_filter.nodes is None else sorted(event_filter.nodes),
+        "hidden_nodes": sorted(event_filter.hidden_nodes),
+        "gateways": None if event_filter.observers is None else sorted(event_filter.observers),
+        "hidden_gateways": sorted(event_filter.hidden_observers),
+        "since": timestamp_or_none(event_filter.since_ns),
+        "until": timestamp_or_none(event_filter.until_ns),
     }
 
 
@@ -192,7 +194,7 @@ def notes_record(notes: Sequence[Note]) -> list[dict[str, object]]:
     ]
 
 
-def quality_record(state: ClusterState) -> dict[str, object]:
+def _quality_record(state: ClusterState) -> dict[str, object]:
     """Return message counts per gateway, and the total of lost and malformed messages. Null means unknown."""
     observers = state.observers.values()
     return {
@@ -208,7 +210,7 @@ def _gateway_record(observer: ObserverState, state: ClusterState) -> dict[str, o
     offset_ns = observer.clock_offset_ns
     return {
         "node_id": observer.node,
-        "protocol": {"guide": "documented", "real": "go_gateway", None: None}[dialect(observer)],
+        "protocol": _protocol(observer),
         "messages": observer.messages,
         "by_type": dict(sorted(counters.by_type.items())),
         "lost": observer.lost if is_numbered(observer) else None,
@@ -232,11 +234,11 @@ def _count_gaps(observer: ObserverState, state: ClusterState) -> int:
 
 
 def merged_quality(states: Sequence[ClusterState]) -> dict[str, Any]:
-    """Return `quality_record` for several sessions of a recording, oldest first.
+    """Return `_quality_record` for several sessions of a recording, oldest first.
 
     Counts are added up. Of other values the last known one is used.
     """
-    records: list[dict[str, Any]] = [quality_record(state) for state in states]
+    records: list[dict[str, Any]] = [_quality_record(state) for state in states]
     gateways: dict[str, Mapping[str, Any]] = {}
     for record in records:
         for name, counts in record["gateways"].items():
@@ -263,14 +265,11 @@ def is_numbered(observer: ObserverState) -> bool:
     return observer.boot is not None
 
 
-def dialect(observer: ObserverState) -> str | None:
-    """Return `guide` (the documented API) or `real` (the Go gateway's API; wire.md §4, row 8).
-
-    Return None before the first status.
-    """
+def _protocol(observer: ObserverState) -> str | None:
+    """Return which variant of the API the gateway speaks; None before its first status."""
     if observer.report.status is None:
         return None
-    return "real" if observer.is_go_gateway else "guide"
+    return "go_gateway" if observer.is_go_gateway else "documented"
 
 
 def quality_lines(state: ClusterState) -> list[str]:
@@ -291,13 +290,13 @@ def _quality_line(observer: ObserverState, state: ClusterState) -> str:
     elif observer.is_go_gateway:
         parts.append(f"about {counters.missed_statuses} dropped")
     for count, words in (
-        (observer.malformed, "{n} malformed"),
-        (counters.unknown, "{n} of unknown type"),
-        (counters.partly_parsed, "{n} partially parsed"),
-        (counters.out_of_order, "{n} out of order"),
+        (observer.malformed, "malformed"),
+        (counters.unknown, "of unknown type"),
+        (counters.partly_parsed, "partially parsed"),
+        (counters.out_of_order, "out of order"),
     ):
         if count:
-            parts.append(words.format(n=count))
+            parts.append(f"{count} {words}")
     gaps = _count_gaps(observer, state)
     if gaps:
         parts.append(plural(gaps, "gap"))

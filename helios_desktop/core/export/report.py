@@ -4,10 +4,10 @@ Incidents and events come from the index of the recording, and graphs from its c
 checkpoint before a time of interest is folded again.
 """
 
+import dataclasses
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, suppress
-from dataclasses import replace as with_other
 from datetime import tzinfo
 from functools import cache
 from importlib.resources import files
@@ -25,6 +25,7 @@ from helios_desktop.core.cluster.state import ClusterState, RoleSpan
 from helios_desktop.core.export import incident_story
 from helios_desktop.core.export.incident_story import STORY_TYPES, RecordedPart, Story
 from helios_desktop.core.export.meta import merged_quality
+from helios_desktop.core.export.progress import Job
 from helios_desktop.core.export.report_graphs import (
     GRAPH_HEIGHT,
     GRAPH_WIDTH,
@@ -42,7 +43,7 @@ from helios_desktop.core.journal.copying import TimeSlice, Within, split_at_hole
 from helios_desktop.core.journal.files import new_recording, opened
 from helios_desktop.core.journal.manifest import Manifest, cluster_meta, find_manifest
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.journal.search import RecordingCounts, Search
+from helios_desktop.core.journal.search import Search
 from helios_desktop.core.journal.writer import Writer
 from helios_desktop.core.model.event import Event, summary
 from helios_desktop.core.model.event_filter import EventFilter
@@ -61,14 +62,14 @@ from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.reprocess import refold_slices, slice_start
 from helios_desktop.core.recordings.state_at import state_then
-from helios_desktop.core.system.atomic_file import AtomicFile, ExportCancelled, check_not_source, write_error
+from helios_desktop.core.system.atomic_file import AtomicFile, check_not_source, write_error
 from helios_desktop.core.system.terminal import escaped_controls
 from helios_desktop.core.system.threads import IsCancelled, Progress
 from helios_desktop.core.system.version import program_version
 
 MAX_EVENTS: Final = 500
 MAX_RAW_LENGTH: Final = 4_000
-"""Characters of one raw message."""
+"""How many characters of a raw message are shown."""
 MAX_STORY_EVENTS: Final = 10_000
 MAX_LINES: Final = 12
 MAX_LANES: Final = 20
@@ -95,26 +96,6 @@ _IMPORTANCE: Final = ("critical", "lost", "gap", "leader", "back")
 """If there are too many lines, the first of these stay."""
 
 
-class _Work:
-    """Reports the progress, and raises `ExportCancelled` after a cancel."""
-
-    def __init__(self, progress: Progress, is_cancelled: IsCancelled) -> None:
-        self._progress = progress
-        self._is_cancelled = is_cancelled
-        self._share = 0.0
-
-    def update(self, share: float) -> None:
-        """Report the share of the work that is done, from 0 to 1."""
-        self._share = share
-        self.step(0)
-
-    def step(self, _count: int) -> None:
-        """Repeat the last share, so that a long step can be cancelled."""
-        if self._is_cancelled():
-            raise ExportCancelled
-        self._progress(self._share)
-
-
 class Table(NamedTuple):
     """A table of texts. The first cell of a row is its header; `more` is the number of rows left out."""
 
@@ -136,31 +117,31 @@ def write_report(
     is_cancelled: IsCancelled,
     since_ns: int | None = None,
     until_ns: int | None = None,
-    chosen: EventFilter | None = None,
+    event_filter: EventFilter | None = None,
 ) -> None:
     """Write the report of what `source` recorded in [since_ns, until_ns) to `path`. Call it in a thread.
 
-    A `zone` of None is local time. `chosen` selects the events that are listed with their evidence. `progress` is
+    A `zone` of None is local time. `event_filter` selects the events that are listed with their evidence. `progress` is
     called with values from 0 to 1. An existing file is replaced. Raises `ExportError`, `ExportCancelled`,
     `RecordingError` or `PatternError`; then nothing was written.
     """
     check_not_source(path, source)
-    work = _Work(progress, is_cancelled)
+    job = Job(progress, is_cancelled)
     with ExitStack() as stack:
         reader = stack.enter_context(opened(source))
         stack.enter_context(reader.snapshot())
         manifest = find_manifest(reader)
         span = _recorded_range(manifest, since_ns, until_ns)
         clock = Clock(zone, *span)
-        reader = _with_incidents(reader, span, stack, work)
-        context = _collect(reader, source, manifest, clock, span, chosen or EventFilter(), work)
+        reader = _with_current_events(reader, span, stack, job)
+        context = _template_values(reader, source, manifest, clock, span, event_filter or EventFilter(), job)
     try:
         with AtomicFile(path) as target:
             for part in render(context, clock):
                 target.write(part)
-                work.update(0.95)
+                job.update(0.95)
             target.sync()
-            work.update(0.95)
+            job.update(0.95)
             target.commit()
     except OSError as error:
         raise write_error(path, error) from None
@@ -180,8 +161,8 @@ def _recorded_range(manifest: Manifest, since_ns: int | None, until_ns: int | No
     return requested_ns, max(requested_ns, until_ns or requested_ns) + 1
 
 
-def _with_incidents(reader: JournalReader, span: Range, stack: ExitStack, work: _Work) -> JournalReader:
-    """Return the same recording, or a temporary one if an older version derived its events, without incidents."""
+def _with_current_events(reader: JournalReader, span: Range, stack: ExitStack, job: Job) -> JournalReader:
+    """Return the same recording, or a temporary one with new events if another version has derived them."""
     within = Within(*span)
     slices = time_slices(reader, within)
     if all(one.run.fold == FOLD_VERSION for one in slices):
@@ -192,7 +173,7 @@ def _with_incidents(reader: JournalReader, span: Range, stack: ExitStack, work: 
     def step(count: int) -> None:
         nonlocal done
         done += count
-        work.update(min(0.8, 0.8 * done / total))
+        job.update(min(0.8, 0.8 * done / total))
 
     with new_recording(path) as new:
         writer = Writer(new.connection)
@@ -201,39 +182,39 @@ def _with_incidents(reader: JournalReader, span: Range, stack: ExitStack, work: 
     return stack.enter_context(opened(path))
 
 
-def _collect(
+def _template_values(
     reader: JournalReader,
     source: Path,
     manifest: Manifest,
     clock: Clock,
     span: Range,
-    chosen: EventFilter,
-    work: _Work,
+    event_filter: EventFilter,
+    job: Job,
 ) -> dict[str, object]:
     missing = tuple(gap for gap in manifest.gaps if gap.since_ns < span[1] and gap.until_ns > span[0])
     parts = [part for whole in time_slices(reader, Within(*span)) for part in split_at_holes(reader, whole)]
     sessions, tails = [], []
     for part in parts:
-        session, tail = _read_session(reader, part, span, is_last=part is parts[-1], work=work)
+        session, tail = _read_session(reader, part, span, is_last=part is parts[-1], job=job)
         sessions.append(session)
         tails.append(tail)
-    work.update(0.85)
+    job.update(0.85)
     story = incident_story.read_story(sessions, missing)
     moments = incident_story.moments(story)
     curves = Curves(span, [at_ns / NS for at_ns in moments])
     for part, tail in zip(parts, tails, strict=True):
-        _read_samples(reader, part, tail, curves, work)
+        _read_samples(reader, part, tail, curves, job)
     states = []
     for at_ns in moments:
         states.append(sessions[-1].end if at_ns == sessions[-1].until_ns else state_then(reader, at_ns))
-        work.step(0)
+        job.step()
     commits = next((curve for _key, curve in curves.of("commit_rate")), None)
     rates = [None if commits is None else commits.values.get(at_ns / NS) for at_ns in moments]
     nodes = sorted({node for session in sessions for node in session.end.members})
     lanes = [(node, lane(node, sessions, story.incidents, span, clock)) for node in nodes[:MAX_LANES]]
     # Without a time range, the index has the number of events.
     within = (None if span[0] == manifest.first_ns else span[0], None if span[1] - 1 == manifest.last_ns else span[1])
-    events, note = _read_events(reader, replace(chosen, since_ns=within[0], until_ns=within[1]), work)
+    events, note = _read_events(reader, replace(event_filter, since_ns=within[0], until_ns=within[1]), job)
     lines = incident_story.lines(story)
     shown = sorted(lines, key=lambda line: _IMPORTANCE.index(line.sign))[:MAX_LINES]
     title, reason = incident_story.headline(story)
@@ -265,7 +246,7 @@ def _collect(
         "gaps": _gap_table(story, clock),
         "quality": _quality_table(sessions),
         "notes": notes[:MAX_ROWS],
-        "origin": _origin(source, manifest, clock),
+        "origin": _origin_text(source, manifest, clock),
     }
 
 
@@ -273,11 +254,11 @@ def _collect(
 
 
 def _read_session(
-    reader: JournalReader, part: TimeSlice, span: Range, *, is_last: bool, work: _Work
+    reader: JournalReader, part: TimeSlice, span: Range, *, is_last: bool, job: Job
 ) -> tuple[RecordedPart, bytes]:
     """Return the session of one part, and the samples since its last checkpoint."""
-    begin = slice_start(reader, part, work.step)
-    after = slice_start(reader, with_other(part, first_seq=part.last_seq + 1), work.step)
+    begin = slice_start(reader, part, job.step)
+    after = slice_start(reader, dataclasses.replace(part, first_seq=part.last_seq + 1), job.step)
     # If the run continues after the range, its last state is valid until the end of the range.
     until_ns = span[1] if is_last and not part.is_ended else part.last_ns
     found: list[Event] = []
@@ -285,7 +266,7 @@ def _read_session(
     for block in Search(reader, wanted).events():
         # Without the raw messages, which need much more memory than the rest.
         found += (replace(event, evidence=(), observation=replace(event.observation, text="")) for event in block)
-        work.step(0)
+        job.step()
         if len(found) >= MAX_STORY_EVENTS:
             break
     since_ns = max(span[0], begin.state.now_ns) if part.is_begun else part.first_ns
@@ -316,7 +297,7 @@ def _read_roles(reader: JournalReader, part: TimeSlice, end: ClusterState) -> Ma
             return found
 
 
-def _read_samples(reader: JournalReader, part: TimeSlice, tail: bytes, curves: Curves, work: _Work) -> None:
+def _read_samples(reader: JournalReader, part: TimeSlice, tail: bytes, curves: Curves, job: Job) -> None:
     rows = reader.connection.execute(
         "SELECT seq FROM checkpoint WHERE run = ? AND seq >= ? AND seq < ? ORDER BY seq",
         (part.run.id, part.first_seq, part.last_seq),
@@ -325,52 +306,52 @@ def _read_samples(reader: JournalReader, part: TimeSlice, tail: bytes, curves: C
         some = rows[first : first + _CHECKPOINTS_AT_ONCE]
         samples = reader.samples(part.run.id, some[-1][0], len(some))
         _add_samples(curves, [with_leading_gap(row.samples) if row.is_after_hole else row.samples for row in samples])
-        work.step(0)
+        job.step()
     _add_samples(curves, [tail])
 
 
 def _add_samples(curves: Curves, samples: Sequence[bytes]) -> None:
-    with suppress(SamplesError):  # of another version; the graph has a gap there
+    with suppress(SamplesError):  # samples of another version; the graph has a gap there
         curves.add(restore_series(one for one in samples if one))
 
 
-def _read_events(reader: JournalReader, chosen: EventFilter, work: _Work) -> tuple[list[Event], str]:
+def _read_events(reader: JournalReader, event_filter: EventFilter, job: Job) -> tuple[list[Event], str]:
     """Return the first selected events, and a sentence about how many there are.
 
     Without types or severities in the filter, only notable events are selected.
     """
-    is_of_notable = chosen.types is None and chosen.severities is None
-    search = Search(reader, replace(chosen, severities=_NOTABLE if is_of_notable else chosen.severities))
-    counted = RecordingCounts({}, None, None)
-    for latest in search.count():
-        counted = latest
-        work.step(0)
+    is_notable_only = event_filter.types is None and event_filter.severities is None
+    search = Search(reader, replace(event_filter, severities=_NOTABLE if is_notable_only else event_filter.severities))
+    counted = job.last_count(search.count())
     rows: list[Event] = []
     for block in search.events():
         rows += (
             replace(event, observation=_shortened(event.observation), evidence=tuple(map(_shortened, event.evidence)))
             for event in block[: MAX_EVENTS - len(rows)]
         )
-        work.step(0)
+        job.step()
         if len(rows) >= MAX_EVENTS:
             break
-    kind = (("{n} notable event.") if counted.total == 1 else ("{n} notable events.")) if is_of_notable else ""
-    note = (kind or (("{n} event.") if counted.total == 1 else ("{n} events."))).format(n=count_text(counted.total))
-    if chosen.types is not None:
-        note += f" Only these types: {', '.join(sorted(chosen.types))}."
+    note = _counted(counted.total, "notable event" if is_notable_only else "event") + "."
+    if event_filter.types is not None:
+        note += f" Only these types: {', '.join(sorted(event_filter.types))}."
     if counted.total > len(rows):
-        more = f"The first {count_text(len(rows))} are shown. For all, use helios-desktop export, or a shorter range."
-        note += " " + more
+        note += f" The first {count_text(len(rows))} are shown. For all, use helios-desktop export, or a shorter range."
     return rows, note
 
 
-def _shortened(seen: Observation) -> Observation:
+def _counted(count: int, noun: str) -> str:
+    """Return the same as `plural`, with separators in a large number."""
+    return f"{count_text(count)} {noun}{'' if count == 1 else 's'}"
+
+
+def _shortened(observation: Observation) -> Observation:
     """Return the observation with at most `MAX_RAW_LENGTH` characters of its text."""
-    omitted = len(seen.text) - MAX_RAW_LENGTH
+    omitted = len(observation.text) - MAX_RAW_LENGTH
     if omitted <= 0:
-        return seen
+        return observation
     more = f"… {count_text(omitted)} more characters are in the recording."
-    return replace(seen, text=seen.text[:MAX_RAW_LENGTH] + more)
+    return replace(observation, text=observation.text[:MAX_RAW_LENGTH] + more)
 
 
 # --- Figures and tables -----------------------------------------------------------------------------------------------
@@ -417,13 +398,13 @@ def _latency_table(curves: Curves, clock: Clock) -> Table:
         found.setdefault(key.name, {})[key.stat] = curve
     rows = []
     for name, stats in found.items():
-        texts = (_between(stats.get(stat)) for stat in ("p50", "p99"))
+        texts = (_latency_range(stats.get(stat)) for stat in ("p50", "p99"))
         highest = max(stats.values(), key=lambda curve: curve.highest)
         rows.append((name, *texts, clock.time(highest.highest_at_ns, 1)))
     return _table(("To", "p50", "p99", "Highest at"), rows)
 
 
-def _between(curve: Curve | None) -> str:
+def _latency_range(curve: Curve | None) -> str:
     if curve is None:
         return UNKNOWN
     lowest, highest = latency_text(curve.lowest), latency_text(curve.highest)
@@ -468,31 +449,25 @@ def _quality_table(sessions: Sequence[RecordedPart]) -> Table:
         )
         for name, record in records.items()
     ]
-    head = (
-        *("Gateway", "Messages", "Dropped", "Dropped, estimated", "Malformed", "Out of order"),
-        *("Gaps", "Clock skew"),
-    )
+    head = ("Gateway", "Messages", "Dropped", "Dropped, estimated", "Malformed", "Out of order", "Gaps", "Clock skew")
     return _table(head, rows)
 
 
 def _source_text(sessions: Sequence[RecordedPart], missing: Sequence[object]) -> str:
-    gateways = {name for session in sessions for name, seen in session.end.observers.items() if seen.messages}
+    gateways = {name for session in sessions for name, observer in session.end.observers.items() if observer.messages}
     messages = sum(
-        sum(seen.messages for seen in session.end.observers.values())
-        - sum(seen.messages for seen in session.begin.observers.values())
+        sum(observer.messages for observer in session.end.observers.values())
+        - sum(observer.messages for observer in session.begin.observers.values())
         for session in sessions
     )
     gaps = len(missing) + sum(
         gap.until_ns is None or gap.until_ns > session.since_ns for session in sessions for gap in session.end.gaps
     )
-    return "Source: {gateways}, {messages}, {gaps}".format(
-        gateways=plural(len(gateways), "gateway"),
-        messages=(f"{count_text(messages)} message" if messages == 1 else f"{count_text(messages)} messages"),
-        gaps=(f"{count_text(gaps)} gap" if gaps == 1 else f"{count_text(gaps)} gaps") if gaps else "no gaps",
-    )
+    gaps_text = _counted(gaps, "gap") if gaps else "no gaps"
+    return f"Source: {plural(len(gateways), 'gateway')}, {_counted(messages, 'message')}, {gaps_text}"
 
 
-def _origin(source: Path, manifest: Manifest, clock: Clock) -> str:
+def _origin_text(source: Path, manifest: Manifest, clock: Clock) -> str:
     return (
         f"{source.name}, recorded by Helios Desktop {manifest.program or UNKNOWN}. "
         f"Report written by Helios Desktop {program_version()} on {clock.full(time.time_ns())}."

@@ -32,10 +32,10 @@ _TICKS_S: Final = (
     *(86_400, 172_800, 604_800, 2_592_000, 31_536_000),
 )
 _MAX_TICKS: Final = 8
-_ROUND: Final = (1, 1.6, 2, 3, 4, 5, 6, 8, 10)
+_AXIS_MAXIMA: Final = (1, 1.6, 2, 3, 4, 5, 6, 8, 10)
 """Maximum values for an axis. Half of each is a round number too."""
 _MIN_WIDTH: Final = 0.15
-"""Percentage. Shorter parts of a lane are drawn with this width, or belong to the one before if it looks the same."""
+"""In percent. A shorter part of a lane gets this width, or joins the one before if that looks the same."""
 Array = npt.NDArray[np.float64]
 Range = tuple[int, int]
 """The start, and the end, which is not included."""
@@ -89,37 +89,23 @@ def lane(
             kind = "unknown" if role.role is Role.UNREACHABLE else role.role.value
             since_ns = max(role.since_ns, session.since_ns)
             if role.until_ns > since_ns:
-                add_bar(bars, kind, (since_ns, role.until_ns), span, clock, _role_name(role.role))
+                add_bar(bars, kind, (since_ns, role.until_ns), span, clock, kind)
     for one in incidents:
         if one.is_loss and one.incident.node == node:
             add_bar(bars, "lost", (one.since_ns, one.end_ns), span, clock, one.cause_name)
     return bars
 
 
-def add_bar(bars: list[Bar], kind: str, of: Range, span: Range, clock: Clock, name: str) -> None:
+def add_bar(bars: list[Bar], kind: str, times: Range, span: Range, clock: Clock, name: str) -> None:
     """Add a part of a lane, or extend the last one if it looks the same."""
-    x, end = percent(of[0], span), percent(of[1], span)
+    x, end = percent(times[0], span), percent(times[1], span)
     last = bars[-1] if bars else None
     if last is not None and last.kind == kind and abs(x - last.x - last.width) < _MIN_WIDTH:
         last.width = round(end - last.x, 2)
         return
     text = name if kind in ("leader", "lost") else ""
-    title = f"{name}, {clock.time(of[0])} to {clock.time(of[1])}, {duration_text(of[1] - of[0])}"
+    title = f"{name}, {clock.time(times[0])} to {clock.time(times[1])}, {duration_text(times[1] - times[0])}"
     bars.append(Bar(kind, round(min(x, 100 - _MIN_WIDTH), 2), round(max(end - x, _MIN_WIDTH), 2), text, title))
-
-
-def _role_name(role: Role) -> str:
-    match role:
-        case Role.LEADER:
-            return "leader"
-        case Role.FOLLOWER:
-            return "follower"
-        case Role.CANDIDATE:
-            return "candidate"
-        case Role.LEARNER:
-            return "learner"
-        case _:
-            return "unknown"
 
 
 # --- Graphs -----------------------------------------------------------------------------------------------------------
@@ -232,4 +218,4 @@ def _round_up(highest: float) -> float:
     if not (highest > 0 and math.isfinite(highest)):
         return 1.0
     magnitude = 10.0 ** math.floor(math.log10(highest))
-    return next(step * magnitude for step in _ROUND if step * magnitude >= highest * 0.999_999)
+    return next(step * magnitude for step in _AXIS_MAXIMA if step * magnitude >= highest * 0.999_999)

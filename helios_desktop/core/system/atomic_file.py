@@ -87,18 +87,18 @@ def write_error(path: Path, error: OSError) -> ExportError:
     """Return the error to show after writing to `path` failed."""
     reason = error.strerror or str(error)
     if error.errno in _DISK_FULL:
-        sentence = "Cannot write {path}: the disk is full. Free some space, or choose another folder."
+        sentence = f"Cannot write {path}: the disk is full. Free some space, or choose another folder."
     elif error.errno in _NO_PERMISSION:
-        sentence = "Cannot write {path}: {reason}. Choose another folder, or check permissions."
+        sentence = f"Cannot write {path}: {reason}. Choose another folder, or check permissions."
     elif error.errno in _NOT_FOUND:
-        sentence = "Cannot write {path}: the folder does not exist. Create it, or choose another folder."
+        sentence = f"Cannot write {path}: the folder does not exist. Create it, or choose another folder."
     elif error.errno == errno.EBUSY:
-        sentence = "{path} is being written by another process. Choose another file name or folder."
+        sentence = f"{path} is being written by another process. Choose another file name or folder."
     elif error.errno == errno.EISDIR:
-        sentence = "Cannot write {path}: it is a folder. Add a file name."
+        sentence = f"Cannot write {path}: it is a folder. Add a file name."
     else:
-        sentence = "Cannot write {path}: {reason}. Choose another file name or folder."
-    return ExportError(sentence.format(path=path, reason=reason))
+        sentence = f"Cannot write {path}: {reason}. Choose another file name or folder."
+    return ExportError(sentence)
 
 
 def _resolve_target(path: Path) -> Path:

@@ -23,9 +23,9 @@ from helios_desktop.core.system.version import PROGRAM
 
 LEVELS: Final = ("debug", "info", "warning", "error")
 MAX_BYTES: Final = 1_000_000
-"""Of one file; one older file is kept."""
+"""The size at which the log is rotated. One older file is kept."""
 LOCK_TIMEOUT_S: Final = 1.0
-_OURS: Final = {"helios_desktop": logging.DEBUG, "helios_gateway": logging.WARNING}
+_LOGGERS: Final = {"helios_desktop": logging.DEBUG, "helios_gateway": logging.WARNING}
 """Loggers and their lowest levels. The demo's gateway would log each request."""
 _SECRETS: Final = (
     re.compile(r"(?i)\b(?:bearer|basic)\s+\S+"),
@@ -46,12 +46,12 @@ def logging_to(path: Path, level: str) -> Iterator[None]:
     handler: logging.Handler
     try:
         path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-        handler = _SharedFile(path, encoding="utf-8")
+        handler = _SharedFileHandler(path, encoding="utf-8")
     except OSError:
         handler = logging.NullHandler()  # without any, Python writes warnings to stderr
-    handler.setFormatter(_Lines())
-    before = {name: logging.getLogger(name).level for name in _OURS}
-    for name, lowest in _OURS.items():
+    handler.setFormatter(_LineFormatter())
+    before = {name: logging.getLogger(name).level for name in _LOGGERS}
+    for name, lowest in _LOGGERS.items():
         logging.getLogger(name).addHandler(handler)
         logging.getLogger(name).setLevel(max(lowest, logging.getLevelNamesMapping()[level.upper()]))
     try:
@@ -64,7 +64,7 @@ def logging_to(path: Path, level: str) -> Iterator[None]:
             handler.close()
 
 
-class _SharedFile(WatchedFileHandler):
+class _SharedFileHandler(WatchedFileHandler):
     """Appends to a file that only the user can read.
 
     Any process may rename the file once it is full; the others notice that at their next record.
@@ -91,26 +91,26 @@ class _SharedFile(WatchedFileHandler):
 
         with suppress(Timeout), FileLock(f"{path}.lock", timeout=LOCK_TIMEOUT_S):
             if inode_of(path) == (self.dev, self.ino):
-                # Windows renames no file that is open.
+                # Windows cannot rename an open file.
                 self.stream.close()
                 self.stream = None
                 path.replace(path.with_name(f"{path.name}.1"))
 
 
-class _Lines(logging.Formatter):
+class _LineFormatter(logging.Formatter):
     """One line per record; an exception adds its type and the lines of code that led to it, but not its text."""
 
     def format(self, record: logging.LogRecord) -> str:
         """Return the line without its end."""
         at = datetime.fromtimestamp(record.created, UTC).isoformat(timespec="milliseconds")
         values = record.args if isinstance(record.args, tuple) else ()
-        message = str(record.msg) % tuple(map(_written, values)) if values else str(record.msg)
+        message = str(record.msg) % tuple(map(_redacted, values)) if values else str(record.msg)
         line = f"{at} {record.levelname} {record.process} {record.name}: {message.rstrip()}"
         error = record.exc_info[1] if record.exc_info else None
         return line if error is None else f"{line}\n{error_text(error).rstrip()}".replace("\n", "\n  ")
 
 
-def _written(value: object) -> object:
+def _redacted(value: object) -> object:
     """Return a number or an enumerated value as it is; everything else as text in quotation marks without secrets."""
     match value:
         case int() | float():

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import BinaryIO, Final
 
 _MAX_LINKS: Final = 40
-"""As on Linux."""
+"""How many links a path can go through, as on Linux."""
 _FOLDERS: Final = {
     "XDG_CONFIG_HOME": ".config",
     "XDG_DATA_HOME": ".local/share",
@@ -157,7 +157,7 @@ def _is_shared(status: os.stat_result) -> bool:
 
 
 def _walk(path: Path) -> Iterator[tuple[Path, os.stat_result | None]]:
-    """Yield each step of the system's way to `path`, with its status; None if it is missing. The last is the result."""
+    """Resolve `path` like the system, and yield each step with its status (None if missing). The target is last."""
     current, remaining, links = Path("/"), list(path.absolute().parts[1:]), 0
     while remaining:
         name = remaining.pop(0)

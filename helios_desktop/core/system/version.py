@@ -1,8 +1,8 @@
-"""The version of the program."""
+"""The name and the version of the program."""
 
-from contextlib import suppress
 from typing import Final
 
+PROGRAM: Final = "helios-desktop"
 DISTRIBUTION: Final = "helios-desktop"
 
 
@@ -17,10 +17,6 @@ def program_version() -> str:
         return "unknown"
 
 
-def print_version() -> None:
-    """Print name and version, as `--version` does. A closed pipe is not an error."""
-    with suppress(OSError):
-        print(f"{DISTRIBUTION} {program_version()}", flush=True)
-
-
-PROGRAM: Final = "helios-desktop"
+def version_line() -> str:
+    """Return name and version, as `--version` prints them."""
+    return f"{PROGRAM} {program_version()}"

@@ -40,28 +40,28 @@ def later(seen: list[Observation], by_ns: int) -> list[Observation]:
     ]
 
 
-def events_in(source: EventSource, chosen: EventFilter = EVERYTHING) -> list[Event]:
-    with source.open(chosen) as read:
+def events_in(source: EventSource, event_filter: EventFilter = EVERYTHING) -> list[Event]:
+    with source.open(event_filter) as read:
         return [event for block in read.events() for event in block]
 
 
-def observations_in(source: EventSource, chosen: EventFilter = EVERYTHING) -> list[Observation]:
-    with source.open(chosen) as read:
+def observations_in(source: EventSource, event_filter: EventFilter = EVERYTHING) -> list[Observation]:
+    with source.open(event_filter) as read:
         return [one for block in read.observations() for one in block]
 
 
-def counted(source: EventSource, chosen: EventFilter = EVERYTHING) -> RecordingCounts:
-    with source.open(chosen) as read:
+def counted(source: EventSource, event_filter: EventFilter = EVERYTHING) -> RecordingCounts:
+    with source.open(event_filter) as read:
         *_so_far, last = read.count_events()
         return last
 
 
-def passes(chosen: EventFilter, event: Event) -> bool:
+def passes(event_filter: EventFilter, event: Event) -> bool:
     return (
-        chosen.matches_type(event.type)
-        and chosen.matches_names(event.node, event.observer)
-        and chosen.matches_time(event.at_ns)
-        and matches_event(TextMatcher(chosen), event)
+        event_filter.matches_type(event.type)
+        and event_filter.matches_names(event.node, event.observer)
+        and event_filter.matches_time(event.at_ns)
+        and matches_event(TextMatcher(event_filter), event)
     )
 
 
@@ -105,14 +105,14 @@ FILTERS = st.builds(
 
 
 @settings(suppress_health_check=[HealthCheck.function_scoped_fixture])
-@given(chosen=FILTERS)
+@given(event_filter=FILTERS)
 def test_filter_selects_and_counts_the_same_events(
-    recorded: tuple[Path, list[Event], list[Observation]], chosen: EventFilter
+    recorded: tuple[Path, list[Event], list[Observation]], event_filter: EventFilter
 ) -> None:
     path, events, _seen = recorded
-    expected = [event for event in events if passes(chosen, event)]
-    assert list(map(plain, events_in(EventSource(path), chosen))) == list(map(plain, expected))
-    count = counted(EventSource(path), chosen)
+    expected = [event for event in events if passes(event_filter, event)]
+    assert list(map(plain, events_in(EventSource(path), event_filter))) == list(map(plain, expected))
+    count = counted(EventSource(path), event_filter)
     assert count.total == len(expected)
     assert count.by_type == {
         name: sum(event.type == name for event in expected) for name in {event.type for event in expected}
@@ -123,27 +123,29 @@ def test_filter_selects_and_counts_the_same_events(
 
 def test_text_filter_finds_events_that_are_not_indexed_yet(tmp_path: Path) -> None:
     events = write_journal(tmp_path / "journal", story(20, elections=(10,)))
-    chosen = EventFilter(text="node2")
-    assert len(events_in(EventSource(tmp_path / "journal"), chosen)) == sum(passes(chosen, event) for event in events)
+    event_filter = EventFilter(text="node2")
+    assert len(events_in(EventSource(tmp_path / "journal"), event_filter)) == sum(
+        passes(event_filter, event) for event in events
+    )
 
 
 def test_time_filter_works_after_the_clock_was_set_back(tmp_path: Path) -> None:
     first, second = later(story(30), 3600 * NS), story(30, elections=(10,))
     events = write_journal(tmp_path / "journal", first, second)
-    chosen = EventFilter(since_ns=START_NS, until_ns=START_NS + 60 * NS)
-    found = events_in(EventSource(tmp_path / "journal"), chosen)
+    event_filter = EventFilter(since_ns=START_NS, until_ns=START_NS + 60 * NS)
+    found = events_in(EventSource(tmp_path / "journal"), event_filter)
     assert found
-    assert list(map(plain, found)) == [plain(event) for event in events if passes(chosen, event)]
-    assert counted(EventSource(tmp_path / "journal"), chosen).total == len(found)
+    assert list(map(plain, found)) == [plain(event) for event in events if passes(event_filter, event)]
+    assert counted(EventSource(tmp_path / "journal"), event_filter).total == len(found)
 
 
 def test_filter_selects_the_observations_behind_the_events(
     recorded: tuple[Path, list[Event], list[Observation]],
 ) -> None:
     path, events, seen = recorded
-    chosen = EventFilter(types=frozenset({"leader_change"}))
+    event_filter = EventFilter(types=frozenset({"leader_change"}))
     selected = {event.observation for event in events if event.type == "leader_change"}
-    assert observations_in(EventSource(path), chosen) == [one for one in seen if one in selected]
+    assert observations_in(EventSource(path), event_filter) == [one for one in seen if one in selected]
     within = EventFilter(since_ns=START_NS + 10 * NS, until_ns=START_NS + 20 * NS)
     assert observations_in(EventSource(path), within) == [one for one in seen if within.matches_time(one.received_ns)]
 

@@ -34,10 +34,10 @@ def write(
     progress: Callable[[float], None] = lambda _done: None,
     is_cancelled: Callable[[], bool] = lambda: False,
     zone: tzinfo | None = UTC,
-    chosen: EventFilter = EVERYTHING,
+    event_filter: EventFilter = EVERYTHING,
 ) -> int:
     source = events if isinstance(events, EventSource) else EventSource(None, events, cluster="Demo", dropped=3)
-    wanted = ExportRequest(file_format, EXPORTED_NS, chosen, zone)
+    wanted = ExportRequest(file_format, EXPORTED_NS, event_filter, zone)
     return write_export(path, source, wanted, progress=progress, is_cancelled=is_cancelled)
 
 
@@ -53,10 +53,10 @@ def many(events_of: EventsOf) -> list[Event]:
 def test_json_lines_begin_with_the_metadata(tmp_path: Path, many: list[Event]) -> None:
     path = tmp_path / "events.jsonl"
     source = EventSource(None, many[:250], cluster="Demo", addresses=("http://a:8080", "http://b:8081"), dropped=3)
-    chosen = EventFilter(
+    event_filter = EventFilter(
         text="number", severities=frozenset({Severity.WARNING}), hidden_nodes=frozenset({"node2", "node1"})
     )
-    assert write(path, source, Format.EVENTS, chosen=chosen) == 250
+    assert write(path, source, Format.EVENTS, event_filter=event_filter) == 250
     head, *records = [json.loads(line) for line in path.read_text().splitlines()]
     assert head.pop("version")
     assert head == {
@@ -174,12 +174,12 @@ def test_source_that_is_not_a_recording_is_an_error(tmp_path: Path) -> None:
 
 def test_invalid_pattern_is_an_error(tmp_path: Path, many: list[Event]) -> None:
     with pytest.raises(ExportError, match="not a valid regular expression"):
-        write(tmp_path / "out", many, Format.EVENTS, chosen=EventFilter(pattern="("))
+        write(tmp_path / "out", many, Format.EVENTS, event_filter=EventFilter(pattern="("))
 
 
 def test_time_range_is_applied_and_in_the_metadata(tmp_path: Path, many: list[Event]) -> None:
-    chosen = EventFilter(since_ns=START_NS + 10 * NS, until_ns=START_NS + 12 * NS)
-    assert write(tmp_path / "out", many, Format.EVENTS, chosen=chosen) == 2
+    event_filter = EventFilter(since_ns=START_NS + 10 * NS, until_ns=START_NS + 12 * NS)
+    assert write(tmp_path / "out", many, Format.EVENTS, event_filter=event_filter) == 2
     head = json.loads((tmp_path / "out").read_text().splitlines()[0])
     assert head["filter"]["since"] == "2024-01-15T10:30:10.123456789Z"
     assert head["range"]["to"] == "2024-01-15T10:30:11.123456789Z"

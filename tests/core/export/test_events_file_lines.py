@@ -16,7 +16,6 @@ from helios_desktop.core.export.csv_columns import CSV_COLUMNS, csv_header, csv_
 from helios_desktop.core.export.events_file import (
     Format,
     event_line,
-    json_line,
     log_line,
 )
 from helios_desktop.core.model.event import Event, TermChange
@@ -100,12 +99,6 @@ def test_json_line_has_no_line_break(events_of: EventsOf) -> None:
     assert line.endswith("\n")
     assert line.count("\n") == 1
     assert json.loads(line)["data"] == {"error": "two\nlines → here"}
-
-
-def test_json_line_in_ascii() -> None:
-    line = json_line({"a": "→😀"}, is_ascii=True)
-    assert line.isascii()
-    assert json.loads(line) == {"a": "→😀"}
 
 
 def test_csv_times_are_never_empty_and_the_first_is_for_spreadsheets() -> None:

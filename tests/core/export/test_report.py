@@ -214,13 +214,13 @@ def test_simulated_data_is_labelled(tmp_path: Path) -> None:
 
 
 def test_filter_applies_to_the_listed_events(stopped: Path) -> None:
-    page = report(stopped, chosen=EventFilter(types=frozenset({"leader_lost", "node_reachable"})))
+    page = report(stopped, event_filter=EventFilter(types=frozenset({"leader_lost", "node_reachable"})))
     events = section(page, "Events and evidence")
     assert [event.one("span", class_="type").text for event in events.all("li")] == ["leader_lost", "node_reachable"]
     assert "2 events. Only these types: leader_lost, node_reachable." in events.text
     assert len(sentences(page)) == 3
     with pytest.raises(PatternError):
-        report(stopped, chosen=EventFilter(pattern="("))
+        report(stopped, event_filter=EventFilter(pattern="("))
 
 
 def test_notes_are_listed(tmp_path: Path) -> None:

@@ -57,7 +57,7 @@ def test_rotation_keeps_the_lines_of_all_processes(path: Path, monkeypatch: pyte
     record = LOG.makeRecord(LOG.name, logging.INFO, "", 0, "line %d", (1,), None)
     path.parent.mkdir()
     # Each process has a handler of its own.
-    first, second = log_file._SharedFile(path), log_file._SharedFile(path)
+    first, second = log_file._SharedFileHandler(path), log_file._SharedFileHandler(path)
     for handler in (first, second):
         handler.emit(record)  # the second one renames the file that the first one still has open
     monkeypatch.setattr(log_file, "MAX_BYTES", 1_000)

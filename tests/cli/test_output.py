@@ -1,4 +1,4 @@
-"""Numbers in the output of commands have ordinary spaces, so that `grep "2.0 s"` finds them."""
+"""The output of commands suits its encoding, and numbers have ordinary spaces, so that `grep "2.0 s"` finds them."""
 
 import io
 import json
@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from helios_desktop.cli.event_lines import line_formatter
-from helios_desktop.cli.output import write_all
+from helios_desktop.cli.output import json_text, write_all
 from helios_desktop.core.journal.events import plain_event
 from helios_desktop.core.model.formatting import duration_text, latency_text, signed_text
 from helios_desktop.core.model.timestamps import NS
@@ -23,11 +23,17 @@ def printed(line: str, encoding: str = "utf-8") -> str:
 
 
 @pytest.mark.parametrize(("encoding", "expected"), [("utf-8", "2.0 s, -820 µs\n"), ("ascii", "2.0 s, -820 us\n")])
-async def test_numbers_have_ordinary_spaces(encoding: str, expected: str) -> None:
+def test_numbers_have_ordinary_spaces(encoding: str, expected: str) -> None:
     assert printed(f"{duration_text(2 * NS)}, {signed_text(latency_text, -0.82)}", encoding) == expected
 
 
-async def test_json_keeps_the_data_of_a_server() -> None:
+def test_json_is_ascii_without_utf_8() -> None:
+    line = json_text({"a": "→😀"}, io.TextIOWrapper(io.BytesIO(), "ascii"))
+    assert line.isascii()
+    assert json.loads(line) == {"a": "→😀"}
+
+
+def test_json_keeps_the_data_of_a_server() -> None:
     error = "5\xa0s, \N{MINUS SIGN}3"
     event = plain_event(frame(0, {"type": "error", "data": {"error": error}}), "")
     record = json.loads(printed(line_formatter(io.StringIO(), as_json=True, colour=False)(event)))

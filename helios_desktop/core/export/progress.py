@@ -1,0 +1,35 @@
+"""Progress and cancellation of an export or a report."""
+
+from collections.abc import Iterable
+
+from helios_desktop.core.journal.search import RecordingCounts
+from helios_desktop.core.system.atomic_file import ExportCancelled
+from helios_desktop.core.system.threads import IsCancelled, Progress
+
+
+class Job:
+    """Reports the progress. Each method raises `ExportCancelled` if the job was cancelled."""
+
+    def __init__(self, progress: Progress, is_cancelled: IsCancelled) -> None:
+        self._progress = progress
+        self._is_cancelled = is_cancelled
+        self._share = 0.0
+
+    def update(self, share: float) -> None:
+        """Report the share of the work that is done, from 0 to 1."""
+        self._share = min(1.0, share)
+        self.step()
+
+    def step(self, _count: int = 0) -> None:
+        """Repeat the last share, so that a long step can be cancelled."""
+        self._progress(self._share)
+        if self._is_cancelled():
+            raise ExportCancelled
+
+    def last_count(self, counts: Iterable[RecordingCounts]) -> RecordingCounts:
+        """Return the last of these growing counts, which is the total."""
+        total = RecordingCounts({}, None, None)
+        for latest in counts:
+            total = latest
+            self.step()
+        return total

@@ -1,0 +1,7 @@
+"""The script that PyInstaller turns into the program `helios-desktop`."""
+
+import sys
+
+from helios_desktop.__main__ import main
+
+sys.exit(main())
