@@ -249,7 +249,7 @@ async def palette(window: MainWindow) -> QPixmap:
 
 async def replay_of_the_loss(window: MainWindow) -> QPixmap:
     """A moment after the leader was lost: the next one has just been elected."""
-    window.history_controller.history.sought.emit((START_S + 113) * NS)
+    window.history_controller.history.seek_requested.emit((START_S + 113) * NS)
     await until(lambda: window.history_controller.replay is not None)
     await settle(window)
     return window.grab()
@@ -283,7 +283,7 @@ async def settle(window: MainWindow) -> None:
     """Layouts settle within a few turns of the loop; each refresh draws the same instant."""
     source = window.view.source
     if source is not None and source.history is not None:
-        await until(lambda: window.history_controller.history.survey is not None)
+        await until(lambda: window.history_controller.history.overview is not None)
     for _turn in range(_TURNS):
         await asyncio.sleep(0)
         window.pacer.refresh()

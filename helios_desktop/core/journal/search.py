@@ -31,7 +31,6 @@ from helios_desktop.core.model.event_filter import (
     visible_text,
     with_synonyms,
 )
-from helios_desktop.core.model.event_types import severity_of
 from helios_desktop.core.model.observation import Observation
 
 T = TypeVar("T")
@@ -75,8 +74,6 @@ class SearchPage:
     """
 
     numbers: npt.NDArray[np.int64]
-    at_ns: npt.NDArray[np.int64]
-    severities: npt.NDArray[np.int8]
     repeats: npt.NDArray[np.bool_]
     first: int
     end: int
@@ -296,8 +293,6 @@ def _page(events: Sequence[StoredEvent], first: int, end: int, stopped_at: Store
     ]
     return SearchPage(
         np.array([event.id for event in events], dtype=np.int64),
-        np.array([event.at_ns for event in events], dtype=np.int64),
-        np.array([severity_of(event.type) for event in events], dtype=np.int8),
         np.array([False, *repeats] if events else [], dtype=np.bool_),
         first,
         end,

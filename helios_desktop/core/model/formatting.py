@@ -45,9 +45,10 @@ def split_unit(text: str) -> tuple[str, str]:
 # --- Amounts ----------------------------------------------------------------------------------------------------------
 
 
-def count_text(count: int) -> str:
-    """Return a whole number with all its digits: `12 345`."""
-    return f"{count:,}".replace(",", NO_BREAK_SPACE).replace("-", _MINUS)
+def count_text(count: int, noun: str = "") -> str:
+    """Return a whole number with all its digits, `12 345`, or `12 345 events` for the noun `event`."""
+    number = f"{count:,}".replace(",", NO_BREAK_SPACE).replace("-", _MINUS)
+    return f"{number} {noun}{'' if count == 1 else 's'}" if noun else number
 
 
 def amount_text(amount: float | None, unit: str = "") -> str:

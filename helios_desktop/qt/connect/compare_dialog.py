@@ -13,7 +13,7 @@ _WIDTH_PX: Final = 560
 
 
 class CompareDialog(ModalDialog):
-    """Closing it ends the comparison."""
+    """Closing the dialog cancels the comparison."""
 
     def __init__(self, parent: QWidget, monitor: Monitor, tasks: Tasks) -> None:
         super().__init__("Compare data", parent, _WIDTH_PX)

@@ -27,10 +27,10 @@ Command = Callable[[], Coroutine[Any, Any, str | None]]
 
 
 class ConnectController:
-    """Begins what was chosen as a task. While one is carried out, others are not begun.
+    """Runs the commands that open a connection as tasks. While one is running, others are ignored.
 
     say:           shows a failure
-    show_busy:     called when a choice begins and ends
+    show_busy:     called when a command starts and ends
     list_profiles: called after the saved clusters changed
     """
 
@@ -75,50 +75,50 @@ class ConnectController:
 
     def start_demo(self) -> None:
         """Watch the demo cluster."""
-        self._begin(self._host.start_demo)
+        self._start(self._host.start_demo)
 
     def ask(self) -> None:
         """Ask for a gateway, and watch it."""
-        self._begin(partial(self._ask_where, None))
+        self._start(partial(self._ask_and_connect, None))
 
     def ask_about(self, address: str) -> None:
         """Open the dialog for an address from a link. Only the address is filled in."""
         reason = "This address came from a link. Sign in only if you trust this gateway."
-        self._begin(partial(self._ask_where, Profile(id="", name="", addresses=(address,)), reason))
+        self._start(partial(self._ask_and_connect, Profile(id="", name="", addresses=(address,)), reason))
 
     def open_profile(self, profile: Profile) -> None:
         """Connect to a saved cluster. Ask for the password or token if none is stored."""
-        self._begin(partial(self._open, profile))
+        self._start(partial(self._open, profile))
 
     def open_all(self, profiles: Sequence[Profile]) -> None:
         """Watch several saved clusters, one after the other."""
-        self._begin(partial(self._open_each, profiles))
+        self._start(partial(self._open_each, profiles))
 
     def sign_in_again(self, target: ClusterConfig) -> None:
-        """Ask again for what the gateway refused, with the rest filled in."""
-        self._begin(partial(self._ask_where, self._profile_of(target)))
+        """Ask for the credentials again, with the other fields filled in."""
+        self._start(partial(self._ask_and_connect, self._profile_of(target)))
 
     def add_gateways(self, target: ClusterConfig, addresses: str) -> None:
         """Watch a cluster through these gateways as well, with the same credentials."""
-        self._begin(partial(self._add_gateways, target, addresses))
+        self._start(partial(self._add_gateways, target, addresses))
 
     def compare_data(self, monitor: Monitor) -> None:
-        """Say what a comparison of the data costs, and do it."""
+        """Open the dialog that compares the data of all members."""
         CompareDialog(self._window, monitor, self._tasks).open()
 
     def edit(self, profile: Profile) -> None:
         """Ask what to change in a saved cluster, without connecting."""
-        self._begin(partial(self._edit, profile))
+        self._start(partial(self._edit, profile))
 
-    def _begin(self, choice: Command) -> None:
+    def _start(self, command: Command) -> None:
         if not self._is_busy:
             self._is_busy = True
             self._show_busy(True)
-            self._tasks.start(self._carry_out(choice))
+            self._tasks.start(self._run(command))
 
-    async def _carry_out(self, choice: Command) -> None:
+    async def _run(self, command: Command) -> None:
         try:
-            sentence = await choice()
+            sentence = await command()
         finally:
             self._is_busy = False
             self._show_busy(False)
@@ -128,11 +128,11 @@ class ConnectController:
     async def _open(self, profile: Profile) -> str | None:
         credentials = await load_credentials(profile, self._host.secrets)
         if credentials is None:
-            return await self._ask_where(profile)
+            return await self._ask_and_connect(profile)
         try:
             target = make_target(profile, credentials)
         except TargetError as error:
-            return await self._ask_where(profile, str(error))
+            return await self._ask_and_connect(profile, str(error))
         return await self._host.connect(target)
 
     async def _add_gateways(self, target: ClusterConfig, addresses: str) -> str | None:
@@ -140,14 +140,14 @@ class ConnectController:
         try:
             added = (str(address) for address in parse_addresses(addresses))
             profile = replace(known, addresses=tuple(dict.fromkeys((*known.addresses, *added))))
-            wider = make_target(profile, target.credentials)
+            extended = make_target(profile, target.credentials)
             if profile.id:
                 self._host.profiles.save(profile)
                 self._list_profiles()
         except (AddressError, TargetError, ProfileError) as error:
             return str(error)
         before = self._host.shown
-        sentence = await self._host.connect(wider)
+        sentence = await self._host.connect(extended)
         if before is not None and before is not self._host.shown:
             await self._host.close(before)
         return sentence
@@ -156,17 +156,17 @@ class ConnectController:
         sentences = [await self._open(profile) for profile in profiles]
         return " ".join(sentence for sentence in sentences if sentence) or None
 
-    async def _ask_where(self, known: Profile | None, reason: str = "") -> str | None:
+    async def _ask_and_connect(self, known: Profile | None, reason: str = "") -> str | None:
         dialog = ConnectDialog(self._host.profiles, self._window, self._tasks, known=known, reason=reason)
-        answer = await self._answer_of(dialog)
+        answer = await self._run_dialog(dialog)
         if answer is None:
             return None
         if answer.profile_id:
-            await self._keep(answer.profile_id, answer.target.credentials)
+            await self._store_secrets(answer.profile_id, answer.target.credentials)
         return await self._host.connect(answer.target)
 
-    async def _keep(self, profile_id: str, credentials: Credentials) -> None:
-        """Keep exactly what was typed: an old password beside a new token would be used one day."""
+    async def _store_secrets(self, profile_id: str, credentials: Credentials) -> None:
+        """Store exactly what was typed, so that an old password is never used beside a new token."""
         secrets = self._host.secrets
         if credentials.has_login:
             await secrets.set(profile_id, "password", credentials.password)
@@ -179,29 +179,29 @@ class ConnectController:
 
     async def _edit(self, profile: Profile) -> str | None:
         dialog = ConnectDialog(self._host.profiles, self._window, self._tasks, known=profile, only_saves=True)
-        answer = await self._answer_of(dialog)
+        answer = await self._run_dialog(dialog)
         if answer is None:
             return None
         typed = answer.target.credentials
         if answer.profile_id and (typed.password or typed.token):
-            await self._keep(answer.profile_id, typed)
+            await self._store_secrets(answer.profile_id, typed)
         self._list_profiles()
         return None
 
-    async def _answer_of(self, dialog: ConnectDialog) -> Answer | None:
-        self._tasks.start(self._show_where(dialog))
+    async def _run_dialog(self, dialog: ConnectDialog) -> Answer | None:
+        self._tasks.start(self._show_secret_store(dialog))
         try:
             await show_dialog(dialog)
         finally:
             dialog.deleteLater()
         return dialog.answer
 
-    async def _show_where(self, dialog: ConnectDialog) -> None:
+    async def _show_secret_store(self, dialog: ConnectDialog) -> None:
         secrets = self._host.secrets
         await secrets.prepare()
-        # A keyring may take long, and the dialog be gone by then.
+        # The keyring can be slow, so the dialog may be closed by now.
         if isValid(dialog) and dialog.isVisible():
-            dialog.show_where(secrets.where, is_persistent=secrets.is_persistent)
+            dialog.show_secret_store(secrets.where, is_persistent=secrets.is_persistent)
 
     def _profile_of(self, target: ClusterConfig) -> Profile:
         try:
@@ -221,18 +221,19 @@ class ConnectionActions:
 
     def create_actions(self) -> tuple[Action, ...]:
         """Return the actions for the connection."""
-        again, off = "&Reconnect now", "Disco&nnect"
         return (
             Action(
                 "cluster.reconnect",
-                again,
+                "&Reconnect now",
                 self.reconnect,
                 MenuSection.CONNECTION,
                 "Ctrl+R",
                 needs=needs_connection,
                 synonyms="retry refresh",
             ),
-            Action("cluster.disconnect", off, self.disconnect, MenuSection.CONNECTION, needs=needs_connection),
+            Action(
+                "cluster.disconnect", "Disco&nnect", self.disconnect, MenuSection.CONNECTION, needs=needs_connection
+            ),
             Action(
                 "cluster.compare_data",
                 "Com&pare data of all members…",
@@ -271,6 +272,6 @@ class ConnectionActions:
             self._connect_controller.add_gateways(self._monitor.target, addresses)
 
     def sign_in(self) -> None:
-        """Ask again for what the gateway refused."""
+        """Ask for the credentials again."""
         if self._monitor is not None:
             self._connect_controller.sign_in_again(self._monitor.target)

@@ -14,7 +14,7 @@ from helios_desktop.core.sources.check_results import CheckStep
 from helios_desktop.core.sources.credentials import Credentials, clean_token
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.connect.connection_test import INDENT, Check, ConnectionTest, check_briefly
-from helios_desktop.qt.connect.fields import AddressField, MoreFields
+from helios_desktop.qt.connect.fields import AddressField, AdvancedFields
 from helios_desktop.qt.connect.targets import TargetError, make_target, plain_text_warning
 from helios_desktop.qt.widgets.dialogs import GUTTER, PADDING, ModalDialog, add_row, make_form, stacked
 from helios_desktop.qt.widgets.fields import Segments
@@ -35,11 +35,12 @@ class Answer:
 
 
 class ConnectDialog(ModalDialog):
-    """Open it with `show_dialog`; accepted, `answer` is set and a named profile is saved.
+    """Open it with `show_dialog`. If it is accepted, `answer` is set, and a profile with a name is saved.
 
-    `known` is the profile to begin with, whose fields stand filled in; `reason` says why it is asked again. With
-    `only_saves` a profile is changed without signing in: then a name is needed, a secret is not. Tests of the
-    connection run in `tasks` by `check_one`; closing the dialog, or changing what they tested, ends them.
+    known:      the profile that fills the fields initially
+    reason:     why the dialog is shown again
+    only_saves: edit a profile without connecting; a name is required, a secret is not
+    check_one:  tests one gateway. Closing the dialog or changing a field cancels the test
     """
 
     def __init__(
@@ -73,7 +74,7 @@ class ConnectDialog(ModalDialog):
         self.test = ConnectionTest(tasks, check_one)
         self.accept_button = QPushButton("Save" if only_saves else "Connect")
         self._build()
-        self.more = MoreFields(self._form)
+        self.more = AdvancedFields(self._form)
         # After all fields, so that Tab reaches it last.
         cancel = QPushButton("Cancel")
         cancel.clicked.connect(self.reject)
@@ -81,10 +82,10 @@ class ConnectDialog(ModalDialog):
         if known is not None:
             self._fill(known)
         self._connect()
-        self._follow_address()
-        self._follow_name(self.name.text())
+        self._address_changed()
+        self._name_changed(self.name.text())
 
-    def show_where(self, sentence: str, *, is_persistent: bool) -> None:
+    def show_secret_store(self, sentence: str, *, is_persistent: bool) -> None:
         """Show where secrets are stored, once that is known."""
         show_tip(self.keep, sentence)
         self.keep.setText("Remember password" if is_persistent else "Remember password for this session")
@@ -96,7 +97,7 @@ class ConnectDialog(ModalDialog):
         """
         profile = self._profile()
         target = self._target(profile)
-        if target is None or not (self._only_saves or self._has_who(target)):
+        if target is None or not (self._only_saves or self._check_login(target)):
             return
         if self._only_saves and not profile.name:
             self._show_error(self.error, "Enter a name for the saved cluster.", self.name)
@@ -114,7 +115,7 @@ class ConnectDialog(ModalDialog):
     def _start_test(self) -> None:
         """Test what is typed, without saving it."""
         target = self._target(self._profile())
-        if target is None or not self._has_who(target):
+        if target is None or not self._check_login(target):
             return
         if self._only_saves and target.lacks_login:
             sentence = "To test the connection, enter the password or a token. The saved one is not used here."
@@ -131,10 +132,10 @@ class ConnectDialog(ModalDialog):
         try:
             return make_target(profile, self._credentials())
         except TargetError as error:
-            self._show_wrong(error)
+            self._show_target_error(error)
             return None
 
-    def _has_who(self, target: ClusterConfig) -> bool:
+    def _check_login(self, target: ClusterConfig) -> bool:
         if target.credentials.username or target.credentials.token or not needs_login(target.addresses):
             return True
         self._show_error(self.error, "Enter a username or a token.", self.username)
@@ -149,14 +150,17 @@ class ConnectDialog(ModalDialog):
     def _profile(self) -> Profile:
         name = self.name.text().strip()
         known = self._known
-        # To connect under another name is another profile; to edit the name is none.
+        # Connecting under another name creates a new profile; editing the name does not.
         is_known = known is not None and bool(known.id) and (self._only_saves or known.name == name)
         profile_id = known.id if known is not None and is_known else ""
         if name and not profile_id:
             profile_id = self._new_id(name)
-        is_same = known is not None and known.id == profile_id
         # Keys that this dialog does not show stay as they are.
-        base = known if is_same and known is not None else Profile(id=profile_id, name=name, addresses=("",))
+        base = (
+            known
+            if known is not None and known.id == profile_id
+            else Profile(id=profile_id, name=name, addresses=("",))
+        )
         return replace(
             base,
             name=name,
@@ -178,7 +182,7 @@ class ConnectDialog(ModalDialog):
         except ProfileError:
             return ""  # `save` reports a broken file
 
-    def _show_wrong(self, error: TargetError) -> None:
+    def _show_target_error(self, error: TargetError) -> None:
         match error.field:
             case "address":
                 self._show_error(self.address_error, str(error), self.address)
@@ -194,14 +198,14 @@ class ConnectDialog(ModalDialog):
                 self.more.show_error(self.more.name_error, str(error))
                 self._show_error(self.more.name_error, str(error), self.more.server_name)
 
-    def _show_error(self, label: QLabel, sentence: str, culprit: QWidget) -> None:
+    def _show_error(self, label: QLabel, sentence: str, field: QWidget) -> None:
         show_text(label, sentence)
         label.setVisible(True)
-        culprit.setAccessibleDescription(sentence)
-        culprit.setFocus()
+        field.setAccessibleDescription(sentence)
+        field.setFocus()
         self.fit()
 
-    def _follow_address(self) -> None:
+    def _address_changed(self) -> None:
         self.address_error.setVisible(False)
         plain = [address for address in self._read_addresses() if not (address.is_encrypted or address.is_loopback)]
         self.plain_text.setVisible(bool(plain))
@@ -210,9 +214,8 @@ class ConnectDialog(ModalDialog):
             show_text(self.plain_text_error, plain_text_warning(plain[0].host))
         self.fit()
 
-    def _follow_name(self, name: str) -> None:
-        has_name = bool(name.strip())
-        self.keep.setVisible(has_name)
+    def _name_changed(self, name: str) -> None:
+        self.keep.setVisible(bool(name.strip()))
         self.fit()
 
     def _read_addresses(self) -> tuple[Address, ...]:
@@ -231,8 +234,8 @@ class ConnectDialog(ModalDialog):
         self.more.cert_file.setText(profile.cert_file)
         self.more.key_file.setText(profile.key_file)
         self.more.server_name.setText(profile.tls_server_name)
-        self.more.show_life(profile.opaque_token_life_s)
-        self.more.unfold_if_used()
+        self.more.show_lifetime(profile.opaque_token_life_s)
+        self.more.expand_if_used()
         self.plain_text.setChecked(profile.allows_plain_text)
         if self._only_saves:
             unchanged = "Leave blank to keep the saved one"
@@ -242,9 +245,9 @@ class ConnectDialog(ModalDialog):
             (self.password if profile.username else self.username).setFocus()
 
     def _connect(self) -> None:
-        """Follow what is typed. What a test found is true of what it tested only."""
-        self.address.textChanged.connect(self._follow_address)
-        self.name.textChanged.connect(self._follow_name)
+        """Connect the signals. Changing a field clears the results of the test, which no longer apply."""
+        self.address.textChanged.connect(self._address_changed)
+        self.name.textChanged.connect(self._name_changed)
         self.address.textChanged.connect(self.test.clear)
         self.plain_text.toggled.connect(self.test.clear)
         more = self.more
@@ -255,23 +258,23 @@ class ConnectDialog(ModalDialog):
         self.test.resized.connect(self.fit)
         self.more.switch.toggled.connect(self.fit)
         self.finished.connect(self.test.stop)
-        self.test.failed.connect(self._go_to_culprit)
+        self.test.failed.connect(self._focus_failed_field)
         self.accept_button.clicked.connect(self.accept)
 
-    def _go_to_culprit(self, step: CheckStep) -> None:
+    def _focus_failed_field(self, step: CheckStep) -> None:
         """Give the focus to the field that can fix a failed step."""
         match step:
             case CheckStep.CREDENTIALS:
-                culprit: QWidget = self.password
+                field: QWidget = self.password
             case CheckStep.ADMIN:
-                culprit = self.username
+                field = self.username
             case CheckStep.TLS if self.more.switch.isChecked():
-                culprit = self.more.ca_file
+                field = self.more.ca_file
             case _:
-                culprit = self.address
-        culprit.setFocus()
-        if isinstance(culprit, QLineEdit):
-            culprit.selectAll()
+                field = self.address
+        field.setFocus()
+        if isinstance(field, QLineEdit):
+            field.selectAll()
 
     def _build(self) -> None:
         self.username.setPlaceholderText("admin")
@@ -281,8 +284,9 @@ class ConnectDialog(ModalDialog):
         for hidden in (self.keep, self.address_error, self.plain_text_error, self.error):
             hidden.setVisible(False)
         self.reason.setVisible(bool(self.reason.text()))
+        below_address = self.address_error, self.plain_text_error, self.plain_text
         for text, name, control, below in (
-            ("Addresses", "Addresses of the gateways", self.address, self._below_address),
+            ("Addresses", "Addresses of the gateways", self.address, below_address),
             ("Username", "Username", self.username, ()),
             ("Password", "Password", self.password, (self.keep,)),
             ("Name", "Name of the saved cluster", self.name, ()),
@@ -307,7 +311,3 @@ class ConnectDialog(ModalDialog):
         self.address.setFixedWidth(_FIELD_PX)
         self.title.setFixedWidth(GUTTER + _FIELD_PX + _BETWEEN_PX + INDENT)
         self.header.addWidget(self.test.title, 1)
-
-    @property
-    def _below_address(self) -> tuple[QWidget, ...]:
-        return self.address_error, self.plain_text_error, self.plain_text

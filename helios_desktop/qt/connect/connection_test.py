@@ -21,7 +21,7 @@ from helios_desktop.qt.widgets.labels import ElidedLabel, make_note, plain_tip, 
 from helios_desktop.qt.widgets.painting import draw_text, draw_text_before
 
 Check = Callable[[ClusterConfig, Address], AsyncIterator[CheckResult]]
-"""Tries one gateway of a target, a result a step."""
+"""Tests one gateway of a cluster, and yields one result per step."""
 _STEPS: Final = tuple(CheckStep)
 _WATCH_S: Final = 1.0
 _ROW_PX: Final = 30
@@ -31,12 +31,12 @@ _SYMBOLS: Final = {Outcome.OK: "check", Outcome.FAILED: "cross", Outcome.NOTE: "
 
 
 def check_briefly(target: ClusterConfig, address: Address) -> AsyncIterator[CheckResult]:
-    """Try it while the user looks on: long enough for a first answer, too short for all kinds of messages."""
+    """Test a gateway while the user waits: long enough for a first response, but not for all types of messages."""
     return check(target, address, now_ns=make_clock(), watch_s=_WATCH_S)
 
 
 class ConnectionTest(QWidget):
-    """The steps of the test, which are listed before it, too, so that nothing moves.
+    """The steps of the test. They are listed before it starts, so that the layout does not change.
 
     Of several gateways it shows the one that is being tested, and in the end the first that failed. `button` starts
     the test or cancels it, `title` says which gateway is shown, and `summary` how it went: the dialog places them.
@@ -92,30 +92,30 @@ class ConnectionTest(QWidget):
         """Test all gateways of `target`, one after the other. Needs the running loop."""
         self.clear()
         self._task = self._tasks.start(self._run(target))
-        self._name_button()
+        self._update_button()
 
     def stop(self) -> None:
-        """End the test that runs; its socket is closed properly meanwhile. What was found stays."""
+        """Cancel the running test and keep its results. Its socket is closed in the background."""
         task, self._task = self._task, None
         if task is not None:
             task.cancel()
             self.summary.show_line("Test cancelled.")
-            self._name_button()
+            self._update_button()
 
     def clear(self) -> None:
-        """End the test, and forget what it found: it is not true any more of what the fields say."""
+        """Cancel the test and clear its results."""
         self.stop()
         self.results = {}
         self._show("")
         self.title.show_line("Connection test")
         self.summary.show_line("")
-        self._name_button()
+        self._update_button()
 
     async def _run(self, target: ClusterConfig) -> None:
         try:
-            failed = [address for address in target.addresses if not await self._try(target, address)]
+            failed = [address for address in target.addresses if not await self._test_gateway(target, address)]
         except BaseException:
-            # Stopped, it has said so, and may be gone already.
+            # After `stop`, the message is already shown, and the widget may be deleted.
             if self._task is asyncio.current_task():
                 self._end("The test did not finish.")
             raise
@@ -125,7 +125,7 @@ class ConnectionTest(QWidget):
             first = next(one for one in self.results[failed[0].name] if one.outcome is Outcome.FAILED)
             self.failed.emit(first.step)
 
-    async def _try(self, target: ClusterConfig, address: Address) -> bool:
+    async def _test_gateway(self, target: ClusterConfig, address: Address) -> bool:
         """Return whether no step failed."""
         results = self.results[address.name] = []
         self._show(address.name)
@@ -156,7 +156,7 @@ class ConnectionTest(QWidget):
     def _end(self, sentence: str) -> None:
         self._task = None
         self.summary.show_line(sentence)
-        self._name_button()
+        self._update_button()
         for row in self.rows.values():
             row.show_result(row.result, is_next=False)
 
@@ -168,12 +168,11 @@ class ConnectionTest(QWidget):
             passed = sum(result.outcome in (Outcome.OK, Outcome.NOTE) for result in results)
             return f"{passed} of {len(results)} steps passed"
         if not failed:
-            n = len(addresses)
-            return f"{n} gateway passed the test" if n == 1 else f"All {n} gateways passed the test"
+            return f"All {len(addresses)} gateways passed the test"
         names = ", ".join(address.name for address in failed)
         return f"{len(failed)} of {len(addresses)} gateways failed: {names}"
 
-    def _name_button(self) -> None:
+    def _update_button(self) -> None:
         self.button.setText("Cancel test" if self.is_running else "Test connection")
 
     def _pressed(self) -> None:
@@ -203,39 +202,39 @@ class StepRow(QWidget):
 
     @property
     def text(self) -> str:
-        """What it says."""
-        found, time = self._words
+        """The row as text."""
+        found, time = self._texts
         return ", ".join(part for part in (step_name(self.step), found, time) if part)
 
     @property
-    def _words(self) -> tuple[str, str]:
+    def _texts(self) -> tuple[str, str]:
         result = self.result
         if result is None or result.outcome is Outcome.SKIPPED:
             return "", "testing…" if self._is_next else "not tested"
         return result.text, latency_text(round(result.took_s * 1000))
 
     def sizeHint(self) -> QSize:
-        """One line."""
+        """Return the height of one line."""
         return QSize(0, _ROW_PX)
 
     def paintEvent(self, _event: QPaintEvent) -> None:
-        """Draw it; what was not tested is quiet."""
+        """Draw the row. A step that was not tested is dimmed."""
         painter, theme, middle = QPainter(self), theme_of(self), self.height() / 2
-        result, (found, time) = self.result, self._words
+        result, (found, time) = self.result, self._texts
         is_tested = result is not None and result.outcome is not Outcome.SKIPPED
         symbol = "dot" if result is None or not is_tested else _SYMBOLS[result.outcome]
         colour = theme.text_secondary if is_tested else theme.text_tertiary
         if symbol == "warning":
             colour = theme.warning
         draw_symbol(painter, symbol, QPointF(24, middle), colour, 16 if is_tested else 7)
-        ink = theme.text if is_tested else theme.text_secondary
-        right = draw_text(painter, QPointF(INDENT, middle), step_name(self.step), ink) + 8
+        text_colour = theme.text if is_tested else theme.text_secondary
+        right = draw_text(painter, QPointF(INDENT, middle), step_name(self.step), text_colour) + 8
         left = draw_text_before(painter, QPointF(self.width() - 16, middle), time, theme.text_tertiary)
         draw_text(painter, QPointF(right, middle), found, theme.text_secondary, width=max(0.0, left - right - 8))
 
 
 class FailureBox(QFrame):
-    """Return why the step failed, and what to do next."""
+    """Shows why the step failed, and what to do next."""
 
     def __init__(self) -> None:
         super().__init__()

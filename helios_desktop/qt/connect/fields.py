@@ -1,19 +1,11 @@
-"""Fields of the Connect dialog that have rules of their own: the addresses, and what few clusters need."""
+"""Fields of the Connect dialog with their own behaviour: the addresses, and the advanced options."""
 
 import math
 from typing import Final
 
 from PySide6.QtCore import Qt
 from PySide6.QtGui import QIntValidator, QKeyEvent, QShowEvent
-from PySide6.QtWidgets import (
-    QFormLayout,
-    QHBoxLayout,
-    QLabel,
-    QLineEdit,
-    QPlainTextEdit,
-    QPushButton,
-    QWidget,
-)
+from PySide6.QtWidgets import QFormLayout, QHBoxLayout, QLabel, QLineEdit, QPlainTextEdit, QPushButton, QWidget
 
 from helios_desktop.core.sources.address_parser import split_addresses
 from helios_desktop.core.sources.credentials import OPAQUE_TOKEN_LIFE_S
@@ -23,20 +15,20 @@ from helios_desktop.qt.widgets.fields import ColourButton
 from helios_desktop.qt.widgets.flat_button import FlatButton
 from helios_desktop.qt.widgets.labels import make_label, make_note, show_text, show_tip
 
-_FEWEST_LINES: Final = 3
-_MOST_LINES: Final = 5
+_MIN_LINES: Final = 3
+_MAX_LINES: Final = 5
 _FRAME_PX: Final = 2 * (1 + 5) + 4
 """Border and padding of the style sheet's fields, above and below."""
 _ENTER: Final = frozenset({Qt.Key.Key_Return, Qt.Key.Key_Enter})
 _MINUTE_S: Final = 60
-_MOST_MINUTES: Final = 365 * 24 * 60
+_MAX_MINUTES: Final = 365 * 24 * 60
 _LIFE_WIDTH_PX: Final = 64
 
 
 class AddressField(QPlainTextEdit):
-    """One gateway a line, or several with commas or spaces between them.
+    """One gateway per line, or several with commas or spaces between them.
 
-    Tab leaves it and Enter is the dialog's, as in a field of one line; Enter with Shift or Ctrl begins a line. Its
+    Tab leaves it and Enter accepts the dialog, as in a single-line field; Shift+Enter or Ctrl+Enter adds a line. Its
     height is already right when `textChanged` is emitted.
     """
 
@@ -57,7 +49,7 @@ class AddressField(QPlainTextEdit):
         return self.toPlainText().strip()
 
     def setText(self, text: str) -> None:
-        """Show this, as if it were typed."""
+        """Replace the text."""
         self.setPlainText(text)
 
     @property
@@ -70,28 +62,28 @@ class AddressField(QPlainTextEdit):
         if event.key() not in _ENTER:
             super().keyPressEvent(event)
         elif event.modifiers() & (Qt.KeyboardModifier.ShiftModifier | Qt.KeyboardModifier.ControlModifier):
-            self.insertPlainText("\n")  # Qt's own would be a line within a paragraph
+            self.insertPlainText("\n")  # Qt would insert a line separator, not a new block
         else:
             event.ignore()
 
     def showEvent(self, event: QShowEvent) -> None:
-        """Measure again: only now the font is the one that it is drawn in."""
+        """Adjust the height, because the final font is only known now."""
         super().showEvent(event)
         self._fit()
 
     def _fit(self) -> None:
-        lines = min(max(self.blockCount(), _FEWEST_LINES), _MOST_LINES)
+        lines = min(max(self.blockCount(), _MIN_LINES), _MAX_LINES)
         margins = 2 * round(self.document().documentMargin()) + _FRAME_PX
         self.setFixedHeight(lines * self.fontMetrics().lineSpacing() + margins)
 
 
-class MoreFields:
-    """The rows that few need, at the end of `form`: hidden until `switch` is on, or until one of them is used.
+class AdvancedFields:
+    """The advanced options, at the end of `form`: hidden until `switch` is on, or until one of them is used.
 
     ca_file:     the path, "" for the system's certificates
     cert_file:   the path of the client certificate, "" for none; key_file: that of its private key
     server_name: the name that the certificate must be for, "" for the host of the address
-    life:        the lifetime of a token that does not contain it, in minutes; anything else changes nothing
+    life:        the lifetime of a token that does not contain it, in minutes; invalid input is ignored
     """
 
     def __init__(self, form: QFormLayout) -> None:
@@ -108,23 +100,23 @@ class MoreFields:
         self._life_s: float = OPAQUE_TOKEN_LIFE_S
         self._form = form
         self._build()
-        self.show_life(OPAQUE_TOKEN_LIFE_S)
-        self.switch.toggled.connect(self._fold)
-        self._fold(False)
+        self.show_lifetime(OPAQUE_TOKEN_LIFE_S)
+        self.switch.toggled.connect(self._set_expanded)
+        self._set_expanded(False)
 
     @property
     def life_s(self) -> float:
-        """Return the exact original value if the field was not changed."""
+        """The lifetime of a token in seconds; exactly the original value if the field was not changed."""
         text = self.life.text()
         is_changed = self.life.hasAcceptableInput() and text != _minutes(self._life_s)
         return float(int(text) * _MINUTE_S) if is_changed else self._life_s
 
-    def show_life(self, life_s: float) -> None:
+    def show_lifetime(self, life_s: float) -> None:
         """Show this lifetime of a token, rounded up to minutes."""
         self._life_s = life_s
         self.life.setText(_minutes(life_s))
 
-    def unfold_if_used(self) -> None:
+    def expand_if_used(self) -> None:
         """Show the rows if one of them does not have its default."""
         files = (self.ca_file.text(), self.cert_file.text())
         texts = (*files, self.server_name.text(), self.colour.colour)
@@ -132,13 +124,13 @@ class MoreFields:
             self.switch.setChecked(True)
 
     def show_error(self, label: QLabel, sentence: str) -> None:
-        """Say in one of the rows what is wrong, "" for nothing."""
+        """Show an error in one of the rows; "" clears it."""
         show_text(label, sentence)
         if sentence:
             self.switch.setChecked(True)
         label.setVisible(bool(sentence))
 
-    def _fold(self, is_open: bool) -> None:
+    def _set_expanded(self, is_open: bool) -> None:
         self.switch.show_parts("Token, CA file, label", "chevron_down" if is_open else "chevron_right")
         for row in range(self._first_row, self._form.rowCount()):
             self._form.setRowVisible(row, is_open)
@@ -166,7 +158,7 @@ class MoreFields:
         self.label.setPlaceholderText("Another label, for example EU-PROD")
         self._choose.setAutoDefault(False)
         self._choose.clicked.connect(self._choose_ca_file)
-        self.life.setValidator(QIntValidator(1, _MOST_MINUTES, self.life))
+        self.life.setValidator(QIntValidator(1, _MAX_MINUTES, self.life))
         self.life.setFixedWidth(_LIFE_WIDTH_PX)
         show_tip(self.life, "A Helios gateway does not send the token's lifetime. It is 15 minutes by default.")
         life = _beside(self.life, make_label("minutes, if not in the token", kind="dim"))
@@ -193,4 +185,4 @@ def _beside(field: QWidget, other: QWidget) -> QHBoxLayout:
 
 
 def _minutes(life_s: float) -> str:
-    return str(min(max(1, math.ceil(life_s / _MINUTE_S)), _MOST_MINUTES))
+    return str(min(max(1, math.ceil(life_s / _MINUTE_S)), _MAX_MINUTES))

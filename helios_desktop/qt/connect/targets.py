@@ -23,7 +23,7 @@ Field = Literal["address", "ca_file", "tls_server_name", "plain_text", "token"]
 
 
 class TargetError(ValueError):
-    """Profile and credentials cannot be used as they are. `field` is to blame; the message is for the user."""
+    """The profile or the credentials are invalid. `field` has the mistake; the message is for the user."""
 
     def __init__(self, field: Field, sentence: str) -> None:
         super().__init__(sentence)
@@ -31,7 +31,7 @@ class TargetError(ValueError):
 
 
 def make_target(profile: Profile, credentials: Credentials) -> ClusterConfig:
-    """Make the target of all of a profile's gateways. A profile without a name is called by them. Reads the CA file.
+    """Return the configuration of a profile; without a name, it is named after its gateways. Reads the CA file.
 
     Raises `TargetError`.
     """
@@ -100,7 +100,7 @@ def plain_text_warning(host: str) -> str:
 
 
 def guess_gateways(address: Address, node: str, state: ClusterState) -> Iterator[Address]:
-    """Guess where the gateways of the members are that none reports from, if the one of `node` has this address.
+    """Guess the addresses of the gateways that are not connected yet, from the `address` of the gateway of `node`.
 
     A gateway is on the host of its node. On one machine, the ports count up like the names of the nodes.
     """

@@ -3,7 +3,7 @@
 from enum import IntEnum
 from typing import Any, Final
 
-from PySide6.QtCore import QAbstractTableModel, QModelIndex, Qt, Signal
+from PySide6.QtCore import Qt, Signal
 from PySide6.QtGui import QGuiApplication
 from PySide6.QtWidgets import QGridLayout, QHeaderView, QPushButton, QWidget
 
@@ -21,9 +21,10 @@ from helios_desktop.core.model.formatting import Clock, TimeStyle, plain_numbers
 from helios_desktop.core.recordings.state_at import Comparison
 from helios_desktop.qt.style.style_sheet import PAD, SPACE
 from helios_desktop.qt.style.theme import LEVEL_GLYPHS, Theme
-from helios_desktop.qt.widgets.dialogs import DialogTable, FramedDialog, Index
+from helios_desktop.qt.widgets.dialogs import DialogTable, FramedDialog
 from helios_desktop.qt.widgets.fields import InstantField
 from helios_desktop.qt.widgets.labels import make_label, make_note, plain_tip, show_text
+from helios_desktop.qt.widgets.table_model import TableModel
 from helios_desktop.qt.wording.event_text import severity_colour, severity_mark, severity_name
 
 
@@ -38,12 +39,11 @@ class Column(IntEnum):
     HOW = 5
 
 
-class ChangesModel(QAbstractTableModel):
+class ChangesModel(TableModel[ChangeRow]):
     """The list of changes. `show` keeps the selection and the scroll position if only values changed."""
 
     def __init__(self, theme: Theme) -> None:
-        super().__init__()
-        self.rows: tuple[ChangeRow, ...] = ()
+        super().__init__("", "Change", "Node", "Before", "After", "Difference")
         self._theme = theme
 
     def set_theme(self, theme: Theme) -> None:
@@ -52,60 +52,39 @@ class ChangesModel(QAbstractTableModel):
         self._repaint()
 
     def show(self, rows: tuple[ChangeRow, ...]) -> None:
-        """Show these."""
+        """Show these changes."""
         if rows == self.rows:
             return
         is_same_shape = [(row.what, row.subject) for row in rows] == [(row.what, row.subject) for row in self.rows]
         if is_same_shape:
             self.rows = rows
             self._repaint()
-            return
-        self.beginResetModel()
-        self.rows = rows
-        self.endResetModel()
+        else:
+            self.set_rows(rows)
 
     def _repaint(self) -> None:
         if self.rows:
             self.dataChanged.emit(self.index(0, 0), self.index(len(self.rows) - 1, len(Column) - 1))
 
-    def rowCount(self, parent: Index = QModelIndex()) -> int:  # noqa: B008 - Qt's own signature
-        """Return the number of rows."""
-        return 0 if parent.isValid() else len(self.rows)
-
-    def columnCount(self, parent: Index = QModelIndex()) -> int:  # noqa: B008 - Qt's own signature
-        """Return the number of columns."""
-        return 0 if parent.isValid() else len(Column)
-
-    def headerData(self, section: int, orientation: Qt.Orientation, role: int = Qt.ItemDataRole.DisplayRole) -> Any:
-        """Return the title of a column."""
-        if role == Qt.ItemDataRole.TextAlignmentRole:
-            return Qt.AlignmentFlag.AlignLeft | Qt.AlignmentFlag.AlignVCenter
-        if orientation is not Qt.Orientation.Horizontal or role != Qt.ItemDataRole.DisplayRole:
-            return None
-        return ("", "Change", "Node", "Before", "After", "Difference")[section]
-
-    def data(self, index: Index, role: int = Qt.ItemDataRole.DisplayRole) -> Any:
+    def cell(self, row: ChangeRow, column: int, role: int) -> Any:
         """Return what a cell shows."""
-        if not index.isValid() or index.row() >= len(self.rows):
-            return None
-        row, column = self.rows[index.row()], Column(index.column())
         severity = row.change.severity
         text = (severity_mark(severity), row.what, row.subject, row.before, row.after, row.how)[column]
         match role:
             case Qt.ItemDataRole.DisplayRole:
                 return text
             case Qt.ItemDataRole.ToolTipRole:
-                return severity_name(severity) if column is Column.MARK else plain_tip(text)
+                return severity_name(severity) if column == Column.MARK else plain_tip(text)
             case Qt.ItemDataRole.AccessibleTextRole:
-                return severity_name(severity) if column is Column.MARK else text
+                return severity_name(severity) if column == Column.MARK else text
             case Qt.ItemDataRole.ForegroundRole:
                 return self._colour(column, severity)
             case _:
                 return None
 
-    def _colour(self, column: Column, severity: Severity) -> Any:
+    def _colour(self, column: int, severity: Severity) -> Any:
         theme = self._theme
-        if column is Column.MARK:
+        if column == Column.MARK:
             return severity_colour(severity, theme)
         return theme.text_secondary if column in (Column.NODE, Column.BEFORE, Column.HOW) else theme.text
 
@@ -114,11 +93,11 @@ _HEIGHT_PX: Final = 600
 
 
 class ChangesDialog(FramedDialog):
-    """The list of changes, beside the window. After `compare_asked`, call `show_comparison`."""
+    """The list of changes, beside the window. After `compare_requested`, call `show_comparison`."""
 
-    compare_asked = Signal()
+    compare_requested = Signal()
     """Other times were selected, or they must be compared again."""
-    evidence_asked = Signal(object)
+    evidence_requested = Signal(object)
     """A row was opened with Enter or a double click; carries its `Change`."""
 
     def __init__(self, theme: Theme, parent: QWidget | None = None) -> None:
@@ -149,16 +128,16 @@ class ChangesDialog(FramedDialog):
         """Show this comparison, without flicker if it is the same."""
         self._shown = found
         clock = self._clock(found)
-        for side, state, asked_ns in zip(
+        for side, state, requested_ns in zip(
             self.sides, (found.before, found.after), (found.first_ns, found.last_ns), strict=True
         ):
-            show_text(side, _side_text(state, asked_ns, clock))
+            show_text(side, _side_text(state, requested_ns, clock))
         chosen = self.table.currentIndex()
         self.model.show(change_rows(found.difference))
         if chosen.isValid() and not self.table.currentIndex().isValid():
             self.table.setCurrentIndex(self.model.index(min(chosen.row(), self.model.rowCount() - 1), 0))
         show_text(self.said, "\n".join(closing_sentences(found.difference)))
-        self._offer()
+        self._enable_buttons()
 
     def show_problem(self, sentence: str) -> None:
         """Show why the times cannot be compared. An outdated list is removed."""
@@ -167,12 +146,12 @@ class ChangesDialog(FramedDialog):
             show_text(side, "")
         self.model.show(())
         show_text(self.said, sentence)
-        self._offer()
+        self._enable_buttons()
 
     def _clock(self, found: Comparison) -> Clock:
         return Clock(zone_of(self._style), found.before.now_ns, found.after.now_ns)
 
-    def _offer(self) -> None:
+    def _enable_buttons(self) -> None:
         self.copy.setEnabled(self._shown is not None)
         self.go.setEnabled(self.table.currentIndex().isValid())
 
@@ -182,10 +161,9 @@ class ChangesDialog(FramedDialog):
             lines = change_lines(found.difference, found.before, found.after, self._clock(found), severity_mark)
             QGuiApplication.clipboard().setText(plain_numbers("\n".join(lines)))
 
-    def _ask_evidence(self) -> None:
-        row = self.table.currentIndex().row()
-        if 0 <= row < len(self.model.rows):
-            self.evidence_asked.emit(self.model.rows[row].change)
+    def _request_evidence(self) -> None:
+        if (row := self.model.row_at(self.table.currentIndex())) is not None:
+            self.evidence_requested.emit(row.change)
 
     def _build(self) -> None:
         choice = QGridLayout()
@@ -200,7 +178,7 @@ class ChangesDialog(FramedDialog):
             choice.addWidget(field, 1, column)
             choice.addWidget(side, 2, column, Qt.AlignmentFlag.AlignTop)
             choice.setColumnStretch(column, 1)
-            field.chosen.connect(self.compare_asked)
+            field.chosen.connect(self.compare_requested)
         header = self.table.horizontalHeader()
         header.setSectionResizeMode(QHeaderView.ResizeMode.ResizeToContents)
         header.setSectionResizeMode(Column.HOW, QHeaderView.ResizeMode.Stretch)
@@ -212,18 +190,18 @@ class ChangesDialog(FramedDialog):
         self.body.addWidget(self.said)
         # Enter finishes a typed time, and not the dialog.
         self.add_buttons(close, self.go, left=(self.copy, again), takes_enter=False)
-        self.table.activated.connect(lambda _index: self._ask_evidence())
-        self.table.selectionModel().currentRowChanged.connect(lambda _now, _before: self._offer())
-        self.go.clicked.connect(self._ask_evidence)
+        self.table.activated.connect(lambda _index: self._request_evidence())
+        self.table.selectionModel().currentRowChanged.connect(lambda _now, _before: self._enable_buttons())
+        self.go.clicked.connect(self._request_evidence)
         self.copy.clicked.connect(self._copy)
-        again.clicked.connect(self.compare_asked)
+        again.clicked.connect(self.compare_requested)
         close.clicked.connect(self.reject)
-        self._offer()
+        self._enable_buttons()
 
 
-def _side_text(state: ClusterState, asked_ns: int, clock: Clock) -> str:
-    """When the picture is of, and how the cluster stood."""
-    judged = assess(state)
-    missing = missing_data_warning(state, asked_ns, clock)
-    lines = (clock.full(state.now_ns), f"{LEVEL_GLYPHS[judged.level]} {judged.text}", missing)
+def _side_text(state: ClusterState, requested_ns: int, clock: Clock) -> str:
+    """Return the time of a state, the cluster's health, and a warning if data is missing."""
+    health = assess(state)
+    missing = missing_data_warning(state, requested_ns, clock)
+    lines = (clock.full(state.now_ns), f"{LEVEL_GLYPHS[health.level]} {health.text}", missing)
     return "\n".join(line for line in lines if line)

@@ -1,4 +1,4 @@
-"""Everything about what is recorded: the history, replays, bookmarks, comparisons, and files."""
+"""Connects the history bar with the controllers for replays, bookmarks, comparisons and saving."""
 
 from collections.abc import Callable
 from pathlib import Path
@@ -11,9 +11,9 @@ from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data, needs_history, needs_replay
-from helios_desktop.qt.history.comparison import ComparisonController
+from helios_desktop.qt.history.comparison_controller import ComparisonController
 from helios_desktop.qt.history.history_bar import HistoryBar
-from helios_desktop.qt.history.notes import NotesController
+from helios_desktop.qt.history.notes_controller import NotesController
 from helios_desktop.qt.history.replay_controller import ReplayController
 from helios_desktop.qt.history.saving_dialogs import SaveController
 from helios_desktop.qt.host import AppInterface
@@ -47,16 +47,16 @@ class HistoryController:
         self._view = view
         self.history = HistoryBar(view, graph_range)
         self.replay_controller = ReplayController(host, window, tasks, show=show, event_reached=event_reached, say=say)
-        self.noting = NotesController(window, tasks, say=say, changed=self.history.look_again, go=self.go_to_note)
+        self.notes_controller = NotesController(window, tasks, say=say, changed=self.history.reload, go=self.go_to_note)
         self.saving = SaveController(window, tasks, say, saved)
         self.comparison_controller = ComparisonController(window, tasks, view.theme, inspected)
         controls = self.history.controls
         controls.play_toggled.connect(self.replay_controller.toggle_play)
         controls.speed_chosen.connect(self.replay_controller.set_speed)
         controls.stepped.connect(self.replay_controller.step)
-        self.history.sought.connect(self.replay_controller.seek)
-        view.appearance_changed.connect(self._look)
-        self._look()
+        self.history.seek_requested.connect(self.replay_controller.seek)
+        view.appearance_changed.connect(self._apply_appearance)
+        self._apply_appearance()
         self.comparison_controller.instant_activated.connect(self.replay_controller.seek)
 
     @property
@@ -64,30 +64,26 @@ class HistoryController:
         """The shown replay."""
         return self.replay_controller.replay
 
-    def set_source(self, watched: ClusterSource | None, live: ClusterSource | None) -> None:
+    def set_source(self, source: ClusterSource | None, live: ClusterSource | None) -> None:
         """Follow this source. `live` continues behind a replay, and may be the same source."""
-        replay = watched if isinstance(watched, Replay) else None
+        replay = source if isinstance(source, Replay) else None
         self.replay_controller.set_source(replay, live)
         self.history.show_source(live)
-        self.noting.set_source(watched, live)
-        self.saving.set_source(watched, live)
-        self.comparison_controller.set_source(watched, live)
+        self.notes_controller.set_source(source, live)
+        self.saving.set_source(source, live)
+        self.comparison_controller.set_source(source, live)
 
-    def _look(self) -> None:
+    def _apply_appearance(self) -> None:
         self.comparison_controller.set_theme(self._view.theme)
-        for part in (self.noting, self.saving, self.comparison_controller):
+        for part in (self.notes_controller, self.saving, self.comparison_controller):
             part.set_time_style(self._view.times)
 
     def create_actions(self) -> tuple[Action, ...]:
         """Return the actions for recordings, replays and bookmarks."""
-        open_, save, report = "&Open a recording…", "Sa&ve a recording…", "&Incident report…"
-        following, before = "N&ext event of the replay", "P&revious event of the replay"
-        mark, marks, changed = "&Bookmark this…", "Book&marks and notes…", "&What changed?…"
-        compare = "Compare the cluster at two points in time"
         return (
             Action(
                 "recording.open",
-                open_,
+                "&Open a recording…",
                 self.replay_controller.ask,
                 MenuSection.RECORDINGS,
                 "Ctrl+O",
@@ -95,7 +91,7 @@ class HistoryController:
             ),
             Action(
                 "recording.save",
-                save,
+                "Sa&ve a recording…",
                 self._save,
                 MenuSection.RECORDINGS,
                 "Ctrl+S",
@@ -104,7 +100,7 @@ class HistoryController:
             ),
             Action(
                 "recording.report",
-                report,
+                "&Incident report…",
                 self._report,
                 MenuSection.RECORDINGS,
                 needs=needs_history,
@@ -119,7 +115,7 @@ class HistoryController:
             ),
             Action(
                 "replay.next",
-                following,
+                "N&ext event of the replay",
                 lambda: self.replay_controller.step(True),
                 MenuSection.EVENTS,
                 "Right",
@@ -127,7 +123,7 @@ class HistoryController:
             ),
             Action(
                 "replay.previous",
-                before,
+                "P&revious event of the replay",
                 lambda: self.replay_controller.step(False),
                 MenuSection.EVENTS,
                 "Left",
@@ -135,24 +131,31 @@ class HistoryController:
             ),
             Action(
                 "changes.show",
-                changed,
+                "&What changed?…",
                 self.comparison_controller.show,
                 MenuSection.NOTES,
                 "Ctrl+E",
-                compare,
+                "Compare the cluster at two points in time",
                 needs=needs_history,
                 synonyms="diff difference",
             ),
             Action(
                 "notes.bookmark",
-                mark,
+                "&Bookmark this…",
                 self._bookmark,
                 MenuSection.NOTES,
                 "B",
                 needs=needs_data,
                 synonyms="note annotate mark",
             ),
-            Action("notes.list", marks, self.noting.show_list, MenuSection.NOTES, "Ctrl+B", needs=needs_history),
+            Action(
+                "notes.list",
+                "Book&marks and notes…",
+                self.notes_controller.show_list,
+                MenuSection.NOTES,
+                "Ctrl+B",
+                needs=needs_history,
+            ),
         )
 
     def go_to_note(self, note: Note) -> None:
@@ -168,10 +171,10 @@ class HistoryController:
         await self.replay_controller.close()
 
     def _bookmark(self) -> None:
-        self.noting.bookmark(self._selected(), self.history.chosen_range)
+        self.notes_controller.bookmark(self._selected(), self.history.selected_range)
 
     def _save(self) -> None:
-        self.saving.save_recording(self.history.chosen_range, self.history.shown_range)
+        self.saving.save_recording(self.history.selected_range, self.history.shown_range)
 
     def _report(self) -> None:
-        self.saving.write_report(self.history.chosen_range, self.history.shown_range)
+        self.saving.write_report(self.history.selected_range, self.history.shown_range)

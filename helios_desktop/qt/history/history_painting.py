@@ -26,8 +26,8 @@ _BAR_PX: Final = 4
 Range = tuple[int, int]
 
 
-class HistoryLook(NamedTuple):
-    """What the strip shows.
+class HistoryScene(NamedTuple):
+    """What the history bar shows.
 
     graphs: the range of the graphs
     chosen: the range that the user selected, None if there is none
@@ -35,24 +35,24 @@ class HistoryLook(NamedTuple):
 
     view: ViewContext
     scale: TimeScale
-    survey: RecordingOverview
+    overview: RecordingOverview
     notes: Sequence[Note]
     graphs: Range
     chosen: Range | None
 
 
-def paint_history(painter: QPainter, look: HistoryLook) -> None:
+def paint_history(painter: QPainter, scene: HistoryScene) -> None:
     """Draw how much happened, what is missing, critical events, bookmarks and the time axis, from (0, 0) on."""
-    theme, scale, survey = look.view.theme, look.scale, look.survey
-    visible = [scale.clip(at_ns) for at_ns in look.graphs]
-    heights = _heights(survey, scale)
+    theme, scale, overview = scene.view.theme, scene.scale, scene.overview
+    visible = [scale.clip(at_ns) for at_ns in scene.graphs]
+    heights = _heights(overview, scale)
     columns = np.flatnonzero(heights)
-    # As lists: numbers of numpy take three times as long.
+    # Qt takes three times as long with numpy's scalars as with floats.
     lines = [
         QLineF(x + 0.5, _BASELINE - height, x + 0.5, _BASELINE)
         for x, height in zip(columns.tolist(), np.maximum(2.0, heights[columns]).tolist(), strict=True)
     ]
-    later = scale.x_of(look.view.now_ns) if look.view.is_replay else float(scale.width_px)
+    later = scale.x_of(scene.view.now_ns) if scene.view.is_replay else float(scale.width_px)
     for colour, begin, end in (
         (theme.mark, 0.0, later),
         (theme.hairline, later, scale.width_px + 1.0),
@@ -60,35 +60,35 @@ def paint_history(painter: QPainter, look: HistoryLook) -> None:
     ):
         painter.setPen(QPen(colour, 1))
         painter.drawLines([line for line in lines if begin <= line.x1() < end])
-    missing = [(blind.since_ns, blind.until_ns) for blind in survey.missing_periods]
-    for since_ns, until_ns in (*missing, (scale.since_ns, survey.first_ns)):
+    missing = [(period.since_ns, period.until_ns) for period in overview.missing_periods]
+    for since_ns, until_ns in (*missing, (scale.since_ns, overview.first_ns)):
         since, until = max(0.0, scale.x_of(since_ns)), min(float(scale.width_px), scale.x_of(until_ns))
         if until > since:
             box = QRectF(since, _TOP, max(2.0, until - since), _BASELINE - _TOP)
             painter.fillRect(box, theme.background)
             painter.fillRect(box, QBrush(theme.mark, Qt.BrushStyle.BDiagPattern))
-    lasting = min((one.since_ns for one in look.view.state.open_incidents.incidents), default=None)
-    for at_ns in critical_in_view(survey, scale):
+    lasting = min((one.since_ns for one in scene.view.state.open_incidents.incidents), default=None)
+    for at_ns in critical_in_view(overview, scale):
         # An incident can begin a little after the first event that belongs to it.
-        is_lasting = look.view.is_replay or (lasting is not None and at_ns >= lasting - STATUS_PERIOD_NS)
+        is_lasting = scene.view.is_replay or (lasting is not None and at_ns >= lasting - STATUS_PERIOD_NS)
         colour = theme.critical if is_lasting else theme.text_secondary
         painter.fillRect(QRectF(round(scale.x_of(at_ns)) - 1, _TOP + 1, 3, _BASELINE - _TOP - 1), colour)
     painter.fillRect(QRectF(0, _BASELINE, scale.width_px, 1), theme.hairline)
-    if not look.view.is_replay:
+    if not scene.view.is_replay:
         painter.fillRect(QRectF(visible[0], _BASELINE, max(2.0, visible[1] - visible[0]), 2), theme.accent)
-    for note in look.notes:
+    for note in scene.notes:
         x = round(scale.x_of(note.at_ns))
         if 0 <= x <= scale.width_px:
             painter.fillRect(QRectF(x - 2, 2, 5, 5), theme.text_secondary)
             painter.fillRect(QRectF(x, 2, 1, _BASELINE - 2), theme.text_secondary)
-    _paint_axis(painter, look)
-    if look.chosen is not None:
-        since, until = (scale.clip(at_ns) for at_ns in look.chosen)
-        ground = QColor(theme.accent)
-        ground.setAlpha(60)
-        painter.fillRect(QRectF(since, 0, max(1.0, until - since), _BASELINE), ground)
-    if look.view.is_replay and scale.since_ns <= look.view.now_ns <= scale.until_ns:
-        x = round(scale.x_of(look.view.now_ns))
+    _paint_axis(painter, scene)
+    if scene.chosen is not None:
+        since, until = (scale.clip(at_ns) for at_ns in scene.chosen)
+        fill = QColor(theme.accent)
+        fill.setAlpha(60)
+        painter.fillRect(QRectF(since, 0, max(1.0, until - since), _BASELINE), fill)
+    if scene.view.is_replay and scale.since_ns <= scene.view.now_ns <= scale.until_ns:
+        x = round(scale.x_of(scene.view.now_ns))
         painter.fillRect(QRectF(x - 0.5, 0, 1, _BASELINE), theme.accent)
         painter.setRenderHint(QPainter.RenderHint.Antialiasing)
         painter.setPen(Qt.PenStyle.NoPen)
@@ -96,15 +96,15 @@ def paint_history(painter: QPainter, look: HistoryLook) -> None:
         painter.drawEllipse(QPointF(x, _BASELINE), _KNOB_PX, _KNOB_PX)
 
 
-def _heights(survey: RecordingOverview, scale: TimeScale) -> np.ndarray[tuple[int], np.dtype[np.float64]]:
-    """The height of the bar in each pixel column."""
-    density, heights = survey.density, np.zeros(scale.width_px + 1)
+def _heights(overview: RecordingOverview, scale: TimeScale) -> np.ndarray[tuple[int], np.dtype[np.float64]]:
+    """Return the height of the bar in each pixel column."""
+    density, heights = overview.density, np.zeros(scale.width_px + 1)
     has_events = np.flatnonzero(density.counts)
     starts_ns = density.since_ns + has_events * density.width_ns
     left = np.floor((starts_ns - scale.since_ns) / scale.span_ns * scale.width_px)
     right = np.ceil((starts_ns + density.width_ns - scale.since_ns) / scale.span_ns * scale.width_px)
     in_view = (right > 0) & (left < scale.width_px)
-    # A stretch of many pixels spreads its events over them, so that heights stay comparable.
+    # A time slice of many pixels spreads its events over them, so that heights stay comparable.
     for begin, end, count in zip(
         np.clip(left[in_view], 0, scale.width_px).astype(int).tolist(),
         np.clip(right[in_view], 1, scale.width_px).astype(int).tolist(),
@@ -120,12 +120,12 @@ def _heights(survey: RecordingOverview, scale: TimeScale) -> np.ndarray[tuple[in
     columns[np.arange(len(columns)) % _BAR_PX >= _BAR_PX / 2] = 0
     heights = columns[first : first + len(heights)]
     top = float(heights.max())
-    # By the root, so that quiet hours are seen beside a storm.
+    # The square root keeps quiet hours visible beside a burst.
     return np.sqrt(heights / top) * (_BASELINE - _TOP - 6) if top > 0 else heights
 
 
-def _paint_axis(painter: QPainter, look: HistoryLook) -> None:
-    view, scale = look.view, look.scale
+def _paint_axis(painter: QPainter, scene: HistoryScene) -> None:
+    view, scale = scene.view, scene.scale
     font = ui_font(measures_for(0).axis)
     metrics = QFontMetricsF(font)
     painter.setFont(font)

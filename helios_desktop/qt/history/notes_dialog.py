@@ -1,18 +1,19 @@
-"""All bookmarks and notes of what is shown, to go to, edit and remove."""
+"""The list of bookmarks and notes, in which the user can open, edit and remove them."""
 
 from collections.abc import Mapping, Sequence
 from enum import IntEnum
 from typing import Any, Final
 
-from PySide6.QtCore import QAbstractTableModel, QModelIndex, Qt, Signal
+from PySide6.QtCore import Qt, Signal
 from PySide6.QtGui import QKeySequence, QShortcut
 from PySide6.QtWidgets import QHeaderView, QPushButton, QWidget
 
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.model.formatting import TimeStyle, age_text, clock_style, date_time_text, zone_label
 from helios_desktop.qt.style.style_sheet import PAD
-from helios_desktop.qt.widgets.dialogs import DialogTable, FramedDialog, Index
+from helios_desktop.qt.widgets.dialogs import DialogTable, FramedDialog
 from helios_desktop.qt.widgets.labels import make_note, plain_tip, show_text
+from helios_desktop.qt.widgets.table_model import TableModel
 
 _HEIGHT_PX: Final = 480
 
@@ -25,53 +26,31 @@ class NoteColumn(IntEnum):
     WHAT = 2
 
 
-class NotesModel(QAbstractTableModel):
-    """The notes by time. `summaries` are those of their events, by number."""
+class NotesModel(TableModel[Note]):
+    """The notes, ordered by time."""
 
     def __init__(self) -> None:
-        super().__init__()
-        self.notes: list[Note] = []
+        super().__init__("Time", "Note", "Subject")
         self._summaries: dict[int, str] = {}
         self._style = TimeStyle.UTC
 
     def show(self, notes: Sequence[Note], summaries: dict[int, str], style: TimeStyle) -> None:
-        """Show these."""
+        """Show these notes. `summaries` are those of their events, by number."""
         style = clock_style(style)
-        if (list(notes), summaries, style) == (self.notes, self._summaries, self._style):
-            return
-        self.beginResetModel()
-        self.notes, self._summaries, self._style = list(notes), summaries, style
-        self.endResetModel()
+        if (list(notes), summaries, style) != (self.rows, self._summaries, self._style):
+            self._summaries, self._style = summaries, style
+            self.titles[NoteColumn.TIME] = f"Time {zone_label(style, notes[0].at_ns) if notes else ''}".rstrip()
+            self.set_rows(list(notes))
 
-    def rowCount(self, parent: Index = QModelIndex()) -> int:  # noqa: B008 - Qt's own signature
-        """Return the number of rows."""
-        return 0 if parent.isValid() else len(self.notes)
-
-    def columnCount(self, parent: Index = QModelIndex()) -> int:  # noqa: B008 - Qt's own signature
-        """Return the number of columns."""
-        return 0 if parent.isValid() else len(NoteColumn)
-
-    def headerData(self, section: int, orientation: Qt.Orientation, role: int = Qt.ItemDataRole.DisplayRole) -> Any:
-        """Return the title of a column."""
-        if role == Qt.ItemDataRole.TextAlignmentRole:
-            return Qt.AlignmentFlag.AlignLeft | Qt.AlignmentFlag.AlignVCenter
-        if orientation is not Qt.Orientation.Horizontal or role != Qt.ItemDataRole.DisplayRole:
-            return None
-        zone = zone_label(self._style, self.notes[0].at_ns) if self.notes else ""
-        return (f"{'Time'} {zone}".rstrip(), "Note", "Subject")[section]
-
-    def data(self, index: Index, role: int = Qt.ItemDataRole.DisplayRole) -> Any:
+    def cell(self, note: Note, column: int, role: int) -> Any:
         """Return what a cell shows."""
-        if not index.isValid() or index.row() >= len(self.notes):
-            return None
-        note = self.notes[index.row()]
         match role:
             case Qt.ItemDataRole.DisplayRole:
-                return self._text(note, NoteColumn(index.column()))
-            case Qt.ItemDataRole.ToolTipRole if index.column() == NoteColumn.TIME:
+                return self._text(note, NoteColumn(column))
+            case Qt.ItemDataRole.ToolTipRole if column == NoteColumn.TIME:
                 return date_time_text(note.at_ns, self._style, digits=9, with_zone=True)
             case Qt.ItemDataRole.ToolTipRole:
-                return plain_tip(self._text(note, NoteColumn(index.column())))
+                return plain_tip(self._text(note, NoteColumn(column)))
             case Qt.ItemDataRole.AccessibleDescriptionRole:
                 return note.text
             case _:
@@ -92,10 +71,10 @@ class NotesDialog(FramedDialog):
 
     chosen = Signal(object)
     """Enter or a double click: the `Note` to go to."""
-    edit_asked = Signal(object)
-    """This `Note` is to be edited."""
-    remove_asked = Signal(object)
-    """This `Note` is to be removed."""
+    edit_requested = Signal(object)
+    """The user wants to edit this `Note`."""
+    remove_requested = Signal(object)
+    """The user wants to remove this `Note`."""
 
     def __init__(self, parent: QWidget | None = None) -> None:
         super().__init__("Bookmarks and notes", parent, height=_HEIGHT_PX)
@@ -112,38 +91,37 @@ class NotesDialog(FramedDialog):
     def set_time_style(self, style: TimeStyle) -> None:
         """Use this format for times."""
         self._style = style
-        self.show_notes(self.model.notes, self.summaries)
+        self.show_notes(self.model.rows, self.summaries)
 
     def show_notes(self, notes: Sequence[Note], summaries: dict[int, str]) -> None:
         """Show these notes, and keep the selection."""
         self.summaries = summaries
-        before = self._note()
+        before = self._selected()
         self.model.show(notes, summaries, self._style)
-        known = None if before is None else before.id
-        row = next((at for at, note in enumerate(self.model.notes) if note.id == known), None)
+        selected_id = None if before is None else before.id
+        row = next((at for at, note in enumerate(self.model.rows) if note.id == selected_id), None)
         if row is not None:
             self.table.setCurrentIndex(self.model.index(row, 0))
-        self._show_chosen()
+        self._show_selected()
 
-    def _note(self) -> Note | None:
-        row = self.table.currentIndex().row()
-        return self.model.notes[row] if 0 <= row < len(self.model.notes) else None
+    def _selected(self) -> Note | None:
+        return self.model.row_at(self.table.currentIndex())
 
-    def _show_chosen(self) -> None:
-        note = self._note()
+    def _show_selected(self) -> None:
+        note = self._selected()
         for button in (self.go, self.edit, self.remove):
             button.setEnabled(note is not None)
         if note is not None:
             show_text(
                 self.whole, f"{date_time_text(note.at_ns, self._style, digits=9, with_zone=True)}\n{note.text}".strip()
             )
-        elif self.model.notes:
+        elif self.model.rows:
             show_text(self.whole, "Press Enter to show the selected one on the timeline.")
         else:
             show_text(self.whole, "No bookmarks yet. Press B to bookmark the selected event or time.")
 
     def _emit_selected(self, signal: Any) -> None:
-        note = self._note()
+        note = self._selected()
         if note is not None:
             signal.emit(note)
 
@@ -157,16 +135,16 @@ class NotesDialog(FramedDialog):
         self.body.addWidget(self.table, 1)
         self.body.addWidget(self.whole)
         self.add_buttons(close, self.go, left=(self.edit, self.remove))
-        self.table.selectionModel().currentRowChanged.connect(lambda _now, _before: self._show_chosen())
+        self.table.selectionModel().currentRowChanged.connect(lambda _now, _before: self._show_selected())
         self.table.activated.connect(lambda _index: self._emit_selected(self.chosen))
         self.go.clicked.connect(lambda: self._emit_selected(self.chosen))
-        self.edit.clicked.connect(lambda: self._emit_selected(self.edit_asked))
-        self.remove.clicked.connect(lambda: self._emit_selected(self.remove_asked))
+        self.edit.clicked.connect(lambda: self._emit_selected(self.edit_requested))
+        self.remove.clicked.connect(lambda: self._emit_selected(self.remove_requested))
         close.clicked.connect(self.reject)
         delete = QShortcut(QKeySequence(QKeySequence.StandardKey.Delete), self.table)
         delete.setContext(Qt.ShortcutContext.WidgetShortcut)
-        delete.activated.connect(lambda: self._emit_selected(self.remove_asked))
-        self._show_chosen()
+        delete.activated.connect(lambda: self._emit_selected(self.remove_requested))
+        self._show_selected()
 
 
 def note_about(note: Note, summaries: Mapping[int, str], style: TimeStyle) -> str:

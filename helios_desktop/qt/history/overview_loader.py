@@ -1,6 +1,5 @@
 """Reads the overview of a recording for the history bar, in a thread."""
 
-import sqlite3
 from collections.abc import Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
@@ -9,7 +8,7 @@ from typing import NamedTuple
 from PySide6.QtCore import QObject, Signal
 
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.journal.errors import DamagedError, SchemaError, reason_of
+from helios_desktop.core.journal.errors import FAILURES, reason_of
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.recordings.overview import OverviewReader, RecordingOverview
 from helios_desktop.core.recordings.state_at import EmptyError
@@ -28,7 +27,7 @@ class OverviewResult(NamedTuple):
     """An overview with the notes, or the reason why there is none."""
 
     request: OverviewRequest
-    survey: RecordingOverview | None
+    overview: RecordingOverview | None
     notes: Sequence[Note] = ()
     reason: str = ""
 
@@ -44,8 +43,8 @@ class OverviewLoader(QObject):
 
     def __init__(self, parent: QObject) -> None:
         super().__init__(parent)
-        # Not a task: a look is begun by a timer, which may come while the loop does not run.
-        self._thread = ThreadPoolExecutor(1, thread_name_prefix="survey")
+        # Not a task: a timer starts the load, and it may fire while the asyncio loop is not running.
+        self._thread = ThreadPoolExecutor(1, thread_name_prefix="overview")
         self._request: OverviewRequest | None = None
         self._is_loading = False
         self._file: tuple[Path, tuple[int, int] | None] | None = None
@@ -77,24 +76,24 @@ class OverviewLoader(QObject):
         self.loaded.emit(load.result())
 
     def _load(self, request: OverviewRequest) -> OverviewResult:
-        """In the thread."""
+        """Read the overview. Runs in the thread."""
         try:
-            # Another file may have taken its place: what is shown as recorded is what is there.
+            # The file may have been replaced since the last request.
             file = (request.path, inode_of(request.path))
             if self._overview_reader is None or file != self._file:
                 self._close_file()
                 self._overview_reader, self._file = OverviewReader(request.path), file
-            survey = self._overview_reader.read(request.view, request.state)
-            return OverviewResult(request, survey, self._overview_reader.notes())
+            overview = self._overview_reader.read(request.view, request.state)
+            return OverviewResult(request, overview, self._overview_reader.notes())
         except EmptyError:
             return OverviewResult(request, None, reason="Nothing is recorded yet.")
         except FileNotFoundError:
             self._close_file()
             return OverviewResult(request, None, reason="Nothing is recorded yet.")
-        except (sqlite3.Error, OSError, SchemaError, DamagedError) as error:
+        except FAILURES as error:
             self._close_file()
-            why = f"Cannot show the history of {request.path.name}: {reason_of(error)}."
-            return OverviewResult(request, None, reason=why)
+            reason = f"Cannot show the history of {request.path.name}: {reason_of(error)}."
+            return OverviewResult(request, None, reason=reason)
 
     def _close_file(self) -> None:
         """Close the file. The next request opens it again, since it may have been replaced."""

@@ -1,4 +1,4 @@
-"""Going through what is recorded: opening it, and moving in it, one move at a time, of several the latest."""
+"""Opens recordings and seeks in them. One seek runs at a time; of those that wait, only the latest is kept."""
 
 from collections.abc import Callable, Coroutine
 from functools import partial
@@ -8,20 +8,19 @@ from typing import Any, Final
 from PySide6.QtCore import QMimeData
 from PySide6.QtWidgets import QDialog, QWidget
 
-from helios_desktop.core.journal.errors import FAILURES, Failure
-from helios_desktop.core.journal.files import unreadable
+from helios_desktop.core.journal.errors import FAILURES
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX, SUFFIX
-from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.journal.files import unreadable
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource
-from helios_desktop.core.recordings.replay import ALL, Replay, open_replay
+from helios_desktop.core.recordings.replay import Replay, open_replay
 from helios_desktop.core.recordings.state_at import EmptyError
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.host import AppInterface
 from helios_desktop.qt.widgets.dialogs import file_to_open, show_dialog
 
 _AT_END_NS: Final = NS
-"""Whoever seeks so near to the present of what is live means the present."""
+"""A seek this close to the present keeps the live view."""
 
 Move = Callable[[], Coroutine[Any, Any, None]]
 
@@ -53,14 +52,14 @@ class ReplayController:
         self._replay: Replay | None = None
         self._live: ClusterSource | None = None
         self._next: Move | None = None
-        self._turn = 0  # what was begun in an earlier one is not wanted any more
+        self._generation = 0  # results of moves from an earlier generation are ignored
         self._is_moving = False
         self._is_opening = False
         self._closing = Tasks()
 
     @property
     def replay(self) -> Replay | None:
-        """The one that is shown; None while live is."""
+        """The shown replay; None in the live view."""
         return self._replay
 
     def set_source(self, replay: Replay | None, live: ClusterSource | None) -> None:
@@ -71,7 +70,7 @@ class ReplayController:
             # Not among the window's tasks, which are cancelled at its end.
             self._closing.start(before.close())
         if replay is not None:
-            replay.failed = partial(self._fail, replay)
+            replay.failed = partial(self._show_error, source=replay)
 
     async def close(self) -> None:
         """Close the file."""
@@ -90,9 +89,9 @@ class ReplayController:
         self._move(partial(self._seek, at_ns))
 
     def forget(self) -> None:
-        """Let moves that are on their way lead nowhere, and a replay that is being opened not be shown."""
+        """Drop the waiting move, and do not show a replay that is still being opened."""
         self._next = None
-        self._turn += 1
+        self._generation += 1
 
     def seek_event(self, number: int) -> None:
         """Go to the time of this event in the replay."""
@@ -101,8 +100,10 @@ class ReplayController:
             self._move(partial(self._seek_event, number))
 
     def step(self, forwards: bool) -> None:
-        """To the next event, or the one before."""
-        self._step(forwards, ALL)
+        """Go to the next event, or to the previous one."""
+        if self._replay is not None:
+            self._replay.pause()
+            self._move(partial(self._step, forwards))
 
     def toggle_play(self) -> None:
         """Play or pause."""
@@ -116,28 +117,23 @@ class ReplayController:
         replay.moved()
 
     def pause(self) -> None:
-        """Pause."""
+        """Pause the replay if it is playing."""
         if self._replay is not None and self._replay.is_playing:
             self._replay.pause()
             self._replay.moved()
 
     def set_speed(self, speed: float) -> None:
-        """The speed: seconds of the recording per second."""
+        """Set the speed, in seconds of the recording per second."""
         if self._replay is not None:
             self._replay.speed = speed
-
-    def _step(self, forwards: bool, chosen: EventFilter) -> None:
-        if self._replay is not None:
-            self._replay.pause()
-            self._move(partial(self._step_in, forwards, chosen))
 
     def _move(self, move: Move) -> None:
         self._next = move
         if not self._is_moving:
             self._is_moving = True
-            self._tasks.start(self._move_on())
+            self._tasks.start(self._run_moves())
 
-    async def _move_on(self) -> None:
+    async def _run_moves(self) -> None:
         try:
             while self._next is not None:
                 move, self._next = self._next, None
@@ -146,21 +142,21 @@ class ReplayController:
             self._is_moving = False
 
     async def _seek(self, at_ns: int) -> None:
-        replay, live, turn = self._replay, self._live, self._turn
+        replay, live, generation = self._replay, self._live, self._generation
         try:
             if replay is not None:
                 await self._follow_end(replay)
                 await replay.seek(at_ns)
             elif live is not None and live.history is not None:
                 opened = await open_replay(live.history, live.target, at_ns)
-                if turn == self._turn:
+                if generation == self._generation:
                     later = self._next
                     self._show(opened)
                     self._next = later
                 else:
                     await opened.close()  # the user went elsewhere meanwhile
         except (*FAILURES, EmptyError) as error:
-            if turn == self._turn:
+            if generation == self._generation:
                 self._show_error(error, replay or live)
 
     async def _seek_event(self, number: int) -> None:
@@ -175,13 +171,13 @@ class ReplayController:
         except FAILURES as error:
             self._show_error(error, replay)
 
-    async def _step_in(self, forwards: bool, chosen: EventFilter) -> None:
+    async def _step(self, forwards: bool) -> None:
         replay = self._replay
         if replay is None:
             return
         try:
             await self._follow_end(replay)
-            number = await replay.step(forwards, chosen)
+            number = await replay.step(forwards)
         except FAILURES as error:
             self._show_error(error, replay)
             return
@@ -193,13 +189,9 @@ class ReplayController:
         if self._live is not None and self._live.history == replay.history:
             await replay.refresh_end()
 
-    def _fail(self, replay: Replay, error: Failure) -> None:
-        if replay is self._replay:
-            self._show_error(error, replay)
-
-    def _show_error(self, error: Exception, of: ClusterSource | None) -> None:
-        path = None if of is None else of.history
-        if path is None or of is not (self._replay or self._live):
+    def _show_error(self, error: Exception, source: ClusterSource | None) -> None:
+        path = None if source is None else source.history
+        if path is None or source is not (self._replay or self._live):
             return  # it is not shown any more
         if isinstance(error, EmptyError):
             self._say("Cannot replay: nothing is recorded yet.")

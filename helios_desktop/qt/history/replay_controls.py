@@ -42,7 +42,7 @@ class ReplayControls(QWidget):
         self.previous.clicked.connect(lambda: self.stepped.emit(False))
         self.next_.clicked.connect(lambda: self.stepped.emit(True))
         self.play.clicked.connect(self.play_toggled)
-        self.speed.clicked.connect(self._offer_speeds)
+        self.speed.clicked.connect(self._show_speed_menu)
         self.hide()
 
     def refresh(self) -> None:
@@ -52,14 +52,14 @@ class ReplayControls(QWidget):
         if isinstance(replay, Replay):
             self.play.show_parts("", "pause" if replay.is_playing else "play")
             live = self._view.live
-            goes_on = live is not None and live.history == replay.history
-            self.play.setEnabled(replay.is_playing or goes_on or replay.now_ns() < replay.last_ns)
+            is_recording = live is not None and live.history == replay.history
+            self.play.setEnabled(replay.is_playing or is_recording or replay.now_ns() < replay.last_ns)
             self.speed.show_parts(_speed_text(replay.speed), "")
             theme = self._view.theme
             for button in (self.previous, self.play, self.next_, self.speed):
                 button.set_colours(theme.text, theme.text_tertiary, theme.accent)
 
-    def _offer_speeds(self) -> None:
+    def _show_speed_menu(self) -> None:
         menu = QMenu(self)
         menu.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
         for speed in SPEEDS:

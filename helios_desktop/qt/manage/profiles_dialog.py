@@ -1,11 +1,12 @@
 """The saved clusters: a list in which to open, edit, duplicate and remove them."""
 
 from collections.abc import Awaitable, Callable, Sequence
+from enum import IntEnum
 from functools import partial
-from typing import Final
+from typing import Any, Final
 
 from msgspec.structs import replace
-from PySide6.QtCore import QPointF, Qt, Signal
+from PySide6.QtCore import QPointF, QSize, Qt, Signal
 from PySide6.QtGui import QKeySequence, QPainter, QShortcut
 from PySide6.QtWidgets import (
     QAbstractItemView,
@@ -18,27 +19,53 @@ from PySide6.QtWidgets import (
     QWidget,
 )
 
-from helios_desktop.core.config.saved_clusters import (
-    Profile,
-    ProfileError,
-    Profiles,
-    Trash,
-)
+from helios_desktop.core.config.saved_clusters import Profile, ProfileError, Profiles, Trash
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.system.tasks import Tasks
-from helios_desktop.qt.manage.profiles_model import ProfileColumn, ProfilesModel
 from helios_desktop.qt.style.style_sheet import PAD, SPACE
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.widgets.dialogs import Index, ModalDialog
-from helios_desktop.qt.widgets.labels import make_note, show_text
+from helios_desktop.qt.widgets.labels import make_note, plain_tip, show_text
 from helios_desktop.qt.widgets.painting import draw_environment
+from helios_desktop.qt.widgets.table_model import TableModel
+from helios_desktop.qt.wording.connection_text import gateways_text
+
+
+class ProfileColumn(IntEnum):
+    """The columns from left to right."""
+
+    NAME = 0
+    ENVIRONMENT = 1
+    GATEWAYS = 2
+    USER = 3
+
 
 _HEIGHT_PX: Final = 480
+_ROW_PX: Final = 24
 _WIDTHS_PX: Final = {ProfileColumn.NAME: 230, ProfileColumn.ENVIRONMENT: 110, ProfileColumn.USER: 110}
 
 
+class ProfilesModel(TableModel[Profile]):
+    """One row per saved cluster."""
+
+    def __init__(self) -> None:
+        super().__init__("Name", "Environment", "Gateways", "User")
+
+    def cell(self, row: Profile, column: int, role: int) -> Any:
+        """Return what a cell shows."""
+        match role:
+            case Qt.ItemDataRole.DisplayRole:
+                return (row.name, row.environment, gateways_text(row), row.username)[column]
+            case Qt.ItemDataRole.ToolTipRole:
+                return plain_tip("\n".join(row.addresses))
+            case Qt.ItemDataRole.SizeHintRole:
+                return QSize(0, _ROW_PX)
+            case _:
+                return None
+
+
 class ProfileDelegate(QStyledItemDelegate):
-    """Draws the environment labels as everywhere else, and no frame of the focus: the selected row shows it."""
+    """Draws the environment labels as badges. There is no focus frame, because the selected row shows the focus."""
 
     def __init__(self, model: ProfilesModel, theme: Theme, parent: QWidget) -> None:
         super().__init__(parent)
@@ -46,7 +73,7 @@ class ProfileDelegate(QStyledItemDelegate):
         self.theme = theme
 
     def initStyleOption(self, option: QStyleOptionViewItem, index: Index) -> None:
-        """Leave to the style what it draws well."""
+        """Remove the focus frame, and the text of the label that `paint` draws."""
         super().initStyleOption(option, index)
         option.state &= ~QStyle.StateFlag.State_HasFocus
         if index.column() == ProfileColumn.ENVIRONMENT:
@@ -64,10 +91,10 @@ class ProfileDelegate(QStyledItemDelegate):
 class ProfilesDialog(ModalDialog):
     """Call `refresh` if the saved clusters were changed elsewhere."""
 
-    open_asked = Signal(object)
-    """This `Profile` is to be watched."""
-    edit_asked = Signal(object)
-    """This `Profile` is to be edited."""
+    open_requested = Signal(object)
+    """The user wants to connect to this `Profile`."""
+    edit_requested = Signal(object)
+    """The user wants to edit this `Profile`."""
     changed = Signal()
     """The saved clusters changed."""
 
@@ -102,7 +129,7 @@ class ProfilesDialog(ModalDialog):
             profiles, problem = self._profiles.list(), ""
         except ProfileError as error:
             profiles, problem = (), str(error)
-        self._say(problem)
+        self._show_problem(problem)
         self._show(profiles)
         self.empty.setVisible(not profiles and not problem)
 
@@ -110,17 +137,16 @@ class ProfilesDialog(ModalDialog):
 
     @property
     def _selected(self) -> Profile | None:
-        row = self.table.currentIndex().row()
-        return self.model.rows[row] if 0 <= row < len(self.model.rows) else None
+        return self.model.row_at(self.table.currentIndex())
 
     def _connect_to_selected(self) -> None:
         if (profile := self._selected) is not None:
             self.accept()
-            self.open_asked.emit(profile)
+            self.open_requested.emit(profile)
 
     def _edit(self) -> None:
         if self._selected is not None:
-            self.edit_asked.emit(self._selected)
+            self.edit_requested.emit(self._selected)
 
     def _duplicate(self) -> None:
         if self._selected is not None:
@@ -147,20 +173,21 @@ class ProfilesDialog(ModalDialog):
         try:
             await change()
         except ProfileError as error:
-            self._say(str(error))
+            self._show_problem(str(error))
             return
         self.refresh()
         self.changed.emit()
 
     # What is shown
 
-    def _say(self, sentence: str) -> None:
+    def _show_problem(self, sentence: str) -> None:
         show_text(self.problem, sentence)
         self.problem.setVisible(bool(sentence))
 
     def _show(self, profiles: Sequence[Profile]) -> None:
         selected = self._selected
-        self.model.show(profiles)
+        if tuple(profiles) != self.model.rows:
+            self.model.set_rows(tuple(profiles))
         self._select("" if selected is None else selected.id)
         last = self._trash.last
         self.undo.setText("Undo" if last is None else f"Undo: remove “{last.name}”")

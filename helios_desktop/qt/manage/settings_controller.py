@@ -55,12 +55,11 @@ class SettingsController:
 
     def create_actions(self) -> tuple[Action, ...]:
         """Return the actions that open the dialogs."""
-        clusters, settings = "&Manage saved clusters…", "Se&ttings…"
         return (
-            Action("clusters.manage", clusters, self.show_profiles, MenuSection.SAVED, "Ctrl+Shift+S"),
+            Action("clusters.manage", "&Manage saved clusters…", self.show_profiles, MenuSection.SAVED, "Ctrl+Shift+S"),
             Action(
                 "settings.show",
-                settings,
+                "Se&ttings…",
                 self.show_settings,
                 MenuSection.PROGRAM,
                 "Ctrl+,",
@@ -74,7 +73,7 @@ class SettingsController:
             self.profiles.refresh()
 
     def show_mistakes(self) -> None:
-        """Say what is wrong in the settings file, which may be edited while we run."""
+        """Show the errors in the settings file, which can be edited while the app runs."""
         problem = self._host.settings.problem
         if problem or self._reported_problem:
             self._say(problem)
@@ -83,7 +82,7 @@ class SettingsController:
     def show_settings(self) -> None:
         """Show the settings."""
         if self.settings is None:
-            # Few starts need it, and the window is to be there soon.
+            # Imported here, so that the window starts faster.
             from helios_desktop.qt.manage.settings_dialog import AlertTest, SettingsDialog  # noqa: PLC0415 - see above
 
             self.settings = SettingsDialog(
@@ -102,8 +101,8 @@ class SettingsController:
             self.profiles = ProfilesDialog(
                 self._host.profiles, self._host.secrets, self._tasks, self._theme, self._window
             )
-            self.profiles.open_asked.connect(self._connect_controller.open_profile)
-            self.profiles.edit_asked.connect(self._connect_controller.edit)
+            self.profiles.open_requested.connect(self._connect_controller.open_profile)
+            self.profiles.edit_requested.connect(self._connect_controller.edit)
             self.profiles.changed.connect(self._list_profiles)
         self.profiles.refresh()
         bring_up(self.profiles)

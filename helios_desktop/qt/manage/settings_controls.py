@@ -1,6 +1,6 @@
 """A control for each type of setting, which reports only changes by the user.
 
-None takes the wheel: it belongs to the page, and would change what happens to lie below the pointer.
+All controls ignore the mouse wheel, so that scrolling the page never changes a setting.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -28,10 +28,10 @@ from helios_desktop.qt.widgets.labels import make_label
 
 _WIDTH_PX: Final = 200
 _NUMBER_PX: Final = 64
-_MOST_SEGMENTS: Final = 5
-_BEYOND: Final = 1e9
+_MAX_SEGMENTS: Final = 5
+_NO_LIMIT: Final = 1e9
 
-Chosen = Callable[[Any], None]
+OnChange = Callable[[Any], None]
 
 
 @dataclass(frozen=True)
@@ -42,91 +42,91 @@ class Control:
     show: Callable[[Any], None]
 
 
-def control_for(setting: Setting, chosen: Chosen, names: Mapping[str, str]) -> Control:
-    """Create the control. `chosen` is called with each new value. `names` are the keys of a table, with titles."""
-    control = _control(setting, setting.type, chosen, names)
+def control_for(setting: Setting, on_change: OnChange, names: Mapping[str, str]) -> Control:
+    """Create the control. `on_change` is called with each new value. `names` are the keys of a table, with titles."""
+    control = _control(setting, setting.type, on_change, names)
     control.widget.setAccessibleName(setting.title)
     control.widget.setAccessibleDescription(setting.about)
     return control
 
 
-def _control(setting: Setting, of: inspect.Type, chosen: Chosen, names: Mapping[str, str]) -> Control:
-    match of:
+def _control(setting: Setting, value_type: inspect.Type, on_change: OnChange, names: Mapping[str, str]) -> Control:
+    match value_type:
         case inspect.BoolType():
-            return _switch(chosen)
+            return _switch(on_change)
         case inspect.LiteralType(values=values):
-            return _choice([str(value) for value in values], setting.choices, chosen)
-        case inspect.IntType(ge=least, le=most):
-            return _number(least, most, 0, setting.unit, lambda value: chosen(round(value)))
-        case inspect.FloatType(ge=least, le=most):
-            return _number(least, most, 1, setting.unit, chosen)
+            return _choice([str(value) for value in values], setting.choices, on_change)
+        case inspect.IntType(ge=minimum, le=maximum):
+            return _number(minimum, maximum, 0, setting.unit, lambda value: on_change(round(value)))
+        case inspect.FloatType(ge=minimum, le=maximum):
+            return _number(minimum, maximum, 1, setting.unit, on_change)
         case inspect.FrozenSetType(item_type=inspect.LiteralType(values=values)):
-            return _several([str(value) for value in values], setting.choices, chosen)
+            return _checkboxes([str(value) for value in values], setting.choices, on_change)
         case inspect.DictType(value_type=inner):
             one = split_annotated(inner)[0]
-            table = _Names(names, lambda report: _control(setting, one, report, names), initial_value(one), chosen)
+            table = _NameTable(names, lambda report: _control(setting, one, report, names), initial_value(one), on_change)
             return Control(table, table.show_value)
         case _:
-            return _text(setting, chosen)
+            return _text(setting, on_change)
 
 
 class _Combo(QComboBox):
     def wheelEvent(self, event: QWheelEvent) -> None:
-        """Leave it to the page."""
+        """Let the page scroll instead."""
         event.ignore()
 
 
 class _Spin(QDoubleSpinBox):
     def wheelEvent(self, event: QWheelEvent) -> None:
-        """Leave it to the page."""
+        """Let the page scroll instead."""
         event.ignore()
 
 
-def _switch(chosen: Chosen) -> Control:
+def _switch(on_change: OnChange) -> Control:
     box = Switch()
-    box.clicked.connect(chosen)
+    box.clicked.connect(on_change)
     return Control(box, box.setChecked)
 
 
-def _choice(values: Sequence[str], titles: Mapping[str, str], chosen: Chosen) -> Control:
-    if len(values) <= _MOST_SEGMENTS:
+def _choice(values: Sequence[str], titles: Mapping[str, str], on_change: OnChange) -> Control:
+    if len(values) <= _MAX_SEGMENTS:
         segments = Segments({value: titles.get(value, value) for value in values})
-        segments.chosen.connect(chosen)
+        segments.chosen.connect(on_change)
         return Control(segments, segments.show_value)
     combo = _Combo()
     combo.setFixedWidth(_WIDTH_PX)
     for value in values:
         combo.addItem(titles.get(value, value), value)
-    combo.activated.connect(lambda index: chosen(combo.itemData(index)))
+    combo.activated.connect(lambda index: on_change(combo.itemData(index)))
     return Control(combo, lambda value: combo.setCurrentIndex(combo.findData(value)))
 
 
-def _number(least: float | None, most: float | None, digits: int, unit: str, chosen: Chosen) -> Control:
+def _number(minimum: float | None, maximum: float | None, digits: int, unit: str, on_change: OnChange) -> Control:
     spin = _Spin()
     spin.setFocusPolicy(Qt.FocusPolicy.StrongFocus)
     spin.setDecimals(digits)
-    spin.setRange(-_BEYOND if least is None else least, _BEYOND if most is None else most)
+    spin.setRange(-_NO_LIMIT if minimum is None else minimum, _NO_LIMIT if maximum is None else maximum)
     spin.setFixedWidth(_NUMBER_PX)
     spin.setAlignment(Qt.AlignmentFlag.AlignRight)
     spin.lineEdit().setTextMargins(0, 0, SPACE, 0)
     spin.setAccessibleDescription(unit)
-    # Half a number is not meant.
+    # Report a number only when it is typed completely.
     spin.setKeyboardTracking(False)
-    spin.valueChanged.connect(chosen)
+    spin.valueChanged.connect(on_change)
 
     def show(value: float) -> None:
-        if value != spin.value():  # else what is half typed would be lost
+        if value != spin.value():  # otherwise unfinished input would be lost
             with QSignalBlocker(spin):
                 spin.setValue(value)
 
     return Control(spin, show)
 
 
-def _text(setting: Setting, chosen: Chosen) -> Control:
+def _text(setting: Setting, on_change: OnChange) -> Control:
     line = QLineEdit()
     if setting.is_secret:
         line.setEchoMode(QLineEdit.EchoMode.PasswordEchoOnEdit)
-    # As one types it here: the quotes are the file's.
+    # The example is in TOML syntax, but the field needs no quotes.
     line.setPlaceholderText(setting.example.strip('"'))
     line.setFixedWidth(_WIDTH_PX)
     known = [""]
@@ -134,10 +134,10 @@ def _text(setting: Setting, chosen: Chosen) -> Control:
     def finish() -> None:
         line.setModified(False)
         if line.text() != known[0]:
-            chosen(line.text())
+            on_change(line.text())
 
     def show(value: str) -> None:
-        if value != known[0] or not line.isModified():  # else what is half typed would be lost
+        if value != known[0] or not line.isModified():  # otherwise unfinished input would be lost
             known[0] = value
             line.setText(value)
 
@@ -145,7 +145,7 @@ def _text(setting: Setting, chosen: Chosen) -> Control:
     return Control(line, show)
 
 
-def _several(values: Sequence[str], titles: Mapping[str, str], chosen: Chosen) -> Control:
+def _checkboxes(values: Sequence[str], titles: Mapping[str, str], on_change: OnChange) -> Control:
     group = QWidget()
     column = QVBoxLayout(group)
     column.setContentsMargins(0, 0, 0, 0)
@@ -153,7 +153,7 @@ def _several(values: Sequence[str], titles: Mapping[str, str], chosen: Chosen) -
     boxes = {value: QCheckBox(titles.get(value, value)) for value in values}
 
     def report(_is_checked: bool) -> None:
-        chosen(frozenset(value for value, box in boxes.items() if box.isChecked()))
+        on_change(frozenset(value for value, box in boxes.items() if box.isChecked()))
 
     def show(value: frozenset[str]) -> None:
         for name, box in boxes.items():
@@ -165,15 +165,17 @@ def _several(values: Sequence[str], titles: Mapping[str, str], chosen: Chosen) -
     return Control(group, show)
 
 
-class _Names(QWidget):
+class _NameTable(QWidget):
     """A table of values by name, in which names can be added and removed."""
 
-    def __init__(self, known: Mapping[str, str], make: Callable[[Chosen], Control], first: Any, chosen: Chosen) -> None:
+    def __init__(
+        self, known: Mapping[str, str], make: Callable[[OnChange], Control], first: Any, on_change: OnChange
+    ) -> None:
         super().__init__()
         self._known = known
         self._make = make
         self._first = first
-        self._chosen = chosen
+        self._on_change = on_change
         self._value: dict[str, Any] = {}
         self._parts: dict[str, tuple[QWidget, Control]] = {}
         self._rows = QVBoxLayout()
@@ -187,7 +189,7 @@ class _Names(QWidget):
         column.setSpacing(GAP)
         column.addLayout(self._rows)
         column.addWidget(self.add)
-        self._offer()
+        self._update_choices()
 
     def show_value(self, value: Mapping[str, Any]) -> None:
         """Show these names with their values."""
@@ -198,7 +200,7 @@ class _Names(QWidget):
             if name not in self._parts:
                 self._parts[name] = self._row(name)
             self._parts[name][1].show(one)
-        self._offer()
+        self._update_choices()
 
     def _row(self, name: str) -> tuple[QWidget, Control]:
         row = QWidget()
@@ -206,14 +208,14 @@ class _Names(QWidget):
         line.setContentsMargins(0, 0, 0, 0)
         line.setSpacing(GAP)
         title = self._known.get(name, name)
-        control = self._make(lambda value: self._chosen({**self._value, name: value}))
+        control = self._make(lambda value: self._on_change({**self._value, name: value}))
         control.widget.setAccessibleName(title)
         remove = QPushButton("✕")
         remove.setProperty("kind", "quiet")
         remove.setAutoDefault(False)
         remove.setAccessibleName(f"Remove {title}")
         remove.clicked.connect(
-            lambda: self._chosen({other: one for other, one in self._value.items() if other != name})
+            lambda: self._on_change({other: one for other, one in self._value.items() if other != name})
         )
         line.addWidget(make_label(title), 1)
         line.addWidget(control.widget)
@@ -221,7 +223,7 @@ class _Names(QWidget):
         self._rows.addWidget(row)
         return row, control
 
-    def _offer(self) -> None:
+    def _update_choices(self) -> None:
         """List what can still be added."""
         self.add.clear()
         self.add.addItem("Add…")
@@ -232,4 +234,4 @@ class _Names(QWidget):
 
     def _add(self, index: int) -> None:
         if index > 0:
-            self._chosen({**self._value, self.add.itemData(index): self._first})
+            self._on_change({**self._value, self.add.itemData(index): self._first})

@@ -48,7 +48,7 @@ Put = Callable[[tuple[str, ...], Any], None]
 
 
 class SettingRow(QWidget):
-    """One setting: its title, what it is for, its control, and a way back to the default if it was changed."""
+    """One setting: its title, its description, its control, and a reset button if it was changed."""
 
     def __init__(self, setting: Setting, put: Put, names: Mapping[str, str]) -> None:
         super().__init__()
@@ -63,7 +63,7 @@ class SettingRow(QWidget):
         self.mark("")
 
     def show_value(self, value: Any) -> None:
-        """Show what holds now."""
+        """Show the current value."""
         self._value = value
         self.control.show(value)
         self.back.setVisible(value != self.setting.default)
@@ -71,7 +71,7 @@ class SettingRow(QWidget):
     def mark(self, typed: str) -> None:
         """Write what was searched for in bold."""
         for label, text in ((self.title, self.setting.title), (self.about, self.setting.about)):
-            label.setText(_marked(text, typed))
+            label.setText(_highlighted(text, typed))
 
     def _change(self, value: Any) -> None:
         show_text(self.error, "")
@@ -183,7 +183,7 @@ class SettingsDialog(ModalDialog):
             heading.setVisible(name in found)
             item = self.sections.item(number)
             item.setData(_COUNT, found.count(name) if typed else None)
-            item.setFlags(_CAN_BE_CHOSEN if name in found else Qt.ItemFlag.NoItemFlags)
+            item.setFlags(_SELECTABLE if name in found else Qt.ItemFlag.NoItemFlags)
         for path, footer in self._footers.items():
             footer.setVisible(not self.rows[path].isHidden())
         self.nothing.setVisible(not found)
@@ -220,9 +220,9 @@ class SettingsDialog(ModalDialog):
         self.sections.setFixedWidth(_SECTIONS_PX)
         self.sections.setAccessibleName("Sections")
         self.sections.addItem("All results")
-        ground = QWidget()
-        ground.setProperty("kind", "ground")
-        column = QVBoxLayout(ground)
+        content = QWidget()
+        content.setProperty("kind", "ground")
+        column = QVBoxLayout(content)
         column.setContentsMargins(0, 0, PADDING, 0)
         column.setSpacing(0)
         for section in sections_of(Settings):
@@ -232,7 +232,7 @@ class SettingsDialog(ModalDialog):
         self._page.setWidgetResizable(True)
         self._page.setFocusPolicy(Qt.FocusPolicy.NoFocus)
         self._page.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
-        self._page.setWidget(ground)
+        self._page.setWidget(content)
         columns = QHBoxLayout()
         columns.setSpacing(PADDING + GAP)
         columns.addWidget(self.sections)
@@ -244,9 +244,9 @@ class SettingsDialog(ModalDialog):
         done.clicked.connect(self.accept)
         self.open_file.setToolTip(str(self._settings.file.path))
         self.open_file.clicked.connect(self._open_file)
-        said = make_label("Changes apply immediately", kind="dim")
+        hint = make_label("Changes apply immediately", kind="dim")
         # Enter finishes a number, and not the dialog.
-        self.add_buttons(done, left=(self.open_file, said), takes_enter=False)
+        self.add_buttons(done, left=(self.open_file, hint), takes_enter=False)
         find = QShortcut(QKeySequence(QKeySequence.StandardKey.Find), self)
         find.activated.connect(self.search.setFocus)
         self._filter("")
@@ -272,7 +272,7 @@ class SettingsDialog(ModalDialog):
                 column.addWidget(self._footers[setting.path])
 
 
-_CAN_BE_CHOSEN: Final = Qt.ItemFlag.ItemIsEnabled | Qt.ItemFlag.ItemIsSelectable
+_SELECTABLE: Final = Qt.ItemFlag.ItemIsEnabled | Qt.ItemFlag.ItemIsSelectable
 
 
 class _SectionDelegate(QStyledItemDelegate):
@@ -288,15 +288,15 @@ class _SectionDelegate(QStyledItemDelegate):
 
     def paint(self, painter: QPainter, option: QStyleOptionViewItem, index: Index) -> None:
         """Draw a cell."""
-        theme, room = theme_of(self._view), QRectF(option.rect)
+        theme, area = theme_of(self._view), QRectF(option.rect)
         if option.state & QStyle.StateFlag.State_Selected:
-            draw_background(painter, room, theme.dialog_button)
+            draw_background(painter, area, theme.dialog_button)
         is_empty = not index.flags() & Qt.ItemFlag.ItemIsEnabled
-        ink, middle = theme.text_tertiary if is_empty else theme.text, room.center().y()
-        draw_text(painter, QPointF(room.left() + 16, middle), str(index.data()), ink)
+        colour, middle = theme.text_tertiary if is_empty else theme.text, area.center().y()
+        draw_text(painter, QPointF(area.left() + 16, middle), str(index.data()), colour)
         count = index.data(_COUNT)
         if count:
-            draw_text_before(painter, QPointF(room.right() - 16, middle), str(count), theme.text_secondary)
+            draw_text_before(painter, QPointF(area.right() - 16, middle), str(count), theme.text_secondary)
 
 
 class AlertTest(QWidget):
@@ -339,12 +339,9 @@ def _reset_text(setting: Setting) -> str:
     return "Reset to default"
 
 
-def _marked(text: str, typed: str) -> str:
+def _highlighted(text: str, typed: str) -> str:
     """Return HTML in which the words that were typed are bold."""
-    words = "|".join(re.escape(html.escape(word)) for word in typed.split())
-    escaped = html.escape(text)
-    return (
-        re.sub(f"({words})", r'<span style="font-weight:600">\1</span>', escaped, flags=re.IGNORECASE)
-        if words
-        else escaped
-    )
+    words = "|".join(map(re.escape, typed.split()))
+    # Split before escaping, so that a word never matches inside an entity such as `&#x27;`.
+    parts = map(html.escape, re.split(f"({words})", text, flags=re.IGNORECASE) if words else [text])
+    return "".join(f'<span style="font-weight:600">{part}</span>' if at % 2 else part for at, part in enumerate(parts))

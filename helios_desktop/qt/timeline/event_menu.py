@@ -22,11 +22,11 @@ from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data, 
 from helios_desktop.qt.commands.commands import shown_keys
 from helios_desktop.qt.timeline.event_model import TimelineModel
 
-MOST: Final = 2_000
-"""Events that can be read while the window waits."""
+MAX_COPIED: Final = 2_000
+"""Maximum number of events for the clipboard. The window waits while they are read."""
 
 
-class Copying:
+class EventCopier:
     """Copies the selected rows of `model` in their order, or calls `say` with the reason why that is impossible.
 
     `history` returns the file with the events, None if there is none.
@@ -35,26 +35,33 @@ class Copying:
     def __init__(
         self,
         model: TimelineModel,
-        chosen: QItemSelectionModel,
+        selection: QItemSelectionModel,
         history: Callable[[], Path | None],
         say: Callable[[str], None],
     ) -> None:
         self.model = model
-        self._chosen = chosen
+        self._selection = selection
         self._history = history
         self._say = say
 
     def create_actions(self) -> tuple[Action, ...]:
-        """Return the commands without a key in the list."""
-        json, command = "Copy the selected rows as &JSON", "&Copy the selected rows as a command"
-        record, written = (
-            "One JSON object per line, with all details of the event",
-            "The command that prints these events in a terminal",
-        )
+        """Return the copy commands of the main menu."""
         return (
-            Action("timeline.copy_json", json, self.json, MenuSection.EVENTS, tip=record, needs=needs_data),
             Action(
-                "timeline.copy_command", command, self.command, MenuSection.EVENTS, tip=written, needs=needs_history
+                "timeline.copy_json",
+                "Copy the selected rows as &JSON",
+                self.json,
+                MenuSection.EVENTS,
+                tip="One JSON object per line, with all details of the event",
+                needs=needs_data,
+            ),
+            Action(
+                "timeline.copy_command",
+                "&Copy the selected rows as a command",
+                self.command,
+                MenuSection.EVENTS,
+                tip="The command that prints these events in a terminal",
+                needs=needs_history,
             ),
         )
 
@@ -86,23 +93,22 @@ class Copying:
 
     def _numbers(self) -> list[int]:
         runs = [self.model.rows.run_at(row).tolist() for row in self._rows()]
-        return self._few([number for run in runs for number in run])
+        return self._within_limit([number for run in runs for number in run])
 
     def _rows(self) -> list[int]:
-        chosen = self._chosen.selection()
-        if not chosen.count():
+        selected = self._selection.selection()
+        if not selected.count():
             self._say("Nothing to copy: select a row first.")
-        ranges = sorted((chosen.at(place).top(), chosen.at(place).bottom()) for place in range(chosen.count()))
-        return self._few([row for top, bottom in ranges for row in range(top, bottom + 1)])
+        ranges = sorted((selected.at(at).top(), selected.at(at).bottom()) for at in range(selected.count()))
+        return self._within_limit([row for top, bottom in ranges for row in range(top, bottom + 1)])
 
-    def _few(self, found: list[int]) -> list[int]:
-        if len(found) <= MOST:
+    def _within_limit(self, found: list[int]) -> list[int]:
+        if len(found) <= MAX_COPIED:
             return found
-        sentence = (
-            f"{count_text(len(found))} events are too many for the clipboard (maximum {count_text(MOST)}). "
+        self._say(
+            f"{count_text(len(found))} events are too many for the clipboard (maximum {count_text(MAX_COPIED)}). "
             "Use Export… instead."
         )
-        self._say(sentence)
         return []
 
     def _copy(self, lines: Iterable[str]) -> None:
@@ -111,49 +117,48 @@ class Copying:
             QGuiApplication.clipboard().setText(text)
 
 
-def filter_choices(chosen: EventFilter, event: JournalRow) -> list[tuple[str, EventFilter]]:
+def filter_choices(event_filter: EventFilter, event: JournalRow) -> list[tuple[str, EventFilter]]:
     """Return the filters that a right click on an event offers, with their names."""
-    only, but = "Only {value}", "Not {value}"
     choices = []
     if event.node:
         node = frozenset({event.node})
         choices += [
-            (only.format(value=event.node), replace(chosen, nodes=node)),
-            (but.format(value=event.node), replace(chosen, hidden_nodes=chosen.hidden_nodes | node)),
+            (f"Only {event.node}", replace(event_filter, nodes=node)),
+            (f"Not {event.node}", replace(event_filter, hidden_nodes=event_filter.hidden_nodes | node)),
         ]
-    alone = frozenset({event.type})
+    types = frozenset({event.type})
     choices += [
-        (only.format(value=event.type), replace(chosen, types=alone, hidden_types=frozenset())),
-        (but.format(value=event.type), replace(chosen, hidden_types=chosen.hidden_types | alone)),
+        (f"Only {event.type}", replace(event_filter, types=types, hidden_types=frozenset())),
+        (f"Not {event.type}", replace(event_filter, hidden_types=event_filter.hidden_types | types)),
     ]
     if event.observer and event.observer != event.node:
         source = frozenset({event.observer})
-        choices.append((f"Only from {event.observer}", replace(chosen, observers=source)))
+        choices.append((f"Only from {event.observer}", replace(event_filter, observers=source)))
     return [
         *choices,
-        ("Since here", replace(chosen, since_ns=event.at_ns)),
-        ("Until here", replace(chosen, until_ns=event.at_ns + 1)),
+        ("Since here", replace(event_filter, since_ns=event.at_ns)),
+        ("Until here", replace(event_filter, until_ns=event.at_ns + 1)),
     ]
 
 
 def event_menu(
     row: int,
-    copying: Copying,
-    chosen: EventFilter,
+    copier: EventCopier,
+    event_filter: EventFilter,
     choose: Callable[[EventFilter], None],
     toggle: Callable[[int], None],
     parent: QWidget,
 ) -> QMenu:
     """Return what a right click on an event offers; empty if the event was deleted. `toggle` groups repeats."""
-    model = copying.model
+    model = copier.model
     menu = QMenu(parent)
     menu.aboutToHide.connect(menu.deleteLater)
     event = model.row_at(row)
     if event is None:
         return menu
-    for text, other in filter_choices(chosen, event):
+    for text, other in filter_choices(event_filter, event):
         menu.addAction(text.replace("&", "&&"), partial(choose, other))
-    if chosen != EventFilter():
+    if event_filter != EventFilter():
         menu.addAction("Clear the filter", partial(choose, EventFilter()))
     menu.addSeparator()
     count, number = model.count_at(row), model.number_at(row)
@@ -165,18 +170,18 @@ def event_menu(
             toggle(place)
 
     if count > 1:
-        menu.addAction((f"Expand {count_text(count)}"), toggle_row)
-    elif model.rows.is_unfolded(row):
+        menu.addAction(f"Expand {count_text(count)}", toggle_row)
+    elif model.rows.is_expanded(row):
         menu.addAction("Group repeats", toggle_row)
-    menu.addAction("Copy as text" + "\t" + shown_keys("Ctrl+C"), copying.text)
-    menu.addAction("Copy as JSON", copying.json)
-    menu.addAction("Copy raw message", copying.raw)
-    menu.addAction("Copy as command", copying.command)
+    menu.addAction("Copy as text\t" + shown_keys("Ctrl+C"), copier.text)
+    menu.addAction("Copy as JSON", copier.json)
+    menu.addAction("Copy raw message", copier.raw)
+    menu.addAction("Copy as command", copier.command)
     return menu
 
 
 def command_line(path: Path, rows: Sequence[JournalRow]) -> str:
-    """Return `helios-desktop tail` with the times, types and nodes of the rows, at least one."""
+    """Return `helios-desktop tail` with the times, types and nodes of one or more rows."""
     since_ns, until_ns = min(row.at_ns for row in rows), max(row.at_ns for row in rows) + 1
     words = ["helios-desktop", "tail", str(path)]
     words += ["--since", format_timestamp(since_ns), "--until", format_timestamp(until_ns)]

@@ -4,7 +4,9 @@ It holds some of the events that match the filter, without gaps between them; th
 """
 
 import re
+from bisect import bisect_left
 from collections.abc import Mapping, Sequence
+from operator import attrgetter
 from typing import Any, Final
 
 from PySide6.QtCore import QAbstractListModel, QModelIndex, QObject, Qt
@@ -25,12 +27,16 @@ from helios_desktop.qt.widgets.labels import plain_tip
 from helios_desktop.qt.wording.event_text import happened_text, origin_text, severity_name
 
 _ROLE_CHANGE: Final = re.compile(r"\w+ → (\w+)(.*)")
+_CONTENT: Final = attrgetter("type", "node", "observer", "summary")
+"""Consecutive events are repeats if these fields are equal."""
 _BREAK: Final = re.compile(r"[,:;](?= )| (?=after |from |to its )")
 
 
 class TimelineModel(QAbstractListModel):
     """Consecutive repeats of an event share one row with a count, until the row is expanded.
 
+    rows:             the events in the list; `cache` reads them
+    instant_row:      the last row until the time that a replay shows
     trouble_since_ns: when the oldest incident began that still lasts; older events have no colour
     titles:           names of gateways for the user
     """
@@ -38,32 +44,21 @@ class TimelineModel(QAbstractListModel):
     def __init__(self, view: ViewContext, parent: QObject | None = None) -> None:
         super().__init__(parent)
         self._view = view
-        self._style = view.times
         self._instant_ns: int | None = None
-        self._instant_row: int | None = None
+        self.instant_row: int | None = None
         self._pointed_row: int | None = None
-        self._cache = EventRowCache(EventLog(1), None, reads_all=False)
-        self._rows = Rows()
+        self.cache = EventRowCache(EventLog(1), None, reads_all=False)
+        self.rows = Rows()
         self.trouble_since_ns: int | None = None
         self.titles: Mapping[str, str] = {}
 
     # For the feed
 
-    @property
-    def cache(self) -> EventRowCache:
-        """Reads the events of the rows."""
-        return self._cache
-
-    @property
-    def rows(self) -> Rows:
-        """The events in the list."""
-        return self._rows
-
     def show(self, cache: EventRowCache, numbers: Numbers, repeats: Repeats) -> None:
         """Replace all rows. `cache` reads their events."""
         self.beginResetModel()
-        self._cache = cache
-        self._rows = Rows().appended(numbers, repeats)
+        self.cache = cache
+        self.rows = Rows().appended(numbers, repeats)
         self._pointed_row = None
         self.endResetModel()
         self._find_instant()
@@ -72,11 +67,11 @@ class TimelineModel(QAbstractListModel):
         """Add events at the end. Whether the first of them repeats the last row is checked here."""
         if not len(numbers):
             return
-        before = len(self._rows)
+        before = len(self.rows)
         if before:
             repeats = repeats.copy()
-            repeats[0] = self._is_same(int(self._rows.numbers[-1]), int(numbers[0]))
-        self._put(self._rows.appended(numbers, repeats), before)
+            repeats[0] = self._is_repeat(int(self.rows.numbers[-1]), int(numbers[0]))
+        self._set_rows(self.rows.appended(numbers, repeats), before)
         if before and repeats[0]:
             self._repaint(before - 1, before - 1)
 
@@ -84,106 +79,96 @@ class TimelineModel(QAbstractListModel):
         """Add events at the beginning."""
         if not len(numbers):
             return
-        is_same = bool(len(self._rows)) and self._is_same(int(numbers[-1]), int(self._rows.numbers[0]))
-        before = len(self._rows)
-        self._put(self._rows.prepended(numbers, repeats, repeats_last=is_same), 0)
-        if is_same:
-            at = len(self._rows) - before
+        is_repeat = bool(len(self.rows)) and self._is_repeat(int(numbers[-1]), int(self.rows.numbers[0]))
+        before = len(self.rows)
+        self._set_rows(self.rows.prepended(numbers, repeats, repeats_last=is_repeat), 0)
+        if is_repeat:
+            at = len(self.rows) - before
             self._repaint(at, at)
 
     def drop_before(self, number: int) -> None:
         """Remove events below a number."""
-        self._put(self._rows.without_before(number), 0)
+        self._set_rows(self.rows.without_before(number), 0)
 
     def drop_from(self, number: int) -> None:
         """Remove events from a number on."""
-        rows = self._rows.without_from(number)
-        self._put(rows, len(rows))
+        rows = self.rows.without_from(number)
+        self._set_rows(rows, len(rows))
 
     def repaint(self) -> None:
         """Read and paint the rows again, because an event was completed."""
-        self._cache.forget()
-        self._repaint(0, len(self._rows) - 1)
+        self.cache.forget()
+        self._repaint(0, len(self.rows) - 1)
 
-    def _put(self, rows: Rows, at: int) -> None:
+    def _set_rows(self, rows: Rows, at: int) -> None:
         """Replace the rows. The difference in their number was added or removed at `at`."""
-        more = len(rows) - len(self._rows)
+        added = len(rows) - len(self.rows)
         self._pointed_row = None
-        if more > 0:
-            self.beginInsertRows(QModelIndex(), at, at + more - 1)
-            self._rows = rows
+        if added > 0:
+            self.beginInsertRows(QModelIndex(), at, at + added - 1)
+            self.rows = rows
             self.endInsertRows()
-        elif more < 0:
-            self.beginRemoveRows(QModelIndex(), at, at - more - 1)
-            self._rows = rows
+        elif added < 0:
+            self.beginRemoveRows(QModelIndex(), at, at - added - 1)
+            self.rows = rows
             self.endRemoveRows()
         else:
-            self._rows = rows
+            self.rows = rows
         self._find_instant()
 
-    def _is_same(self, before: int, after: int) -> bool:
-        first, second = self._cache.row(before, lambda: (before,)), self._cache.row(after, lambda: (after,))
-        return first is not None and second is not None and is_repeat(first, second)
+    def _is_repeat(self, before: int, after: int) -> bool:
+        first, second = self.cache.row(before, lambda: (before,)), self.cache.row(after, lambda: (after,))
+        return first is not None and second is not None and _CONTENT(first) == _CONTENT(second)
 
     # Rows
 
-    @property
-    def instant_row(self) -> int | None:
-        """The last row until the time that a replay shows."""
-        return self._instant_row
-
     def number_at(self, row: int) -> int:
         """Return the event of a row, the last if there are several. Raises IndexError."""
-        return self._rows.number_at(row)
+        return self.rows.number_at(row)
 
     def row_at(self, row: int) -> JournalRow | None:
         """Return the event of a row without its details; None if there is none, or if it was deleted."""
-        if not 0 <= row < len(self._rows):
+        if not 0 <= row < len(self.rows):
             return None
-        return self._cache.row(self._rows.number_at(row), lambda: self._near(row))
+        return self.cache.row(self.rows.number_at(row), lambda: self._block_around(row))
 
     def event_at(self, row: int) -> Event | None:
         """Return the event of a row with all details; None if there is none, or if it was deleted."""
-        return self._cache.event(self._rows.number_at(row)) if 0 <= row < len(self._rows) else None
+        return self.cache.event(self.rows.number_at(row)) if 0 <= row < len(self.rows) else None
 
     def row_of(self, number: int) -> int | None:
         """Return the row of an event; None if it is not in the list."""
-        return self._rows.row_of(number)
-
-    def numbers(self) -> Sequence[int]:
-        """Return the numbers of all events in the list, oldest first."""
-        return tuple(self._rows.numbers.tolist())
+        return self.rows.row_of(number)
 
     def count_at(self, row: int) -> int:
         """Return how many events share a row."""
-        return len(self._rows.run_at(row))
+        return len(self.rows.run_at(row))
 
-    def unfold(self, row: int) -> None:
+    def expand(self, row: int) -> None:
         """Show each event of a row in its own row."""
-        self._put(self._rows.unfolded(row), row)
-        self._repaint(row, len(self._rows) - 1)
+        self._set_rows(self.rows.expanded(row), row)
+        self._repaint(row, len(self.rows) - 1)
 
-    def fold(self, row: int) -> None:
+    def collapse(self, row: int) -> None:
         """Group the repeats around a row again."""
-        first = self._rows.first_of_run(row)
-        self._put(self._rows.folded(row), first)
+        first = self.rows.first_of_run(row)
+        self._set_rows(self.rows.collapsed(row), first)
         self._repaint(first, first)
 
-    def _near(self, row: int) -> Sequence[int]:
+    def _block_around(self, row: int) -> Sequence[int]:
         begin = row // BLOCK * BLOCK
-        return [self._rows.number_at(near) for near in range(begin, min(begin + BLOCK, len(self._rows)))]
+        return [self.rows.number_at(near) for near in range(begin, min(begin + BLOCK, len(self.rows)))]
 
-    def show_look(self) -> None:
+    def apply_appearance(self) -> None:
         """Paint in the present theme and time format."""
-        self._style = self._view.times
-        self._repaint(0, len(self._rows) - 1)
+        self._repaint(0, len(self.rows) - 1)
 
     def show_time(self, trouble_since_ns: int | None, titles: Mapping[str, str]) -> None:
         """Show what changes without an event: ages, incidents that ended, and names of gateways."""
-        is_other = (trouble_since_ns, titles) != (self.trouble_since_ns, self.titles)
+        has_changed = (trouble_since_ns, titles) != (self.trouble_since_ns, self.titles)
         self.trouble_since_ns, self.titles = trouble_since_ns, titles
-        if is_other or self._style is TimeStyle.RELATIVE:
-            self._repaint(0, len(self._rows) - 1)
+        if has_changed or self._view.times is TimeStyle.RELATIVE:
+            self._repaint(0, len(self.rows) - 1)
 
     def line(self, row: int) -> str:
         """Return a row as a line of text, for the clipboard."""
@@ -191,11 +176,11 @@ class TimelineModel(QAbstractListModel):
         if event is None:
             return ""
         parts = (
-            date_time_text(event.at_ns, self._style, digits=9, with_zone=True),
+            date_time_text(event.at_ns, self._view.times, digits=9, with_zone=True),
             severity_name(event.severity),
             event.type,
         )
-        summary = self._counted(event.summary, row)
+        summary = self._with_count(event.summary, row)
         return "  ".join(part for part in (*parts, event.node, event.observer, summary) if part)
 
     def set_instant(self, at_ns: int | None) -> None:
@@ -205,31 +190,23 @@ class TimelineModel(QAbstractListModel):
 
     def _find_instant(self) -> None:
         row = None if self._instant_ns is None else self._last_until(self._instant_ns)
-        if row != self._instant_row:
-            self._instant_row = row
-            self._repaint(0, len(self._rows) - 1)
+        if row != self.instant_row:
+            self.instant_row = row
+            self._repaint(0, len(self.rows) - 1)
 
     def set_pointed(self, row: int | None) -> None:
         """Highlight a row, because the pointer is at its time on a graph; None for none."""
         if row != self._pointed_row:
-            before, self._pointed_row = self._pointed_row, row
-            self._mark(before, row)
-
-    def _mark(self, *rows: int | None) -> None:
-        for row in rows:
-            if row is not None:
-                self._repaint(row, row)
+            self._pointed_row = row
+            self._repaint(0, len(self.rows) - 1)
 
     def _last_until(self, at_ns: int) -> int | None:
-        low, high = 0, len(self._rows)
-        while low < high:
-            middle = (low + high) // 2
-            event = self.row_at(middle)
-            if event is not None and event.at_ns <= at_ns:
-                low = middle + 1
-            else:
-                high = middle
-        return low - 1 if low else None
+        def is_later(row: int) -> bool:
+            event = self.row_at(row)
+            return event is None or event.at_ns > at_ns
+
+        count = bisect_left(range(len(self.rows)), True, key=is_later)
+        return count - 1 if count else None
 
     # For the view
 
@@ -248,8 +225,8 @@ class TimelineModel(QAbstractListModel):
             strong, quiet = "", f"{strong} {quiet}".strip()
         is_current = self.trouble_since_ns is not None and event.at_ns >= self.trouble_since_ns
         symbol, colour = symbol_of(event, theme, is_current=is_current)
-        is_faint = self._instant_ns is not None and (self._instant_row is None or row > self._instant_row)
-        time = row_time_text(event.at_ns, self._view.now_ns, self._style, digits=3)
+        is_faint = self._instant_ns is not None and (self.instant_row is None or row > self.instant_row)
+        time = row_time_text(event.at_ns, self._view.now_ns, self._view.times, digits=3)
         # One digit of the second orders events, and leaves room for the date.
         time = time[:-2] if "." in time else time
         return PaintedRow(
@@ -259,13 +236,13 @@ class TimelineModel(QAbstractListModel):
             strong,
             quiet,
             is_faint=is_faint,
-            is_present=row == self._instant_row,
+            is_present=row == self.instant_row,
             is_pointed=row == self._pointed_row,
         )
 
     def rowCount(self, parent: Index = QModelIndex()) -> int:  # noqa: B008 - Qt's own signature
         """Return the number of rows."""
-        return 0 if parent.isValid() else len(self._rows)
+        return 0 if parent.isValid() else len(self.rows)
 
     def data(self, index: Index, role: int = Qt.ItemDataRole.DisplayRole) -> Any:
         """Return the sentence, and in the tool tip also what the row does not show."""
@@ -276,46 +253,36 @@ class TimelineModel(QAbstractListModel):
             case Qt.ItemDataRole.DisplayRole:
                 return " ".join(filter(None, sentence_of(event, self.titles)))
             case Qt.ItemDataRole.AccessibleTextRole:
-                text = self._counted(self.data(index), index.row())
-                at = row_time_text(event.at_ns, self._view.now_ns, self._style, digits=3)
+                text = self._with_count(self.data(index), index.row())
+                at = row_time_text(event.at_ns, self._view.now_ns, self._view.times, digits=3)
                 return f"{at}, {severity_name(event.severity)}, {event.type}: {text}"
             case Qt.ItemDataRole.ToolTipRole:
                 return plain_tip(self._tip(event, index.row()))
             case _:
                 return None
 
-    def _counted(self, text: str, row: int) -> str:
+    def _with_count(self, text: str, row: int) -> str:
         count = self.count_at(row)
         return text if count == 1 else f"{text} ×{count_text(count)}"
 
     def _tip(self, event: JournalRow, row: int) -> str:
         source = self.titles.get(event.observer, event.observer)
-        lines = [date_time_text(event.at_ns, self._style, digits=9, with_zone=True), event.summary]
+        lines = [date_time_text(event.at_ns, self._view.times, digits=9, with_zone=True), event.summary]
         lines.append(f"{event.type}, from {source}" if source else event.type)
         count = self.count_at(row)
         if count > 1:
-            first = int(self._rows.run_at(row)[0])
-            began = self._cache.row(first, lambda: (first,))
+            first = int(self.rows.run_at(row)[0])
+            began = self.cache.row(first, lambda: (first,))
             if began is not None:
-                since = date_time_text(began.at_ns, self._style, digits=9, with_zone=True)
+                since = date_time_text(began.at_ns, self._view.times, digits=9, with_zone=True)
                 lines.append(f"{count_text(count)} times since {since}")
         if (whole := self.event_at(row)) is not None and whole.evidence:
-            lines += (origin_text(whole), happened_text(whole, self._style))
+            lines += (origin_text(whole), happened_text(whole, self._view.times))
         return "\n".join(line for line in lines if line)
 
     def _repaint(self, first: int, last: int) -> None:
-        if 0 <= first <= last < len(self._rows):
+        if 0 <= first <= last < len(self.rows):
             self.dataChanged.emit(self.index(first), self.index(last))
-
-
-def is_repeat(before: JournalRow, after: JournalRow) -> bool:
-    """Return whether both events say the same."""
-    return (before.type, before.node, before.observer, before.summary) == (
-        after.type,
-        after.node,
-        after.observer,
-        after.summary,
-    )
 
 
 def sentence_of(event: JournalRow, titles: Mapping[str, str]) -> tuple[str, str]:
@@ -328,9 +295,8 @@ def sentence_of(event: JournalRow, titles: Mapping[str, str]) -> tuple[str, str]
         text = f"{event.node} became leader" + text[text.find(",") :] if "," in text else text
     elif event.type == "state_change" and change is not None:
         # The event `leader_change` says who became leader.
-        won, became = "{node} won the election", "{node} became {role}"
-        became = (won if change[1] == "Leader" else became).format(node=subject, role=change[1].lower())
-        text = f"{became}{change[2]}"
+        action = "won the election" if change[1] == "Leader" else f"became {change[1].lower()}"
+        text = f"{subject} {action}{change[2]}"
     elif subject and subject not in text:
         text = f"{subject}: {text}"
     elif not subject:
@@ -340,7 +306,7 @@ def sentence_of(event: JournalRow, titles: Mapping[str, str]) -> tuple[str, str]
 
 
 def symbol_of(event: JournalRow, theme: Theme, *, is_current: bool) -> tuple[str, QColor]:
-    """Return the symbol of an event and its colour: that of trouble only if it `is_current`."""
+    """Return the symbol of an event and its colour, which is only a warning colour if the event `is_current`."""
     quiet = theme.text_tertiary
     if event.type == "leader_change":
         return "star", theme.accent if is_current else quiet

@@ -1,121 +1,30 @@
 """The views *Changes* and *All*: which rows are visible, how they stay in place while events arrive, and jumps."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final
 
-from msgspec.structs import replace
 from PySide6.QtCore import QTimer, Signal
 from PySide6.QtGui import QResizeEvent, QShowEvent
 from PySide6.QtWidgets import QAbstractItemView, QVBoxLayout, QWidget
 
-from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.journal.search import Search, SearchPage, next_of
-from helios_desktop.core.model.event_filter import EventFilter, PatternError
+from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.formatting import TimeStyle, count_text
 from helios_desktop.core.monitor.cluster_source import ClusterSource
-from helios_desktop.qt.event_rows import Priority
-from helios_desktop.qt.timeline.event_feed import AHEAD, FIRST, NEWEST, Feed
+from helios_desktop.qt.timeline.event_feed import READ_AHEAD_ROWS, EventFeed
 from helios_desktop.qt.timeline.event_model import TimelineModel
 from helios_desktop.qt.timeline.event_table import EventTable
 from helios_desktop.qt.timeline.incidents import LEAD_NS
+from helios_desktop.qt.timeline.jumps import Jumps
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.wording.connection_text import observer_title
 
-BEFORE_ALL: Final = -1
-Found = Callable[[int], None]
-Otherwise = Callable[[Found], None] | None
-"""Called if there is no such event."""
 _BATCH_MS: Final = 100
 """New rows are added at most ten times per second."""
 _NEAR_EDGE: Final = 500
 """More rows are read when the user scrolls this close to the end of the list."""
 _VISIBLE: Final = QAbstractItemView.ScrollHint.EnsureVisible
 _CENTRE: Final = QAbstractItemView.ScrollHint.PositionAtCenter
-
-
-class Jumps:
-    """Reads the rows around an event, and then calls `found` with its number. If there is none, nothing is called."""
-
-    def __init__(self, feed: Feed) -> None:
-        self._feed = feed
-
-    def to_event(self, number: int, found: Found) -> None:
-        """Jump to an event, or to its place if it does not match the filter."""
-        feed = self._feed
-        searcher, chosen = feed.searcher, feed.chosen
-        if searcher is None or feed.holds(number):
-            found(number)
-            return
-
-        def around(reader: JournalReader) -> tuple[SearchPage, SearchPage]:
-            search = Search(reader, chosen)
-            return search.older(number + 1, FIRST), search.newer(number + 1, FIRST)
-
-        def show(pages: tuple[SearchPage, SearchPage]) -> None:
-            feed.show_around(*pages)
-            found(number)
-
-        searcher.ask(Priority.ROWS, around, show)
-
-    def to_time(self, at_ns: int, found: Found) -> None:
-        """Jump to the first event from this time on, or to the last event of all."""
-        chosen = self._feed.chosen
-        since_ns = at_ns if chosen.since_ns is None else max(at_ns, chosen.since_ns)
-        self._to_next(replace(chosen, since_ns=since_ns), BEFORE_ALL, 1, found, otherwise=self._to_last)
-
-    def _to_last(self, found: Found) -> None:
-        self._to_next(self._feed.chosen, NEWEST, -1, found)
-
-    def to_first(self, found: Found) -> None:
-        """Jump to the oldest event."""
-        self._to_next(self._feed.chosen, BEFORE_ALL, 1, found)
-
-    def _to_next(
-        self,
-        wanted: EventFilter,
-        number: int,
-        step: int,
-        found: Found,
-        otherwise: Otherwise = None,
-    ) -> None:
-        feed = self._feed
-        searcher, floor = feed.searcher, feed.floor
-        if searcher is None:
-            self._arrive(self._in_memory(wanted, number, step), found, otherwise)
-            return
-        if step > 0 and number >= floor:
-            self._arrive(self._in_memory(wanted, number, step), found, otherwise)
-            return
-        if step < 0 and number > floor:
-            near = self._in_memory(wanted, number, step)
-            if near is not None:
-                self._arrive(near, found, otherwise)
-                return
-            number = floor
-
-        def answer(next_one: int | None) -> None:
-            if next_one is None and step > 0:
-                next_one = self._in_memory(wanted, floor - 1, step)
-            self._arrive(next_one, found, otherwise)
-
-        searcher.ask(Priority.ROWS, lambda reader: next_of(Search(reader, wanted), number, step), answer)
-
-    def _in_memory(self, wanted: EventFilter, number: int, step: int) -> int | None:
-        feed = self._feed
-        first, end = max(feed.log.first, feed.floor), feed.log.end if feed.held_end is None else feed.held_end
-        first, end = (max(first, number + 1), end) if step > 0 else (first, min(end, number))
-        try:
-            found = feed.log.select(wanted, first, end)
-        except PatternError:
-            return None  # the feed reports it
-        return None if not found else found[0 if step > 0 else -1]
-
-    def _arrive(self, number: int | None, found: Found, otherwise: Otherwise) -> None:
-        if number is not None:
-            self.to_event(number, found)
-        elif otherwise is not None:
-            otherwise(found)
 
 
 class EventPage(QWidget):
@@ -144,17 +53,15 @@ class EventPage(QWidget):
         self.selected: int | None = None
         self._follows = True
         self._instant_ns: int | None = None
-        self._is_moving = False  # rows are being added or removed, so the user does not scroll
+        self._is_updating = False  # rows are being added or removed, so the user does not scroll
         self._is_seeking = False  # the rows around the time of the replay are being read
-        self._is_owed = False  # events arrived while the timer was running
-        self._described = (0, 0)  # end and revision of the log when the rows were last updated
+        self._has_pending = False  # events arrived while the timer was running
+        self._shown_log = (0, 0)  # end and revision of the log when the rows were last updated
         self.model = TimelineModel(view, self)
         self.table = EventTable(view, self.model)
-        self.feed = Feed(self.model, self._keeping_place, self)
+        self.feed = EventFeed(self.model, self._keeping_position, self)
         self._jumps = Jumps(self.feed)
-        self._batch = QTimer(self)
-        self._batch.setSingleShot(True)
-        self._batch.setInterval(_BATCH_MS)
+        self._batch = QTimer(self, singleShot=True, interval=_BATCH_MS)
         layout = QVBoxLayout(self)
         layout.setContentsMargins(0, 0, 0, 0)
         layout.addWidget(self.table)
@@ -163,64 +70,64 @@ class EventPage(QWidget):
 
     # For the panel
 
-    def show_source(self, source: ClusterSource | None, chosen: EventFilter, selected: int | None) -> None:
+    def show_source(self, source: ClusterSource | None, event_filter: EventFilter, selected: int | None) -> None:
         """Show the events of another cluster, and follow the newest."""
         self._source = source
         self.selected = selected
         self._follows = True
-        self.feed.hold(None)
-        self.show_filter(chosen)
+        self.feed.paused_end = None
+        self.show_filter(event_filter)
 
-    def show_filter(self, chosen: EventFilter) -> None:
+    def show_filter(self, event_filter: EventFilter) -> None:
         """Show the events that match."""
         self._is_seeking = False
-        with self._keeping_place():
+        with self._keeping_position():
             # A hidden list only needs its first rows.
-            self.feed.show(self._source, chosen, AHEAD if self.isVisible() else 0)
+            self.feed.show(self._source, event_filter, READ_AHEAD_ROWS if self.isVisible() else 0)
             self._show_selected(None if self._follows else _VISIBLE)
-        self._describe()
+        self._update_status()
 
     def pause(self, is_paused: bool) -> None:
         """Show nothing newer, or follow the newest event again."""
         if is_paused:
-            if self.feed.held_end is None:
-                self._take_in()
-                self.feed.hold(self.feed.log.end)
+            if self.feed.paused_end is None:
+                self._add_new_events()
+                self.feed.paused_end = self.feed.log.end
         else:
-            was_elsewhere = self.feed.held_end is not None and not self.feed.is_at_newest
-            self.feed.hold(None)
+            was_elsewhere = self.feed.paused_end is not None and not self.feed.is_at_newest
+            self.feed.paused_end = None
             self._follows = True
             if was_elsewhere:
-                self.show_filter(self.feed.chosen)
-        self._take_in()
+                self.show_filter(self.feed.event_filter)
+        self._add_new_events()
 
     def set_instant(self, at_ns: int | None) -> None:
         """Mark the time that a replay shows, and follow it until the user scrolls away."""
-        is_other, self._instant_ns = at_ns != self._instant_ns, at_ns
+        has_changed, self._instant_ns = at_ns != self._instant_ns, at_ns
         self.model.set_instant(at_ns)
-        if is_other and self._follows and self.table.isVisible():
+        if has_changed and self._follows and self.table.isVisible():
             self._show_instant()
 
     def select(self, number: int) -> None:
         """Select this event without a signal. If the filter hides it, a message says so."""
         self.selected = number
-        self._jumps.to_event(number, self._show)
+        self._jumps.to_event(number, self._reveal)
 
     def refresh(self) -> None:
         """Add new events, at most ten times per second."""
         if not self.isVisible():
             return
-        if self._is_moved():
-            self.show_filter(self.feed.chosen)
+        if self._has_source_changed():
+            self.show_filter(self.feed.event_filter)
             return
         log = self.feed.log
-        if (log.end, log.revision) == self._described and self._view.times is not TimeStyle.RELATIVE:
+        if (log.end, log.revision) == self._shown_log and self._view.times is not TimeStyle.RELATIVE:
             return
         if self._batch.isActive():
-            self._is_owed = True
+            self._has_pending = True
             return
         self._batch.start()
-        self._take_in()
+        self._add_new_events()
 
     def point(self, at_ns: int | None) -> None:
         """Highlight the visible row that is nearest to this time; None for none."""
@@ -228,46 +135,46 @@ class EventPage(QWidget):
 
     def toggle(self, row: int) -> None:
         """Show each event of a row in its own row, or group them again."""
-        with self._keeping_place():
+        with self._keeping_position():
             if self.model.count_at(row) > 1:
-                self.model.unfold(row)
-            elif self.model.rows.is_unfolded(row):
-                self.model.fold(row)
+                self.model.expand(row)
+            elif self.model.rows.is_expanded(row):
+                self.model.collapse(row)
 
     # Rows
 
-    def _is_moved(self) -> bool:
-        """Return whether the events are in another place: after a jump, or at the end of a recording."""
-        source, searcher = self._source, self.feed.searcher
+    def _has_source_changed(self) -> bool:
+        """Return whether the source has another file or log: after a jump, or at the end of a recording."""
+        source, worker = self._source, self.feed.worker
         if source is None:
             return False
-        path = None if searcher is None else searcher.path
+        path = None if worker is None else worker.path
         return source.history != path or (source.log is not self.feed.log and not self.feed.reads_all)
 
-    def _take_in(self) -> None:
+    def _add_new_events(self) -> None:
         self.feed.catch_up()
         self.model.cache.forget_missing()
         if self._follows and not (self.feed.is_at_newest or self.feed.reads_all):
-            self.show_filter(self.feed.chosen)  # too many events arrived to read them page by page
+            self.show_filter(self.feed.event_filter)  # too many events arrived to read them page by page
             return
-        self._describe()
+        self._update_status()
 
-    def _batch_over(self) -> None:
-        if self._is_owed:
-            self._is_owed = False
+    def _batch_ended(self) -> None:
+        if self._has_pending:
+            self._has_pending = False
             self.refresh()
 
-    # Place
+    # Scroll position
 
     @contextmanager
-    def _keeping_place(self) -> Iterator[None]:
+    def _keeping_position(self) -> Iterator[None]:
         """Keep what the user looks at in view while rows are added or removed."""
-        if self._is_moving:
+        if self._is_updating:
             yield
             return
         row = self.table.top_row
         top = (self.model.number_at(row), self.table.hidden_px) if 0 <= row < len(self.model.rows) else None
-        with self._moving():
+        with self._updating():
             yield
             current = self.table.currentIndex()
             if self._selected_row != (current.row() if current.isValid() else None):
@@ -280,38 +187,38 @@ class EventPage(QWidget):
                 self.table.put_on_top(self.model.rows.row_from(top[0]), top[1])
 
     @contextmanager
-    def _moving(self) -> Iterator[None]:
-        was_moving, self._is_moving = self._is_moving, True
+    def _updating(self) -> Iterator[None]:
+        was_updating, self._is_updating = self._is_updating, True
         try:
             yield
         finally:
-            self._is_moving = was_moving
+            self._is_updating = was_updating
 
     def _resized(self) -> None:
         if self._follows and self.feed.reads_all:
             self._show_instant()
         elif self._follows:
-            with self._moving():
+            with self._updating():
                 self.table.scrollToBottom()
 
     def _scrolled(self) -> None:
-        if self._is_moving or self.table.is_resizing:
+        if self._is_updating or self.table.is_resizing:
             return
         feed = self.feed
         is_at_end = self.table.is_at_end and feed.is_at_newest
         is_leaving = self._follows and (feed.reads_all or not is_at_end)
         if is_leaving:
             self._follows = False
-        elif is_at_end and feed.held_end is None and not feed.reads_all:
+        elif is_at_end and feed.paused_end is None and not feed.reads_all:
             self._follows = True
         first, last = self.table.rows_in_view
         if first < _NEAR_EDGE:
-            feed.want_older()
+            feed.load_older()
         if last >= len(self.model.rows) - _NEAR_EDGE:
-            feed.want_newer()
+            feed.load_newer()
         if is_leaving:
             self.moved.emit()
-        self._describe()
+        self._update_status()
 
     def _show_instant(self) -> None:
         """Bring the row of the replay's time into view, wherever it is."""
@@ -319,30 +226,30 @@ class EventPage(QWidget):
         if self._instant_ns is None or not feed.reads_all or self._is_seeking:
             return
         row, last = self.model.instant_row, len(self.model.rows) - 1
-        is_held = (row is not None or feed.has_no_older) and (row != last or feed.is_at_newest)
-        if is_held or feed.is_searching:
-            with self._moving():
+        is_loaded = (row is not None or feed.is_at_oldest) and (row != last or feed.is_at_newest)
+        if is_loaded or feed.is_searching:
+            with self._updating():
                 self.table.show_in_view(row or 0)
             return
         self._is_seeking = True
-        self._jumps.to_time(self._instant_ns, self._arrive)
+        self._jumps.to_time(self._instant_ns, self._instant_loaded)
 
-    def _arrive(self, _number: int) -> None:
+    def _instant_loaded(self, _number: int) -> None:
         self._is_seeking = False
-        with self._moving():
+        with self._updating():
             self.table.show_in_view(self.model.instant_row or 0)
 
     def _to_newest(self) -> None:
         self._follows = True
-        if self.feed.held_end is not None:
+        if self.feed.paused_end is not None:
             self.live_requested.emit()
         if self._instant_ns is not None and self.feed.reads_all:
             self._show_instant()
-            self._describe()
+            self._update_status()
             return
         if not self.feed.is_at_newest:
-            self.show_filter(self.feed.chosen)
-        self._take_in()
+            self.show_filter(self.feed.event_filter)
+        self._add_new_events()
 
     # Selection
 
@@ -351,33 +258,33 @@ class EventPage(QWidget):
         return None if self.selected is None else self.model.row_of(self.selected)
 
     def _show_selected(self, hint: QAbstractItemView.ScrollHint | None) -> None:
-        with self._moving():
+        with self._updating():
             self.table.show_row(self._selected_row, hint=hint)
 
-    def _show(self, number: int) -> None:
+    def _reveal(self, number: int) -> None:
         if number != self.selected:
             return  # another one was selected in the meantime
         if self._selected_row is not None:
             self._follows = False
         self._show_selected(_VISIBLE)
-        self._describe()
+        self._update_status()
 
-    def _choose(self, number: int) -> None:
+    def _select_loaded(self, number: int) -> None:
         if self.model.row_of(number) is not None:
             self.selected = number
             self._show_selected(_CENTRE)
-            self._take(number)
+            self._activate(number)
 
-    def _take_row(self, row: int) -> None:
-        if not self._is_moving:
-            self._take(self.model.number_at(row))
+    def _activate_row(self, row: int) -> None:
+        if not self._is_updating:
+            self._activate(self.model.number_at(row))
 
-    def _take(self, number: int) -> None:
+    def _activate(self, number: int) -> None:
         self.selected = number
         self._follows = False
         self.moved.emit()
         self.event_activated.emit(number)
-        self._describe()
+        self._update_status()
 
     def _inspect(self) -> None:
         if self.selected is not None:
@@ -399,9 +306,9 @@ class EventPage(QWidget):
 
     # Messages
 
-    def _describe(self) -> None:
+    def _update_status(self) -> None:
         feed, state = self.feed, self._view.state
-        self._described = (feed.log.end, feed.log.revision)
+        self._shown_log = (feed.log.end, feed.log.revision)
         lasting = [incident.since_ns - LEAD_NS for incident in state.open_incidents.incidents]
         titles = {name: observer_title(observer) for name, observer in state.observers.items()}
         self.model.show_time(min(lasting, default=None), titles)
@@ -428,17 +335,17 @@ class EventPage(QWidget):
         if not len(self.model.rows):
             if self._source is None:
                 return "No events: not connected."
-            if feed.searcher is None and log.end == log.start:
+            if feed.worker is None and log.end == log.start:
                 return "No events yet."
             return "No events match the filter."
         missing = self.selected
         if self._follows or missing is None or self._selected_row is not None:
             return ""
-        if feed.searcher is None and missing < log.first:
+        if feed.worker is None and missing < log.first:
             return f"The selected event was dropped: only the latest {count_text(log.end - log.first)} stay in memory."
         if not feed.reads_all and missing >= log.end - feed.unseen:
             return "The selected event is newer than the paused view."
-        return "The selected event is hidden by the filter." if feed.holds(missing) else ""
+        return "The selected event is hidden by the filter." if feed.covers(missing) else ""
 
     # Qt
 
@@ -449,24 +356,24 @@ class EventPage(QWidget):
     def showEvent(self, event: QShowEvent) -> None:
         """Add what arrived while it was hidden."""
         super().showEvent(event)
-        self._take_in()
+        self._add_new_events()
 
     def resizeEvent(self, event: QResizeEvent) -> None:
         """Keep the rows in view."""
-        with self._keeping_place():
+        with self._keeping_position():
             super().resizeEvent(event)
 
     def _connect(self) -> None:
         table = self.table
-        self._batch.timeout.connect(self._batch_over)
-        self.feed.changed.connect(self._describe)
-        self._view.appearance_changed.connect(self.model.show_look)
+        self._batch.timeout.connect(self._batch_ended)
+        self.feed.changed.connect(self._update_status)
+        self._view.appearance_changed.connect(self.model.apply_appearance)
         table.verticalScrollBar().valueChanged.connect(self._scrolled)
         table.resized.connect(self._resized)
-        table.row_chosen.connect(self._take_row)
+        table.row_selected.connect(self._activate_row)
         table.row_pointed.connect(self._point_at)
-        table.unfold_asked.connect(self.toggle)
-        table.first_asked.connect(lambda: self._jumps.to_first(self._choose))
-        table.last_asked.connect(self._to_newest)
-        table.inspect_asked.connect(self._inspect)
+        table.toggle_requested.connect(self.toggle)
+        table.first_requested.connect(lambda: self._jumps.to_first(self._select_loaded))
+        table.last_requested.connect(self._to_newest)
+        table.inspect_requested.connect(self._inspect)
         table.newer.clicked.connect(self._to_newest)

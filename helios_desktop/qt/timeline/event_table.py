@@ -22,16 +22,16 @@ from helios_desktop.qt.timeline.row_delegate import RowDelegate
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.dialogs import Index
 
-_PAINTS: Final = 32
-_LONGEST_WAIT_MS: Final = 3_000
-"""Rows come at most ten times per second, so that many paints reach back that far."""
+_MAX_PAINTS: Final = 32
+"""Rows are added at most ten times per second, so this many paints cover `_MAX_DELAY_MS`."""
+_MAX_DELAY_MS: Final = 3_000
 
 
 class PaintHistory:
     """What a list showed in the last seconds, so that a click selects the row that the user saw."""
 
     def __init__(self) -> None:
-        self._paints = deque[tuple[int, QPersistentModelIndex, int]](maxlen=_PAINTS)
+        self._paints = deque[tuple[int, QPersistentModelIndex, int]](maxlen=_MAX_PAINTS)
 
     def add(self, top: QModelIndex, hidden_px: int) -> None:
         """Remember the first row in view, and how much of it is above the edge."""
@@ -44,7 +44,7 @@ class PaintHistory:
         # Both clocks count milliseconds since the system started, the event's in 32 bits. Synthetic events lack it.
         now_ms = _now_ms()
         waited_ms = (now_ms - event.timestamp()) % 2**32
-        pressed_ms = now_ms - (waited_ms if waited_ms < _LONGEST_WAIT_MS else 0)
+        pressed_ms = now_ms - (waited_ms if waited_ms < _MAX_DELAY_MS else 0)
         found = next((paint for paint in reversed(self._paints) if paint[0] <= pressed_ms), None)
         return None if found is None or not found[1].isValid() else found[1:]
 
@@ -52,18 +52,18 @@ class PaintHistory:
 class EventTable(QTableView):
     """Reports which row the user selected and which key was pressed. Only the current row changes by itself."""
 
-    row_chosen = Signal(int)
+    row_selected = Signal(int)
     """This row became the current one, by the user unless rows are just being added or removed."""
-    unfold_asked = Signal(int)
+    toggle_requested = Signal(int)
     """Double click or Right on a row of several: show each event in its own row, or group them again."""
-    first_asked = Signal()
-    last_asked = Signal()
-    inspect_asked = Signal()
-    copy_asked = Signal()
+    first_requested = Signal()
+    last_requested = Signal()
+    inspect_requested = Signal()
+    copy_requested = Signal()
     resized = Signal()
     row_pointed = Signal(object)
     """The row under the pointer; None if there is none."""
-    menu_asked = Signal(int, QPoint)
+    menu_requested = Signal(int, QPoint)
     """A row, and where on the screen its menu belongs."""
 
     def __init__(self, view: ViewContext, model: TimelineModel) -> None:
@@ -71,7 +71,7 @@ class EventTable(QTableView):
         self.newer = QPushButton(self)
         self.notice = QLabel(self)
         self._is_newer_aside = False
-        self._is_choosing = False
+        self._is_silent = False
         self.is_resizing = False
         self._history = PaintHistory()
         self._delegate = RowDelegate(view, model.painted)
@@ -90,11 +90,11 @@ class EventTable(QTableView):
         self.setShowGrid(False)
         self.setTabKeyNavigation(False)
         self.setContextMenuPolicy(Qt.ContextMenuPolicy.CustomContextMenu)
-        self.customContextMenuRequested.connect(self._ask_menu)
+        self.customContextMenuRequested.connect(self._request_menu)
         self.setMouseTracking(True)
         self.entered.connect(lambda index: self.row_pointed.emit(index.row()))
         self.viewportEntered.connect(lambda: self.row_pointed.emit(None))
-        self.doubleClicked.connect(lambda index: self.unfold_asked.emit(index.row()))
+        self.doubleClicked.connect(lambda index: self.toggle_requested.emit(index.row()))
         self.verticalHeader().hide()
         self.verticalHeader().setMinimumSectionSize(1)
         self.horizontalHeader().hide()
@@ -112,7 +112,7 @@ class EventTable(QTableView):
 
     def show_row(self, row: int | None, *, hint: QAbstractItemView.ScrollHint | None = None) -> None:
         """Make this row the current one without a signal. Scroll to it only if there is a `hint`."""
-        self._is_choosing = True
+        self._is_silent = True
         if row is None:
             self.clearSelection()
             self.setCurrentIndex(QModelIndex())
@@ -125,7 +125,7 @@ class EventTable(QTableView):
                 self.scrollTo(index, hint)
             if hint is QAbstractItemView.ScrollHint.PositionAtCenter:
                 self._show_whole_rows()
-        self._is_choosing = False
+        self._is_silent = False
 
     @property
     def top_row(self) -> int:
@@ -143,7 +143,7 @@ class EventTable(QTableView):
         last = self.rowAt(self.viewport().height() - 1)
         return max(self.rowAt(0), 0), last if last >= 0 else self.model().rowCount() - 1
 
-    def put_on_top(self, row: int, hidden_px: int = 0) -> None:
+    def put_on_top(self, row: int, hidden_px: int) -> None:
         """Scroll until this row is the first in view, as far as there are enough below."""
         self.executeDelayedItemsLayout()
         last = self.model().rowCount() - 1
@@ -158,7 +158,7 @@ class EventTable(QTableView):
         """Lay a sentence over the empty table, or over the last line of a full one; "" for none."""
         self.notice.setText(text)
         self.notice.setVisible(bool(text))
-        self._place()
+        self._place_overlays()
 
     def set_newer(self, text: str) -> None:
         """Show the button that leads to the end; "" for none."""
@@ -166,18 +166,18 @@ class EventTable(QTableView):
         if text != self.newer.text() or is_new:
             self.newer.setText(text)
             self._is_newer_aside = self._is_newer_aside and not is_new
-            self._place()
+            self._place_overlays()
         if is_new and self.newer.geometry().contains(self.mapFromGlobal(QCursor.pos())):
             # It must not catch the second click of a double click on a row.
             self._is_newer_aside = True
-            self._place()
+            self._place_overlays()
         self.newer.setVisible(bool(text))
 
     def currentChanged(self, current: Index, previous: Index) -> None:
-        """Handle the event."""
+        """Report the row that the user selected."""
         super().currentChanged(current, previous)
-        if not self._is_choosing and current.isValid() and current.row() != previous.row():
-            self.row_chosen.emit(current.row())
+        if not self._is_silent and current.isValid() and current.row() != previous.row():
+            self.row_selected.emit(current.row())
 
     def paintEvent(self, event: QPaintEvent) -> None:
         """Remember which rows are visible."""
@@ -192,31 +192,31 @@ class EventTable(QTableView):
         before = self.currentIndex()
         super().mousePressEvent(event)
         if before.isValid() and self.currentIndex() == before:
-            self.row_chosen.emit(before.row())
+            self.row_selected.emit(before.row())
 
     def focusInEvent(self, event: QFocusEvent) -> None:
         """Keep Qt from selecting the oldest row."""
-        self._is_choosing = True
+        self._is_silent = True
         super().focusInEvent(event)
         if not self.selectionModel().hasSelection():
             self.setCurrentIndex(QModelIndex())
-        self._is_choosing = False
+        self._is_silent = False
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
-        """Handle the event."""
+        """Turn keys into signals. Without a selection, the first arrow key selects the last visible row."""
         match event.key():
             case Qt.Key.Key_Home:
-                self.first_asked.emit()
+                self.first_requested.emit()
             case Qt.Key.Key_End:
-                self.last_asked.emit()
+                self.last_requested.emit()
             case Qt.Key.Key_Return | Qt.Key.Key_Enter:
-                self.inspect_asked.emit()
+                self.inspect_requested.emit()
             case Qt.Key.Key_Right | Qt.Key.Key_Left if self.currentIndex().isValid():
-                self.unfold_asked.emit(self.currentIndex().row())
+                self.toggle_requested.emit(self.currentIndex().row())
             case _ if event.matches(QKeySequence.StandardKey.Copy):
-                self.copy_asked.emit()
+                self.copy_requested.emit()
             case Qt.Key.Key_Space:
-                event.ignore()  # the window's: it holds
+                event.ignore()  # the window pauses with it
             case Qt.Key.Key_Up | Qt.Key.Key_Down | Qt.Key.Key_PageUp if not self.currentIndex().isValid():
                 _first, last = self.rows_in_view
                 if last >= 0:
@@ -228,7 +228,7 @@ class EventTable(QTableView):
         """Do nothing: letters are shortcuts of the window."""
 
     def leaveEvent(self, event: QEvent) -> None:
-        """Handle the event."""
+        """Report that no row is under the pointer."""
         super().leaveEvent(event)
         self.row_pointed.emit(None)
 
@@ -239,19 +239,19 @@ class EventTable(QTableView):
         self.verticalHeader().setDefaultSectionSize(measures_for(self.window().width()).row)
         if not self.is_at_end:
             self._show_whole_rows()
-        self._place()
+        self._place_overlays()
         self.is_resizing = False
         self.resized.emit()
 
-    def _ask_menu(self, at: QPoint) -> None:
+    def _request_menu(self, at: QPoint) -> None:
         index = self.indexAt(at)
         if index.isValid():
-            self.menu_asked.emit(index.row(), self.viewport().mapToGlobal(at))
+            self.menu_requested.emit(index.row(), self.viewport().mapToGlobal(at))
 
     def _show_whole_rows(self) -> None:
         self.verticalScrollBar().setValue(self.verticalScrollBar().value() - self.hidden_px)
 
-    def _place(self) -> None:
+    def _place_overlays(self) -> None:
         area = self.viewport().geometry()
         size = self.newer.sizeHint()
         left = area.left() + 8 if self._is_newer_aside else area.center().x() - size.width() // 2

@@ -37,6 +37,7 @@ from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.system.atomic_file import ExportCancelled, ExportError
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.threads import UI_PAUSE_S, IsCancelled, Progress, run_with_progress
+from helios_desktop.qt.timeline.event_menu import MAX_COPIED
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.dialogs import add_row, make_form
 from helios_desktop.qt.widgets.fields import Segments
@@ -50,8 +51,6 @@ from helios_desktop.qt.widgets.writing_dialog import (
     row_of,
 )
 
-MAX_COPIED: Final = 2_000
-"""Events that fit into the clipboard."""
 _PREVIEW_ROWS: Final = 6
 _COLUMNS: Final = ("received_at", "severity", "node", "type", "summary")
 """Columns of a table that the preview shows."""
@@ -61,11 +60,11 @@ class Scope(NamedTuple):
     """A choice of events, with its name."""
 
     name: str
-    chosen: EventFilter
+    event_filter: EventFilter
 
 
 class ExportDialog(WritingDialog):
-    """Exports from the journal, or from the recording that is replayed, and what only memory has yet."""
+    """Exports from the journal, or from the recording that is replayed, including events that are not written yet."""
 
     def __init__(
         self,
@@ -85,12 +84,7 @@ class ExportDialog(WritingDialog):
         self.scopes = [QRadioButton(scope.name) for scope in scopes]
         self.counts = [make_label(kind="faint") for _scope in scopes]
         self.formats = Segments(
-            {
-                Format.CSV: "CSV",
-                Format.EVENTS: "JSON Lines",
-                Format.LOG: "Log",
-                Format.FRAMES: "Raw messages",
-            }
+            {Format.CSV: "CSV", Format.EVENTS: "JSON Lines", Format.LOG: "Log", Format.FRAMES: "Raw messages"}
         )
         self.is_utc = QCheckBox("Times in UTC")
         self.preview = QPlainTextEdit()
@@ -124,24 +118,24 @@ class ExportDialog(WritingDialog):
 
     # Background work
 
-    def _run(self, what: str, work: Coroutine[Any, Any, None]) -> None:
-        """Start it, and cancel the previous work with this name."""
-        before = self._running.get(what)
+    def _run(self, name: str, work: Coroutine[Any, Any, None]) -> None:
+        """Start a task, and cancel the previous one with this name."""
+        before = self._running.get(name)
         if before is not None:
             before.cancel()
-        self._running[what] = self._tasks.start(work)
+        self._running[name] = self._tasks.start(work)
 
     async def _count(self) -> None:
         source = source_of(self._source)
         for scope, label in zip(self._scopes, self.counts, strict=True):
             try:
                 count = await run_with_progress(
-                    partial(count_events, source, scope.chosen), progress=lambda _done: None, pause_s=UI_PAUSE_S
+                    partial(count_events, source, scope.event_filter), progress=lambda _done: None, pause_s=UI_PAUSE_S
                 )
             except ExportError:
                 return  # the preview says why
-            self._counts[scope.chosen] = count
-            label.setText(f"{count_text(count)} event" if count == 1 else f"{count_text(count)} events")
+            self._counts[scope.event_filter] = count
+            label.setText(count_text(count, "event"))
             self._show_size()
 
     def _changed(self) -> None:
@@ -153,11 +147,11 @@ class ExportDialog(WritingDialog):
     def _show_preview(self) -> None:
         self.write.setEnabled(False)
         self.copy.setEnabled(False)
-        self._run("preview", self._preview(self.scope.chosen, self.format, self.zone))
+        self._run("preview", self._preview(self.scope.event_filter, self.format, self.zone))
 
-    async def _preview(self, chosen: EventFilter, file_format: Format, zone: tzinfo | None) -> None:
+    async def _preview(self, event_filter: EventFilter, file_format: Format, zone: tzinfo | None) -> None:
         try:
-            lines = await self._lines(chosen, file_format, zone, _PREVIEW_ROWS)
+            lines = await self._lines(event_filter, file_format, zone, _PREVIEW_ROWS)
         except ExportError as error:
             self.preview.setPlainText(str(error))
             self.preview_note.clear()
@@ -171,19 +165,24 @@ class ExportDialog(WritingDialog):
         if not lines:
             self.preview.setPlainText("Nothing to export: no events match the filter.")
 
-    async def _lines(self, chosen: EventFilter, file_format: Format, zone: tzinfo | None, most: int) -> Sequence[str]:
+    async def _lines(
+        self, event_filter: EventFilter, file_format: Format, zone: tzinfo | None, limit: int
+    ) -> Sequence[str]:
         source = source_of(self._source)
 
         def read(_progress: Progress, is_cancelled: IsCancelled) -> list[str]:
             if not file_format.has_events:
-                return [frame_line(one) for one in first_observations(source, chosen, most, is_cancelled)]
-            return [event_line(event, file_format, zone) for event in first_events(source, chosen, most, is_cancelled)]
+                return [frame_line(one) for one in first_observations(source, event_filter, limit, is_cancelled)]
+            return [
+                event_line(event, file_format, zone)
+                for event in first_events(source, event_filter, limit, is_cancelled)
+            ]
 
         return await run_with_progress(read, progress=lambda _done: None)
 
     def _show_size(self) -> None:
         """Write how much of the file the preview shows, and how long the file will be."""
-        count = self._counts.get(self.scope.chosen)
+        count = self._counts.get(self.scope.event_filter)
         if count is None or not self._row_size:
             self.preview_note.clear()
             self.size_note.clear()
@@ -193,30 +192,24 @@ class ExportDialog(WritingDialog):
         if self.format is Format.CSV:
             note = f"{note}, {len(_COLUMNS)} of {len(CSV_COLUMNS)} columns"
         self.preview_note.setText(note if self.format.has_events else "")
-        text = (
-            f"{count_text(count)} event, about {size_text(round(count * self._row_size))}"
-            if count == 1
-            else f"{count_text(count)} events, about {size_text(round(count * self._row_size))}"
-        )
-        self.size_note.setText(text)
+        self.size_note.setText(f"{count_text(count, 'event')}, about {size_text(round(count * self._row_size))}")
 
     def _copy(self) -> None:
-        self._run("copy", self._copy_lines(self.scope.chosen, self.format, self.zone))
+        self._run("copy", self._copy_lines(self.scope.event_filter, self.format, self.zone))
 
-    async def _copy_lines(self, chosen: EventFilter, file_format: Format, zone: tzinfo | None) -> None:
-        lines = await self._lines(chosen, file_format, zone, MAX_COPIED + 1)
+    async def _copy_lines(self, event_filter: EventFilter, file_format: Format, zone: tzinfo | None) -> None:
+        lines = await self._lines(event_filter, file_format, zone, MAX_COPIED + 1)
         if len(lines) > MAX_COPIED:
-            sentence = (
+            self.message.setText(
                 f"Too many events for the clipboard (maximum {count_text(MAX_COPIED)}). Save them to a file instead."
             )
-            self.message.setText(sentence)
             return
         QGuiApplication.clipboard().setText((csv_header() if file_format is Format.CSV else "") + "".join(lines))
         self.message.setText("Copied.")
 
     def _write_chosen(self) -> Write:
-        wanted = ExportRequest(self.format, self._source.now_ns(), self.scope.chosen, self.zone)
-        return partial(_export, source_of(self._source), wanted)
+        request = ExportRequest(self.format, self._source.now_ns(), self.scope.event_filter, self.zone)
+        return partial(_export, source_of(self._source), request)
 
     # Layout
 
@@ -240,10 +233,10 @@ class ExportDialog(WritingDialog):
         add_row(form, "Format", self.formats)
         add_row(form, "Options", self.is_utc)
         parts: list[QWidget | QLayout] = [row_of(make_label("Preview", kind="dim"), self.preview_note), self.preview]
-        gone = source_of(self._source).dropped
-        if gone:
+        dropped = source_of(self._source).dropped
+        if dropped:
             sentence = (
-                f"{count_text(gone)} older events were deleted by retention and cannot be exported. "
+                f"{count_text(dropped)} older events were deleted by retention and cannot be exported. "
                 "The file notes this."
             )
             parts.append(make_label(sentence, kind="dim"))
@@ -266,17 +259,13 @@ def _as_table(lines: Sequence[str]) -> str:
 
 
 async def _export(
-    source: EventSource, wanted: ExportRequest, path: Path, progress: Progress, is_cancelled: IsCancelled
+    source: EventSource, request: ExportRequest, path: Path, progress: Progress, is_cancelled: IsCancelled
 ) -> str:
-    def work(report: Progress, is_unwanted: IsCancelled) -> int:
-        return write_export(path, source, wanted, progress=report, is_cancelled=is_unwanted)
+    def work(report: Progress, should_stop: IsCancelled) -> int:
+        return write_export(path, source, request, progress=report, is_cancelled=should_stop)
 
     try:
         count = await run_with_progress(work, progress=progress, should_stop=is_cancelled, pause_s=UI_PAUSE_S)
     except ExportError as error:
         raise WritingError(str(error), is_cancelled=isinstance(error, ExportCancelled)) from None
-    if wanted.format.has_events:
-        sentence = ("Exported {n} event to {path}") if count == 1 else ("Exported {n} events to {path}")
-    else:
-        sentence = ("Exported {n} raw message to {path}") if count == 1 else ("Exported {n} raw messages to {path}")
-    return sentence.format(n=count_text(count), path=path)
+    return f"Exported {count_text(count, 'event' if request.format.has_events else 'raw message')} to {path}"

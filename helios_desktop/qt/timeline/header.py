@@ -13,8 +13,9 @@ from helios_desktop.core.model.event_filter import EventFilter, PatternError
 from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.model.incident_list import INCIDENT_TYPES
 from helios_desktop.qt.style.measures import MARGIN, measures_for
-from helios_desktop.qt.timeline.filters import FilterTextError, TopicSwitches, completions, filter_text, parse_filter
+from helios_desktop.qt.timeline.filter_text import FilterTextError, completions, filter_text, parse_filter
 from helios_desktop.qt.timeline.incidents import CHANGES
+from helios_desktop.qt.timeline.topic_switches import TopicSwitches
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.fields import SearchField
 from helios_desktop.qt.widgets.flat_button import PADDING, FlatButton
@@ -22,8 +23,8 @@ from helios_desktop.qt.widgets.labels import ElidedLabel, show_kind
 
 _TYPING_MS: Final = 120
 """The filter is applied when the user stops typing for this long."""
-_FIELD_PX: Final = 300
-_LEAST_FIELD_PX: Final = 120
+_MAX_FIELD_PX: Final = 300
+_MIN_FIELD_PX: Final = 120
 _SWITCHES_FROM_PX: Final = 1_920
 
 
@@ -41,7 +42,7 @@ class _FilterField(SearchField):
     blurred = Signal()
 
     def focusOutEvent(self, event: QFocusEvent) -> None:
-        """Report it."""
+        """Emit `blurred`."""
         super().focusOutEvent(event)
         self.blurred.emit()
 
@@ -77,12 +78,12 @@ class TimelineHeader(QWidget):
         self.nodes = FlatButton("All nodes", opens=True)
         self.topics_button = FlatButton("Topics", opens=True)
         self.export = FlatButton("Export…")
-        self._words = QStringListModel(self)
-        self._completer = QCompleter(self._words, self)
-        self._typing = QTimer(self)
+        self._completions = QStringListModel(self)
+        self._completer = QCompleter(self._completions, self)
+        self._typing = QTimer(self, singleShot=True, interval=_TYPING_MS)
         self._build()
         self._connect()
-        self._dress()
+        self._apply_theme()
         self._show_filter()
 
     @property
@@ -93,24 +94,24 @@ class TimelineHeader(QWidget):
     @property
     def effective_filter(self) -> EventFilter:
         """The filter of the list of events: the text combined with the selected view."""
-        chosen = self.filter
-        if self._tab is not Tab.CHANGES or chosen.types is not None:
-            return chosen
-        return replace(chosen, hidden_types=chosen.hidden_types | CHANGES.hidden_types)
+        event_filter = self.filter
+        if self._tab is not Tab.CHANGES or event_filter.types is not None:
+            return event_filter
+        return replace(event_filter, hidden_types=event_filter.hidden_types | CHANGES.hidden_types)
 
     def choose_tab(self, tab: Tab) -> None:
         """Show another view."""
         if tab is not self._tab:
             self._tab = tab
             self.tabs[tab].setChecked(True)
-            self._dress()
+            self._apply_theme()
             self.tab_changed.emit()
 
-    def choose(self, chosen: EventFilter) -> None:
+    def choose(self, event_filter: EventFilter) -> None:
         """Filter by this, and write it into the search field."""
         self._typing.stop()
-        self.search.setText(filter_text(chosen))
-        self._apply(chosen)
+        self.search.setText(filter_text(event_filter))
+        self._apply(event_filter)
 
     def choose_node(self, node: str | None) -> None:
         """Show what concerns this node only; None for all."""
@@ -144,28 +145,28 @@ class TimelineHeader(QWidget):
         self._show_topics()
         self.topics.refresh()
 
-    def _apply(self, chosen: EventFilter) -> None:
-        is_other, self.filter = chosen != self.filter, chosen
-        if self._tab is Tab.INCIDENTS and chosen.types and not chosen.types & INCIDENT_TYPES:
+    def _apply(self, event_filter: EventFilter) -> None:
+        has_changed, self.filter = event_filter != self.filter, event_filter
+        if self._tab is Tab.INCIDENTS and event_filter.types and not event_filter.types & INCIDENT_TYPES:
             self.choose_tab(Tab.CHANGES)
         self.show_message("")
         self._show_filter()
-        if is_other:
+        if has_changed:
             self.filter_changed.emit()
 
-    def _take_text(self) -> None:
+    def _apply_text(self) -> None:
         self._typing.stop()
         try:
-            chosen = parse_filter(self.search.text())
+            event_filter = parse_filter(self.search.text())
         except (FilterTextError, PatternError) as error:
             self.show_message(str(error), is_error=True)
             return
-        self._apply(chosen)
+        self._apply(event_filter)
 
     def _typed(self, text: str) -> None:
         state = self._view.state
         found = completions(text, {"node": state.nodes, "source": state.observers})
-        self._words.setStringList(list(found))
+        self._completions.setStringList(list(found))
         self._typing.start()
 
     def _completed(self, text: str) -> None:
@@ -182,7 +183,7 @@ class TimelineHeader(QWidget):
         self._show_filter()
 
     def _leave(self) -> None:
-        self._take_text()
+        self._apply_text()
         self.left.emit()
 
     def _show_filter(self) -> None:
@@ -208,7 +209,7 @@ class TimelineHeader(QWidget):
             menu.addAction(node.replace("&", "&&"), partial(self.choose_node, node))
         _open_below(self.nodes, menu)
 
-    def _dress(self) -> None:
+    def _apply_theme(self) -> None:
         theme, px = self._view.theme, measures_for(self.window().width()).body
         for tab, button in self.tabs.items():
             is_shown = tab is self._tab
@@ -221,7 +222,7 @@ class TimelineHeader(QWidget):
     def resizeEvent(self, event: QResizeEvent) -> None:
         """Show the topics as switches if the window is wide enough."""
         super().resizeEvent(event)
-        self._dress()
+        self._apply_theme()
         self._show_topics()
 
     def _show_topics(self) -> None:
@@ -253,28 +254,26 @@ class TimelineHeader(QWidget):
         self.stop.setAccessibleName("Cancel the search and keep its results")
         self.search.setPlaceholderText("node:node1 type:leader_change election")
         self.search.setAccessibleName("Filter the timeline")
-        self.search.setMinimumWidth(_LEAST_FIELD_PX)
-        self.search.setMaximumWidth(_FIELD_PX)
+        self.search.setMinimumWidth(_MIN_FIELD_PX)
+        self.search.setMaximumWidth(_MAX_FIELD_PX)
         self._completer.setCaseSensitivity(Qt.CaseSensitivity.CaseInsensitive)
         self.search.setCompleter(self._completer)
-        self._typing.setSingleShot(True)
-        self._typing.setInterval(_TYPING_MS)
 
     def _connect(self) -> None:
         for tab, button in self.tabs.items():
-            button.clicked.connect(lambda _is_checked, chosen=tab: self.choose_tab(chosen))
+            button.clicked.connect(lambda _is_checked, tab=tab: self.choose_tab(tab))
         self.search_button.clicked.connect(self.focus_search)
         self.search.textEdited.connect(self._typed)
         self.search.textChanged.connect(lambda text: self._typing.start() if not text else None)
         self._completer.activated.connect(self._completed)
         self.search.left.connect(self._leave)
         self.search.blurred.connect(self._blurred)
-        self._typing.timeout.connect(self._take_text)
+        self._typing.timeout.connect(self._apply_text)
         self.nodes.clicked.connect(self._node_clicked)
         self.topics_button.clicked.connect(lambda: _open_below(self.topics_button, self.topics.menu))
         self.export.clicked.connect(self.export_requested)
         self.stop.clicked.connect(self.stop_requested)
-        self._view.appearance_changed.connect(self._dress)
+        self._view.appearance_changed.connect(self._apply_theme)
         self._view.source_changed.connect(self._show_topics)
         self._view.node_changed.connect(lambda: self.choose_node(self._view.node))
 

@@ -1,6 +1,6 @@
 """The view *Incidents*: one row per incident, which opens to show its events."""
 
-from PySide6.QtCore import QItemSelectionModel, QModelIndex, QPersistentModelIndex, QPoint, QPointF, QRect, Qt, Signal
+from PySide6.QtCore import QItemSelectionModel, QPoint, QPointF, QRect, Qt, Signal
 from PySide6.QtGui import QFocusEvent, QKeyEvent, QMouseEvent, QPainter, QPaintEvent, QResizeEvent
 from PySide6.QtWidgets import QAbstractItemView, QFrame, QTreeView
 
@@ -10,6 +10,7 @@ from helios_desktop.qt.timeline.event_table import PaintHistory
 from helios_desktop.qt.timeline.incident_model import IncidentModel
 from helios_desktop.qt.timeline.row_delegate import COUNT_PX, RowDelegate, has_two_lines
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.dialogs import Index
 
 
 class IncidentList(QTreeView):
@@ -86,9 +87,7 @@ class IncidentList(QTreeView):
             if not step:
                 self.expand(self.currentIndex())
 
-    def currentChanged(
-        self, current: QModelIndex | QPersistentModelIndex, previous: QModelIndex | QPersistentModelIndex
-    ) -> None:
+    def currentChanged(self, current: Index, previous: Index) -> None:
         """Report what the user selected."""
         super().currentChanged(current, previous)
         number = self._incidents.number_at(current)
@@ -138,7 +137,7 @@ class IncidentList(QTreeView):
         self._history.add(top, -self.visualRect(top).y())
 
     def mouseDoubleClickEvent(self, event: QMouseEvent) -> None:
-        """Two clicks on the number of events are two clicks."""
+        """Treat a double click on the number of events as two single clicks."""
         if self._is_on_count(event.position().toPoint()):
             self.mousePressEvent(event)
         else:
@@ -162,7 +161,7 @@ class IncidentList(QTreeView):
         """Do nothing: letters are shortcuts of the window."""
 
     def resizeEvent(self, event: QResizeEvent) -> None:
-        """Follow the size of the window, which decides about the height of rows."""
+        """Follow the size of the window, which determines the height of rows."""
         super().resizeEvent(event)
         self.setUniformRowHeights(not has_two_lines(self))
         self.scheduleDelayedItemsLayout()

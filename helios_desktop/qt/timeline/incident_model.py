@@ -5,7 +5,7 @@ from functools import partial
 from typing import Any
 
 from msgspec.structs import replace
-from PySide6.QtCore import QAbstractItemModel, QModelIndex, QObject, QPersistentModelIndex, Qt
+from PySide6.QtCore import QAbstractItemModel, QModelIndex, QObject, Qt
 from PySide6.QtGui import QColor
 
 from helios_desktop.core.cluster.event_log import EventLog
@@ -18,25 +18,23 @@ from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.qt.event_rows import JournalWorker, Priority, row_of
 from helios_desktop.qt.timeline.event_model import sentence_of
 from helios_desktop.qt.timeline.incidents import (
+    INCIDENT_EVENTS,
     LEAD_NS,
     LISTED,
     MAX_EVENTS,
-    OF_INCIDENT,
     Entry,
-    Past,
-    admits,
-    clock,
-    count_of,
-    duration_of,
-    events_of,
+    JournalHistory,
+    entry_duration_text,
+    event_count_text,
     incident_entries,
+    matches_filter,
     other_entries,
-    read_past,
+    read_events,
+    read_history,
 )
 from helios_desktop.qt.timeline.row_delegate import PaintedRow
 from helios_desktop.qt.view import ViewContext
-
-Index = QModelIndex | QPersistentModelIndex
+from helios_desktop.qt.widgets.dialogs import Index
 
 
 class IncidentModel(QAbstractItemModel):
@@ -46,49 +44,44 @@ class IncidentModel(QAbstractItemModel):
         super().__init__(parent)
         self._view = view
         self._source: ClusterSource | None = None
-        self._searcher: JournalWorker | None = None
+        self._worker: JournalWorker | None = None
         self._log = EventLog(1)
-        self._past = Past()
-        self._seen = (0, -1, 0)
-        self._serials: dict[tuple[str, int], int] = {}
-        self._places: dict[int, int] = {}
+        self._past = JournalHistory()
+        self._seen = (0, -1, 0)  # end and revision of the log, and the second, at the last refresh
+        self._serials: dict[tuple[str, int], int] = {}  # by key; the index of an event has that of its incident as id
+        self._rows: dict[int, int] = {}  # by serial
         self._listed: list[tuple[int, Event]] = []
-        self._entries: list[Entry] = []
+        self.entries: list[Entry] = []
         self._filter = EventFilter()
         self.total = 0
         """How many incidents there are, without other rows."""
-
-    @property
-    def entries(self) -> Sequence[Entry]:
-        """The rows at the top level."""
-        return self._entries
 
     def show_source(self, source: ClusterSource | None) -> None:
         """Show the incidents of another cluster."""
         self.close()
         self.beginResetModel()
-        self._source, self._past, self._entries, self._listed = source, Past(), [], []
+        self._source, self._past, self.entries, self._listed = source, JournalHistory(), [], []
         self._log = EventLog(1) if source is None else source.log
         self._seen = (0, -1, 0)
         self.total = 0
         self.endResetModel()
         if source is not None and source.history is not None:
-            self._searcher = JournalWorker(source.history, lambda _error: None)  # the list of events reports it
+            self._worker = JournalWorker(source.history, lambda _error: None)  # the list of events reports it
             before = 2**63 - 1 if self._reads_all else self._log.first
-            self._searcher.ask(Priority.ROWS, lambda reader: read_past(reader, before), self._take_past)
+            self._worker.ask(Priority.ROWS, lambda reader: read_history(reader, before), self._past_loaded)
         self.refresh()
 
-    def show_filter(self, chosen: EventFilter) -> None:
+    def show_filter(self, event_filter: EventFilter) -> None:
         """Show only incidents that match. Raises `PatternError`."""
-        TextMatcher(chosen)
-        self._filter = chosen
+        TextMatcher(event_filter)
+        self._filter = event_filter
         self._show_entries()
 
     def close(self) -> None:
         """Close the journal."""
-        searcher, self._searcher = self._searcher, None
-        if searcher is not None:
-            searcher.close()
+        worker, self._worker = self._worker, None
+        if worker is not None:
+            worker.close()
 
     def refresh(self) -> None:
         """Add incidents that began, and update those that last."""
@@ -104,19 +97,17 @@ class IncidentModel(QAbstractItemModel):
         found: list[tuple[int, Event]] = []
         if not self._reads_all:
             log, (end, revision, _second) = self._log, self._seen
-            if 0 < end < log.first and self._searcher is not None:
+            if 0 < end < log.first and self._worker is not None:
                 self.show_source(source)  # some events were dropped before they were read here
                 return
             is_same = seen[1] == revision
             first = end if is_same else log.first
             found = [(number, log[number]) for number in log.select(LISTED, first)]
             self._listed = [*(one for one in self._listed if one[0] < first), *found]
-        is_other_second = seen[2] != self._seen[2]
+        is_new_second = seen[2] != self._seen[2]
         self._seen = seen
-        lasts = bool(self._view.state.open_incidents.incidents) or any(
-            entry.until_ns is None for entry in self._entries
-        )
-        if found or (is_other_second and (lasts or self._view.is_replay)):
+        lasts = bool(self._view.state.open_incidents.incidents) or any(entry.until_ns is None for entry in self.entries)
+        if found or (is_new_second and (lasts or self._view.is_replay)):
             self._show_entries()
 
     @property
@@ -124,7 +115,7 @@ class IncidentModel(QAbstractItemModel):
         """Whether even the newest events are in the file: in a replay."""
         return self._source is not None and self._source.history is not None and self._source.recording is None
 
-    def _take_past(self, past: Past) -> None:
+    def _past_loaded(self, past: JournalHistory) -> None:
         self._past = past
         self._show_entries()
 
@@ -141,27 +132,27 @@ class IncidentModel(QAbstractItemModel):
             *other_entries(listed, self._past, [(span.since_ns, span.until_ns) for span in state.blind_spans]),
         ]
         self.total = sum(entry.event is not None for entry in entries if entry.has_events)
-        entries = [entry for entry in entries if admits(self._filter, entry)]
+        entries = [entry for entry in entries if matches_filter(self._filter, entry)]
         entries.sort(key=lambda entry: (entry.since_ns, entry.number or 0), reverse=True)
-        known = {entry.key: entry for entry in self._entries}
+        known = {entry.key: entry for entry in self.entries}
         for entry in entries:
             entry.serial = self._serials.setdefault(entry.key, len(self._serials) + 1)
             before = known.get(entry.key)
             if before is not None:
                 entry.events, entry.count, entry.is_open = before.events, before.count, before.is_open
-                entry.is_asked = before.is_asked and entry.until_ns == before.until_ns and not entry.is_lasting
+                entry.is_requested = before.is_requested and entry.until_ns == before.until_ns and not entry.is_lasting
         self._replace(entries)
         for entry in entries:
-            if entry.has_events and not entry.is_asked:
+            if entry.has_events and not entry.is_requested:
                 self._read_events(entry)
 
     def _replace(self, entries: list[Entry]) -> None:
-        before = self._entries
+        before = self.entries
         new = len(entries) - len(before)
         if new >= 0 and [entry.key for entry in entries[new:]] == [entry.key for entry in before]:
             if new:
                 self.beginInsertRows(QModelIndex(), 0, new - 1)
-            self._hold(entries)
+            self._set_entries(entries)
             if new:
                 self.endInsertRows()
             is_changed = entries[new:] != before or any(entry.is_lasting for entry in entries)
@@ -169,12 +160,12 @@ class IncidentModel(QAbstractItemModel):
                 self.dataChanged.emit(self.index(0, 0), self.index(len(entries) - 1, 0))
         else:
             self.beginResetModel()
-            self._hold(entries)
+            self._set_entries(entries)
             self.endResetModel()
 
-    def _hold(self, entries: list[Entry]) -> None:
-        self._entries = entries
-        self._places = {entry.serial: place for place, entry in enumerate(entries)}
+    def _set_entries(self, entries: list[Entry]) -> None:
+        self.entries = entries
+        self._rows = {entry.serial: place for place, entry in enumerate(entries)}
 
     # Events of an incident
 
@@ -183,10 +174,10 @@ class IncidentModel(QAbstractItemModel):
         until_ns = self._view.now_ns if entry.until_ns is None else entry.until_ns
         if entry.event is not None:
             until_ns = max(until_ns, entry.event.at_ns)
-        return replace(OF_INCIDENT, since_ns=entry.since_ns - LEAD_NS, until_ns=until_ns + 1)
+        return replace(INCIDENT_EVENTS, since_ns=entry.since_ns - LEAD_NS, until_ns=until_ns + 1)
 
     def open(self, index: Index, *, is_open: bool) -> None:
-        """The row was opened, or closed."""
+        """Remember whether a row is expanded, and read its events if it is."""
         entry = self.entry_at(index)
         if entry is not None and entry.is_open != is_open:
             entry.is_open = is_open
@@ -195,23 +186,25 @@ class IncidentModel(QAbstractItemModel):
 
     def _read_events(self, entry: Entry) -> None:
         """Count the events of an incident, and read them if it is open: from memory, otherwise from the journal."""
-        entry.is_asked = True
-        chosen = self.events_filter(entry)
-        log, is_open, take = self._log, entry.is_open, partial(self._take_events, entry.serial)
+        entry.is_requested = True
+        event_filter = self.events_filter(entry)
+        log, is_open, loaded = self._log, entry.is_open, partial(self._events_loaded, entry.serial)
         at_ns, _codes = log.columns(log.first, log.first + 1)
         is_in_memory = len(at_ns) > 0 and entry.since_ns - LEAD_NS >= at_ns[0] and not self._reads_all
-        if is_in_memory or self._searcher is None:
-            numbers = log.select(chosen, log.first)[:MAX_EVENTS]
-            take((len(numbers), [row_of(number, log[number]) for number in numbers] if is_open else []))
+        if is_in_memory or self._worker is None:
+            numbers = log.select(event_filter, log.first)[:MAX_EVENTS]
+            loaded((len(numbers), [row_of(number, log[number]) for number in numbers] if is_open else []))
         else:
-            self._searcher.ask(Priority.COUNTS, lambda reader: events_of(reader, chosen, has_rows=is_open), take)
+            self._worker.ask(
+                Priority.COUNTS, lambda reader: read_events(reader, event_filter, has_rows=is_open), loaded
+            )
 
-    def _take_events(self, serial: int, found: tuple[int, Sequence[JournalRow]]) -> None:
-        place = self._places.get(serial)
+    def _events_loaded(self, serial: int, found: tuple[int, Sequence[JournalRow]]) -> None:
+        place = self._rows.get(serial)
         if place is None:
             return
-        entry, parent = self._entries[place], self.index(place, 0)
-        is_other, entry.count = entry.count != found[0], found[0]
+        entry, parent = self.entries[place], self.index(place, 0)
+        has_changed, entry.count = entry.count != found[0], found[0]
         counts: dict[tuple[str, str], tuple[JournalRow, int]] = {}
         for row in found[1]:
             sentence = sentence_of(row, {})
@@ -224,7 +217,7 @@ class IncidentModel(QAbstractItemModel):
             self.endInsertRows()
         elif events:
             entry.events = events
-        if is_other:
+        if has_changed:
             self.dataChanged.emit(parent, parent)
 
     # For the view
@@ -233,8 +226,8 @@ class IncidentModel(QAbstractItemModel):
         """Return the incident of a row, also for one of its events."""
         if not index.isValid():
             return None
-        place = self._places.get(index.internalId(), -1) if index.internalId() else index.row()
-        return self._entries[place] if 0 <= place < len(self._entries) else None
+        place = self._rows.get(index.internalId(), -1) if index.internalId() else index.row()
+        return self.entries[place] if 0 <= place < len(self.entries) else None
 
     def number_at(self, index: Index) -> int | None:
         """Return the number of the event that a row stands for."""
@@ -253,18 +246,18 @@ class IncidentModel(QAbstractItemModel):
     def _painted_entry(self, entry: Entry, index: Index) -> PaintedRow:
         view, theme = self._view, self._view.theme
         is_later = view.is_replay and entry.since_ns > view.now_ns
-        after = self._entries[index.row() + 1] if index.row() + 1 < len(self._entries) else None
+        after = self.entries[index.row() + 1] if index.row() + 1 < len(self.entries) else None
         colour = theme.text_tertiary
         if entry.is_lasting:
             colour = theme.warning if entry.symbol == "warning" else theme.critical
         return PaintedRow(
-            clock(entry.since_ns, view),
+            row_time_text(entry.since_ns, view.now_ns, view.times),
             entry.symbol,
             colour,
             entry.strong,
             entry.quiet,
-            duration_of(entry, view.now_ns),
-            count_of(entry),
+            entry_duration_text(entry, view.now_ns),
+            event_count_text(entry),
             "" if not entry.count else "chevron_down" if entry.is_open else "chevron_right",
             is_faint=is_later,
             is_present=is_later and (after is None or after.since_ns <= view.now_ns),
@@ -279,14 +272,7 @@ class IncidentModel(QAbstractItemModel):
         after_ns = max(0, event.at_ns - entry.events[0][0].at_ns)
         is_later = self._view.is_replay and event.at_ns > self._view.now_ns
         return PaintedRow(
-            time,
-            "",
-            QColor(),
-            "",
-            text,
-            signed_text(duration_text, after_ns),
-            is_inside=True,
-            is_faint=is_later,
+            time, "", QColor(), "", text, signed_text(duration_text, after_ns), is_inside=True, is_faint=is_later
         )
 
     def data(self, index: Index, role: int = Qt.ItemDataRole.DisplayRole) -> Any:
@@ -305,17 +291,17 @@ class IncidentModel(QAbstractItemModel):
         """Return the index of an incident, or of one of its events."""
         if row < 0 or column != 0 or row >= self.rowCount(parent):
             return QModelIndex()
-        return self.createIndex(row, column, self._entries[parent.row()].serial if parent.isValid() else 0)
+        return self.createIndex(row, column, self.entries[parent.row()].serial if parent.isValid() else 0)
 
     def parent(self, index: Index = QModelIndex()) -> Any:  # noqa: B008 - Qt's own signature
         """Return the incident that an event belongs to."""
-        place = self._places.get(index.internalId()) if index.isValid() and index.internalId() else None
+        place = self._rows.get(index.internalId()) if index.isValid() and index.internalId() else None
         return QModelIndex() if place is None else self.createIndex(place, 0, 0)
 
     def rowCount(self, parent: Index = QModelIndex()) -> int:  # noqa: B008 - Qt's own signature
         """Return how many rows there are below one."""
         if not parent.isValid():
-            return len(self._entries)
+            return len(self.entries)
         entry = None if parent.internalId() else self.entry_at(parent)
         return 0 if entry is None else len(entry.events)
 

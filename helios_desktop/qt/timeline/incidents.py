@@ -13,16 +13,15 @@ from helios_desktop.core.journal.search import Search
 from helios_desktop.core.model.event import PROBLEMS, Event, Incident, IncidentCause, MonitorSuspended
 from helios_desktop.core.model.event_filter import EventFilter, PatternError, TextMatcher, matches_event
 from helios_desktop.core.model.event_types import PERIODIC_TYPES, Severity
-from helios_desktop.core.model.formatting import age_text, count_text, duration_text, row_time_text
+from helios_desktop.core.model.formatting import age_text, count_text, duration_text
 from helios_desktop.core.model.incident_list import INCIDENT_TYPES, IncidentRow, incident_rows
 from helios_desktop.core.model.messages import PeerChange
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.qt.view import ViewContext
 
 CHANGES: Final = EventFilter(hidden_types=PERIODIC_TYPES | {"snapshot", "connection"})
-"""Everything except what repeats and what a working connection does."""
+"""All events except periodic messages, snapshots and routine connection events."""
 LISTED: Final = EventFilter(types=INCIDENT_TYPES | {"peer_change", "monitor_suspended"})
-OF_INCIDENT: Final = replace(CHANGES, hidden_types=CHANGES.hidden_types | INCIDENT_TYPES)
+INCIDENT_EVENTS: Final = replace(CHANGES, hidden_types=CHANGES.hidden_types | INCIDENT_TYPES)
 _MAX_LISTED: Final = 2_000
 MAX_EVENTS: Final = 1_000
 """Events that are read of one incident."""
@@ -38,7 +37,7 @@ _SYMBOLS: Final = {
     **dict.fromkeys(PROBLEMS, "warning"),
     IncidentCause.CAUGHT_UP: "plus",
 }
-_SAYS_ALL: Final = frozenset(
+_WITHOUT_WRITES_TEXT: Final = frozenset(
     {
         *(PROBLEMS - {IncidentCause.SLOW_DISK}),
         *(IncidentCause.TRANSFERRED, IncidentCause.FLAPPING, IncidentCause.DATA_LOST, IncidentCause.SPLIT_BRAIN),
@@ -48,7 +47,7 @@ _SAYS_ALL: Final = frozenset(
 
 
 @dataclass(frozen=True)
-class Past:
+class JournalHistory:
     """Data from the journal: events with their numbers, when recording stopped, and periods without a recording."""
 
     events: Sequence[tuple[int, Event]] = ()
@@ -77,12 +76,12 @@ class Entry:
     count: int | None = None
     serial: int = 0
     is_open: bool = False
-    is_asked: bool = field(default=False, compare=False)
+    is_requested: bool = field(default=False, compare=False)
     events: list[tuple[JournalRow, int]] = field(default_factory=list, compare=False, repr=False)
 
 
-def read_past(reader: JournalReader, before: int) -> Past:
-    """Return what the list needs of all events below a number. For the searcher's thread."""
+def read_history(reader: JournalReader, before: int) -> JournalHistory:
+    """Return what the list needs of all events below a number. Runs in the worker's thread."""
     numbers = Search(reader, LISTED).older(before, _MAX_LISTED).numbers.tolist()
     events = [(number, event) for number in numbers if (event := reader.event(number)) is not None]
     runs = reader.runs()
@@ -90,7 +89,9 @@ def read_past(reader: JournalReader, before: int) -> Past:
     last_ns = reader.extent().last_ns
     gaps = [(gap.since_ns, gap.until_ns) for gap in reader.gaps()]
     gaps += [(run.ended_ns, later.started_ns) for run, later in itertools.pairwise(runs) if run.ended_ns is not None]
-    return Past(events, [*ends_ns, *([] if last_ns is None else [last_ns])], runs[0].started_ns if runs else None, gaps)
+    return JournalHistory(
+        events, [*ends_ns, *([] if last_ns is None else [last_ns])], runs[0].started_ns if runs else None, gaps
+    )
 
 
 def incident_entries(
@@ -134,7 +135,7 @@ def incident_entries(
             # The duration of a transfer says nothing.
             row.incident.since_ns if incident.cause is IncidentCause.TRANSFERRED else incident.until_ns,
             strong,
-            takeover or ("" if incident.cause in _SAYS_ALL else writes),
+            takeover or ("" if incident.cause in _WITHOUT_WRITES_TEXT else writes),
             symbol_of(incident.cause),
             row.severity,
             numbers[id(row.begun)],
@@ -160,7 +161,7 @@ def sentence_of_incident(incident: Incident) -> tuple[str, str]:
 
 
 def other_entries(
-    listed: Iterable[tuple[int, Event]], past: Past, blind: Iterable[tuple[int, int | None]]
+    listed: Iterable[tuple[int, Event]], past: JournalHistory, blind_spans: Iterable[tuple[int, int | None]]
 ) -> Iterable[Entry]:
     """Return the rows of everything else: removed members, periods without data, and the start of the recording."""
     for number, event in listed:
@@ -182,15 +183,15 @@ def other_entries(
     for since_ns, until_ns in past.gaps:
         if until_ns - since_ns >= _SHORTEST_GAP_NS:
             yield _gap(since_ns, until_ns, "Nothing was recorded.")
-    for since_ns, ended_ns in blind:
+    for since_ns, ended_ns in blind_spans:
         if ended_ns is None or ended_ns - since_ns >= _SHORTEST_GAP_NS:
             yield _gap(since_ns, ended_ns, "No gateway reported the state of the cluster.")
     if past.started_ns is not None:
         yield Entry(("start", 0), past.started_ns, past.started_ns, "Recording started.", symbol="plus")
 
 
-def _gap(since_ns: int, until_ns: int | None, why: str) -> Entry:
-    return Entry(("gap", since_ns), since_ns, until_ns, "No data.", why, "question")
+def _gap(since_ns: int, until_ns: int | None, reason: str) -> Entry:
+    return Entry(("gap", since_ns), since_ns, until_ns, "No data.", reason, "question")
 
 
 def symbol_of(cause: IncidentCause) -> str:
@@ -198,44 +199,48 @@ def symbol_of(cause: IncidentCause) -> str:
     return _SYMBOLS.get(cause, "cross")
 
 
-def events_of(reader: JournalReader, chosen: EventFilter, *, has_rows: bool) -> tuple[int, Sequence[JournalRow]]:
-    """Return the number of matching events, and their rows if wanted. For the thread of the searcher."""
-    numbers = Search(reader, chosen).newer(0, MAX_EVENTS).numbers.tolist()
+def read_events(
+    reader: JournalReader, event_filter: EventFilter, *, has_rows: bool
+) -> tuple[int, Sequence[JournalRow]]:
+    """Return the number of matching events, and their rows if wanted. Runs in the worker's thread."""
+    numbers = Search(reader, event_filter).newer(0, MAX_EVENTS).numbers.tolist()
     rows = reader.rows(numbers) if has_rows else {}
     return len(numbers), [rows[number] for number in numbers if number in rows]
 
 
-def admits(chosen: EventFilter, entry: Entry) -> bool:
+def matches_filter(event_filter: EventFilter, entry: Entry) -> bool:
     """Return whether the filter of the timeline shows this row."""
     until_ns = entry.until_ns
-    if (chosen.until_ns is not None and entry.since_ns >= chosen.until_ns) or (
-        chosen.since_ns is not None and until_ns is not None and until_ns < chosen.since_ns
+    if (event_filter.until_ns is not None and entry.since_ns >= event_filter.until_ns) or (
+        event_filter.since_ns is not None and until_ns is not None and until_ns < event_filter.since_ns
     ):
         return False
     if entry.event is None:  # a gap concerns every node, but has no text or severity to search for
-        return not (chosen.text or chosen.pattern or chosen.severities or chosen.types)
-    if (chosen.nodes is not None and not entry.nodes & chosen.nodes) or entry.nodes & chosen.hidden_nodes:
+        return not (event_filter.text or event_filter.pattern or event_filter.severities or event_filter.types)
+    if (
+        event_filter.nodes is not None and not entry.nodes & event_filter.nodes
+    ) or entry.nodes & event_filter.hidden_nodes:
         return False
-    if chosen.severities is not None and entry.severity not in chosen.severities:
+    if event_filter.severities is not None and entry.severity not in event_filter.severities:
         return False
-    if chosen.types is not None and entry.event.type not in chosen.types:
+    if event_filter.types is not None and entry.event.type not in event_filter.types:
         return False
     try:
-        return matches_event(TextMatcher(chosen), entry.event)
+        return matches_event(TextMatcher(event_filter), entry.event)
     except PatternError:
         return False
 
 
-def count_of(entry: Entry) -> str:
+def event_count_text(entry: Entry) -> str:
     """Return the number of events as text."""
     if not entry.count:
         return ""
     if entry.count >= MAX_EVENTS:
         return f"{count_text(MAX_EVENTS)}+ events"
-    return f"{count_text(entry.count)} event" if entry.count == 1 else f"{count_text(entry.count)} events"
+    return count_text(entry.count, "event")
 
 
-def duration_of(entry: Entry, now_ns: int) -> str:
+def entry_duration_text(entry: Entry, now_ns: int) -> str:
     """Return how long it lasted, or lasts until now; "" for something without a duration."""
     until_ns = now_ns if entry.until_ns is None or (entry.is_lasting and entry.until_ns > now_ns) else entry.until_ns
     if until_ns <= entry.since_ns:
@@ -243,8 +248,3 @@ def duration_of(entry: Entry, now_ns: int) -> str:
     duration_ns = until_ns - entry.since_ns
     text = age_text(duration_ns) if duration_ns >= NS else duration_text(duration_ns)
     return f"> {text}" if entry.is_at_least else text
-
-
-def clock(at_ns: int, view: ViewContext) -> str:
-    """Return the time of day to the second; on another day the date and the minute."""
-    return row_time_text(at_ns, view.now_ns, view.times)

@@ -10,18 +10,17 @@ from PySide6.QtWidgets import QMenu, QStackedWidget, QVBoxLayout, QWidget
 from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.export.event_source import EVERYTHING
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.model.formatting import count_text, date_time_text
+from helios_desktop.core.model.formatting import count_text, date_time_text, row_time_text
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data
 from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for
-from helios_desktop.qt.timeline.event_menu import Copying, event_menu
+from helios_desktop.qt.timeline.event_menu import EventCopier, event_menu
 from helios_desktop.qt.timeline.event_model import TimelineModel
 from helios_desktop.qt.timeline.event_page import EventPage
 from helios_desktop.qt.timeline.export_dialog import ExportDialog, Scope
 from helios_desktop.qt.timeline.header import Tab, TimelineHeader
 from helios_desktop.qt.timeline.incident_list import IncidentList
 from helios_desktop.qt.timeline.incident_model import IncidentModel
-from helios_desktop.qt.timeline.incidents import clock
 from helios_desktop.qt.view import ViewContext
 
 
@@ -49,11 +48,11 @@ class TimelinePanel(QWidget):
         self.events = EventPage(view)
         self.visible_ns: Callable[[], tuple[int, int] | None] = lambda: None
         """The time range of the graphs, which an export offers; None if there is none."""
-        self._copying = Copying(
+        self._copier = EventCopier(
             self.events.model, self.events.table.selectionModel(), self._history, self.header.show_message
         )
         self._pages = QStackedWidget()
-        self._below = QVBoxLayout()
+        self._list_layout = QVBoxLayout()
         self._build()
         self._connect()
 
@@ -86,7 +85,7 @@ class TimelinePanel(QWidget):
                 needs=needs_data,
                 synonyms="csv json download",
             ),
-            *self._copying.create_actions(),
+            *self._copier.create_actions(),
         )
 
     def show_source(self, selected: int | None = None) -> None:
@@ -95,12 +94,12 @@ class TimelinePanel(QWidget):
         self.header.show_message("")
         self.incidents.show_source(source)
         self.events.show_source(source, self.header.effective_filter, selected)
-        self._describe()
+        self._update_status()
 
     def reload(self) -> None:
         """Show events that were added before the first one."""
         self.incidents.show_source(self._view.source)
-        if self.events.feed.has_no_older:
+        if self.events.feed.is_at_oldest:
             self.events.show_filter(self.header.effective_filter)
 
     def set_instant(self, at_ns: int | None) -> None:
@@ -124,7 +123,7 @@ class TimelinePanel(QWidget):
         if not self._view.is_paused:
             self.incidents.refresh()
         self.events.refresh()
-        self._describe()
+        self._update_status()
 
     def show_only_node(self, node: str) -> None:
         """Show what concerns this node."""
@@ -167,16 +166,16 @@ class TimelinePanel(QWidget):
             scopes.append(Scope("Events that match the filter", listed))
         visible = self.visible_ns()
         if visible is not None:
-            since, until = (clock(at_ns, view) for at_ns in visible)
+            since, until = (row_time_text(at_ns, view.now_ns, view.times) for at_ns in visible)
             name = f"Visible range, {since} to {until}"
             scopes.append(Scope(name, EventFilter(since_ns=visible[0], until_ns=visible[1])))
         return [*scopes, Scope("Everything recorded", EVERYTHING)]
 
     def event_menu(self, row: int) -> QMenu:
         """Return what a right click on that row offers."""
-        return event_menu(row, self._copying, self.header.filter, self.header.choose, self.events.toggle, self)
+        return event_menu(row, self._copier, self.header.filter, self.header.choose, self.events.toggle, self)
 
-    # Reactions
+    # Slots
 
     def _show_tab(self) -> None:
         is_incidents = self.header.tab is Tab.INCIDENTS
@@ -184,15 +183,15 @@ class TimelinePanel(QWidget):
         self.setFocusProxy(self.incident_list if is_incidents else self.events)
         if not is_incidents:
             self.events.show_filter(self.header.effective_filter)
-        self._describe()
+        self._update_status()
 
     def _show_filter(self) -> None:
         self.incidents.show_filter(self.header.filter)
         if self.header.tab is not Tab.INCIDENTS:
             self.events.show_filter(self.header.effective_filter)
-        self._describe()
+        self._update_status()
 
-    def _describe(self) -> None:
+    def _update_status(self) -> None:
         """Write how many rows match beside the search field."""
         header, feed = self.header, self.events.feed
         header.show_incidents(self.incidents.total)
@@ -207,7 +206,7 @@ class TimelinePanel(QWidget):
         if is_events and feed.is_searching:
             at_ns = feed.searched_ns
             text += ", searching…" if at_ns is None else f", searching {date_time_text(at_ns, self._view.times)}…"
-        elif is_events and not feed.has_no_older:
+        elif is_events and not feed.is_at_oldest:
             text = f"more than {text}"
         header.show_count(text)
 
@@ -222,7 +221,11 @@ class TimelinePanel(QWidget):
         if self._view.health.level is Health.UNKNOWN:
             return "Unknown: no gateway has reported the state of the cluster."
         at_ns, _types = source.log.columns(source.log.first, source.log.first + 1)
-        return f"No incidents since {clock(int(at_ns[0]), self._view)}." if len(at_ns) else ""
+        return (
+            f"No incidents since {row_time_text(int(at_ns[0]), self._view.now_ns, self._view.times)}."
+            if len(at_ns)
+            else ""
+        )
 
     def _pause(self, is_paused: bool) -> None:
         self.events.pause(is_paused)
@@ -245,11 +248,11 @@ class TimelinePanel(QWidget):
         column.setContentsMargins(0, 0, 0, 0)
         column.setSpacing(0)
         column.addWidget(self.header)
-        # Fills of rows reach further out than their text.
-        self._below.addWidget(self._pages)
-        column.addLayout(self._below, 1)
+        # The rows have their own margins, because their background is wider than their text.
+        self._list_layout.addWidget(self._pages)
+        column.addLayout(self._list_layout, 1)
         self.setFocusProxy(self.incident_list)
-        # Not by the margins below, which follow from the height.
+        # The bottom margin depends on the height, so it must not determine the minimum height.
         self.setMinimumHeight(1)
 
     def resizeEvent(self, event: QResizeEvent) -> None:
@@ -258,7 +261,7 @@ class TimelinePanel(QWidget):
         row = measures_for(self.window().width()).row
         self.header.setFixedHeight(row + 6)
         height = self.height() - row - 6
-        self._below.setContentsMargins(MARGIN - OUTDENT, 0, 0, max(0, height % row))
+        self._list_layout.setContentsMargins(MARGIN - OUTDENT, 0, 0, max(0, height % row))
 
     def _connect(self) -> None:
         header, events, incidents = self.header, self.events, self.incident_list
@@ -267,12 +270,12 @@ class TimelinePanel(QWidget):
         header.export_requested.connect(self.open_export)
         header.stop_requested.connect(events.feed.stop)
         header.left.connect(self.setFocus)
-        events.changed.connect(self._describe)
+        events.changed.connect(self._update_status)
         events.feed.failed.connect(lambda sentence: header.show_message(sentence, is_error=True))
         events.live_requested.connect(self.live_requested)
         events.pointed.connect(self.pointed)
-        events.table.menu_asked.connect(self._show_menu)
-        events.table.copy_asked.connect(self._copying.text)
+        events.table.menu_requested.connect(self._show_menu)
+        events.table.copy_requested.connect(self._copier.text)
         for part in (events, incidents):
             part.event_activated.connect(self.event_activated)
             part.inspect_requested.connect(self.inspect_requested)

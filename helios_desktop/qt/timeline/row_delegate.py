@@ -4,7 +4,7 @@ from collections.abc import Callable
 from math import ceil
 from typing import Final, NamedTuple
 
-from PySide6.QtCore import QModelIndex, QPersistentModelIndex, QPointF, QRectF, QSize, Qt
+from PySide6.QtCore import QPointF, QRectF, QSize, Qt
 from PySide6.QtGui import QColor, QFont, QFontMetricsF, QPainter, QPen
 from PySide6.QtWidgets import QAbstractItemView, QStyle, QStyledItemDelegate, QStyleOptionViewItem, QTreeView, QWidget
 
@@ -13,6 +13,7 @@ from helios_desktop.qt.style.measures import OUTDENT, Measures, measures_for
 from helios_desktop.qt.style.style_sheet import RADIUS
 from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.dialogs import Index
 
 COUNT_PX: Final = 110
 """Room for the number of events, from the right margin on."""
@@ -49,22 +50,18 @@ class PaintedRow(NamedTuple):
 class RowDelegate(QStyledItemDelegate):
     """Paints what `content` returns for an index, in the colours and measures of the window."""
 
-    def __init__(
-        self, view: ViewContext, content: Callable[[QModelIndex | QPersistentModelIndex], PaintedRow | None]
-    ) -> None:
+    def __init__(self, view: ViewContext, content: Callable[[Index], PaintedRow | None]) -> None:
         super().__init__()
         self._view = view
         self._content = content
         self._fonts: dict[int, tuple[QFont, QFont, QFontMetricsF, QFontMetricsF]] = {}
 
-    def sizeHint(self, option: QStyleOptionViewItem, index: QModelIndex | QPersistentModelIndex) -> QSize:
+    def sizeHint(self, option: QStyleOptionViewItem, index: Index) -> QSize:
         """Return the height of a row."""
         is_tall = not index.parent().isValid() and has_two_lines(option.widget)
         return QSize(0, _TWO_LINES_PX if is_tall else measures_for(option.widget.window().width()).row)
 
-    def paint(
-        self, painter: QPainter, option: QStyleOptionViewItem, index: QModelIndex | QPersistentModelIndex
-    ) -> None:
+    def paint(self, painter: QPainter, option: QStyleOptionViewItem, index: Index) -> None:
         """Draw one row."""
         row = self._content(index)
         if row is None:
@@ -95,44 +92,46 @@ class RowDelegate(QStyledItemDelegate):
 
     def _draw(self, painter: QPainter, row: PaintedRow, area: QRectF, measures: Measures, *, duration_px: int) -> None:
         theme = self._view.theme
-        plain, bold, plain_metrics, bold_metrics = self._fonts_of(measures.body)
+        plain, bold, plain_metrics, bold_metrics = self._fonts_for(measures.body)
         quiet = theme.text_tertiary if row.is_faint or row.is_inside else theme.text_secondary
         middle, right = area.center().y(), area.right() - OUTDENT
         left = float(OUTDENT + measures.gutter)
         painter.setFont(plain)
         painter.setPen(quiet)
-        _text(painter, OUTDENT, area, row.time)
-        place = QPointF(left - ICON_PX, middle)
+        _draw_text(painter, OUTDENT, area, row.time)
+        centre = QPointF(left - ICON_PX, middle)
         if row.is_inside:
-            painter.fillRect(QRectF(place.x(), area.top(), 1, area.height()), theme.mark)
+            painter.fillRect(QRectF(centre.x(), area.top(), 1, area.height()), theme.mark)
         elif row.symbol:
-            draw_symbol(painter, row.symbol, place, quiet if row.is_faint else row.colour, _SYMBOL_PX)
+            draw_symbol(painter, row.symbol, centre, quiet if row.is_faint else row.colour, _SYMBOL_PX)
         if row.chevron:
             draw_symbol(painter, row.chevron, QPointF(right - ICON_PX / 2, middle), quiet)
         end = right
         if row.events:
             painter.setPen(theme.text_tertiary)
-            _text(painter, right - _CHEVRON_PX - plain_metrics.horizontalAdvance(row.events), area, row.events)
+            _draw_text(painter, right - _CHEVRON_PX - plain_metrics.horizontalAdvance(row.events), area, row.events)
             end = right - COUNT_PX
         if row.duration:
             painter.setPen(quiet)
             width = plain_metrics.horizontalAdvance(row.duration)
-            _text(painter, right - duration_px - width, area, row.duration)
+            _draw_text(painter, right - duration_px - width, area, row.duration)
             end = right - duration_px - width - ICON_PX
         strong = bold_metrics.elidedText(row.strong, Qt.TextElideMode.ElideRight, end - left)
         if strong:
             painter.setFont(bold)
             painter.setPen(theme.text_tertiary if row.is_faint else theme.text)
-            _text(painter, left, area, strong)
+            _draw_text(painter, left, area, strong)
             left += bold_metrics.horizontalAdvance(strong) + plain_metrics.horizontalAdvance(" ")
         painter.setFont(plain)
         painter.setPen(theme.text_tertiary if row.is_faint else theme.text_secondary)
         if end - left > ICON_PX:
-            _text(painter, left, area, plain_metrics.elidedText(row.quiet, Qt.TextElideMode.ElideRight, end - left))
+            _draw_text(
+                painter, left, area, plain_metrics.elidedText(row.quiet, Qt.TextElideMode.ElideRight, end - left)
+            )
         if row.is_present:
             painter.fillRect(QRectF(OUTDENT, area.bottom() - 1, right - OUTDENT, 1), theme.accent)
 
-    def _fonts_of(self, px: int) -> tuple[QFont, QFont, QFontMetricsF, QFontMetricsF]:
+    def _fonts_for(self, px: int) -> tuple[QFont, QFont, QFontMetricsF, QFontMetricsF]:
         if px not in self._fonts:
             plain, bold = ui_font(px), ui_font(px, QFont.Weight.Medium)
             self._fonts[px] = plain, bold, QFontMetricsF(plain), QFontMetricsF(bold)
@@ -144,6 +143,6 @@ def has_two_lines(view: QWidget) -> bool:
     return isinstance(view, QTreeView) and view.width() < _TWO_LINES_BELOW_PX
 
 
-def _text(painter: QPainter, left: float, area: QRectF, text: str) -> None:
+def _draw_text(painter: QPainter, left: float, area: QRectF, text: str) -> None:
     line = QRectF(ceil(left), area.top(), area.width(), area.height())
     painter.drawText(line, Qt.AlignmentFlag.AlignVCenter | Qt.TextFlag.TextSingleLine, text)

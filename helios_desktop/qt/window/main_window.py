@@ -345,7 +345,7 @@ class MainWindow(QMainWindow):
     def _history_changed(self) -> None:
         """The log of the live cluster was replaced, or older events were fetched."""
         self.panels.timeline.reload()
-        self.history_controller.history.look_again()
+        self.history_controller.history.reload()
         self._jumped()
 
     def _jumped(self) -> None:

@@ -356,7 +356,7 @@ def test_a_token_s_life_is_saved_in_seconds_and_kept_to_the_fraction(qtbot: QtBo
 
 def test_the_dialog_says_where_the_password_is_kept(asked: Asked, host: FakeHost) -> None:
     asked.fill("localhost:8080", name="local")
-    asked.dialog.show_where(host.secrets.where, is_persistent=host.secrets.is_persistent)
+    asked.dialog.show_secret_store(host.secrets.where, is_persistent=host.secrets.is_persistent)
     assert asked.dialog.keep.text() == "Remember password for this session"
     assert "this session only" in asked.dialog.keep.toolTip()
 

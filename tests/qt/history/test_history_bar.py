@@ -18,8 +18,8 @@ from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.overview import EventDensity, Missing, MissingPeriod, RecordingOverview
 from helios_desktop.qt.graphs.time_axis import MIN_SPAN_NS, TimeScale
-from helios_desktop.qt.history.history_bar import TIMES_THE_GRAPHS, HistoryBar
-from helios_desktop.qt.history.history_table import HistoryColumn, HistoryTable, history_rows, time_words
+from helios_desktop.qt.history.history_bar import MAX_GRAPH_RANGES, HistoryBar
+from helios_desktop.qt.history.history_table import HistoryColumn, HistoryTable, describe_time, history_rows
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.view import ViewContext
 from tests.qt.recordings import Until
@@ -69,7 +69,7 @@ async def bar(qapp: QApplication, recorded: Story, until: Until) -> AsyncIterato
     view.show(recorded.monitor)
     made.show_source(recorded.monitor)
     made.refresh()
-    await until(lambda: made.survey is not None)
+    await until(lambda: made.overview is not None)
     yield made
     made.close_files()
     made.deleteLater()
@@ -81,7 +81,7 @@ def x_of(bar: HistoryBar, at_ns: int) -> int:
 
 def sought_by(bar: HistoryBar) -> list[int]:
     found: list[int] = []
-    bar.sought.connect(found.append)
+    bar.seek_requested.connect(found.append)
     return found
 
 
@@ -92,9 +92,9 @@ async def test_it_shows_the_whole_of_a_short_recording_and_little_more(bar: Hist
 
 
 async def test_it_shows_many_times_the_range_of_the_graphs(bar: HistoryBar, recorded: Story) -> None:
-    recorded.now_s += 2 * TIMES_THE_GRAPHS * GRAPHS_NS // NS
+    recorded.now_s += 2 * MAX_GRAPH_RANGES * GRAPHS_NS // NS
     since_ns, until_ns = bar.shown_range
-    assert until_ns - since_ns == TIMES_THE_GRAPHS * GRAPHS_NS
+    assert until_ns - since_ns == MAX_GRAPH_RANGES * GRAPHS_NS
 
 
 async def test_it_moves_only_when_the_recording_was_read_again(bar: HistoryBar, recorded: Story, until: Until) -> None:
@@ -102,7 +102,7 @@ async def test_it_moves_only_when_the_recording_was_read_again(bar: HistoryBar, 
     recorded.now_s += 1
     bar.refresh()
     assert bar.scale == before
-    bar.look_again()
+    bar.reload()
     await until(lambda: bar.scale.until_ns == recorded.now_ns)
 
 
@@ -111,11 +111,11 @@ async def test_it_is_read_again_when_it_shows_more(
 ) -> None:
     monkeypatch.setattr(bar, "_graph_range", lambda: (recorded.now_ns - MINUTE, recorded.now_ns))
     bar.refresh()
-    await until(lambda: bar.survey is not None and bar.survey.density.since_ns <= bar.shown_range[0])
+    await until(lambda: bar.overview is not None and bar.overview.density.since_ns <= bar.shown_range[0])
 
 
 async def test_click_and_each_step_of_a_drag_seek(bar: HistoryBar) -> None:
-    sought, first_ns = sought_by(bar), bar.whole[0]
+    seek_requested, first_ns = sought_by(bar), bar.whole[0]
     QTest.mousePress(bar, Qt.MouseButton.LeftButton, pos=QPoint(x_of(bar, first_ns + 2 * NS), 20))
     for second in (3, 4):
         QTest.mouseMove(bar, QPoint(x_of(bar, first_ns + second * NS), 20))
@@ -123,7 +123,7 @@ async def test_click_and_each_step_of_a_drag_seek(bar: HistoryBar) -> None:
     QTest.mouseRelease(bar, Qt.MouseButton.LeftButton)
     pixel_ns = bar.scale.span_ns / bar.scale.width_px
     expected = [first_ns + 2 * NS, first_ns + 3 * NS, first_ns + 4 * NS, bar.whole[1]]
-    assert all(abs(at_ns - wanted) <= pixel_ns for at_ns, wanted in zip(sought, expected, strict=True))
+    assert all(abs(at_ns - wanted) <= pixel_ns for at_ns, wanted in zip(seek_requested, expected, strict=True))
 
 
 KEYS: list[tuple[Qt.Key, Callable[[HistoryBar, int], int]]] = [
@@ -136,9 +136,9 @@ KEYS: list[tuple[Qt.Key, Callable[[HistoryBar, int], int]]] = [
 
 @pytest.mark.parametrize(("key", "expected"), KEYS, ids=lambda value: str(getattr(value, "name", "")))
 async def test_keys_seek(bar: HistoryBar, recorded: Story, key: Qt.Key, expected: Callable[..., int]) -> None:
-    sought = sought_by(bar)
+    seek_requested = sought_by(bar)
     QTest.keyClick(bar, key)
-    assert sought == [max(bar.whole[0], expected(bar, recorded.now_ns))]
+    assert seek_requested == [max(bar.whole[0], expected(bar, recorded.now_ns))]
 
 
 async def test_wheel_zooms_around_the_pointer_and_0_shows_the_usual_range(bar: HistoryBar) -> None:
@@ -161,15 +161,15 @@ async def test_wheel_zooms_around_the_pointer_and_0_shows_the_usual_range(bar: H
 
 
 async def test_shift_selects_a_range_and_escape_clears_it(bar: HistoryBar, recorded: Story) -> None:
-    shift, sought, first_ns = Qt.KeyboardModifier.ShiftModifier, sought_by(bar), bar.whole[0]
+    shift, seek_requested, first_ns = Qt.KeyboardModifier.ShiftModifier, sought_by(bar), bar.whole[0]
     QTest.mousePress(bar, Qt.MouseButton.LeftButton, shift, QPoint(x_of(bar, first_ns + 12 * NS), 20))
     QTest.mouseMove(bar, QPoint(x_of(bar, first_ns + 4 * NS), 20))
     QTest.mouseRelease(bar, Qt.MouseButton.LeftButton, shift)
-    chosen = bar.chosen_range
+    chosen = bar.selected_range
     assert chosen is not None
     assert [round((at_ns - first_ns) / NS) for at_ns in chosen] == [4, 12]
     QTest.keyClick(bar, Qt.Key.Key_Escape)
-    assert (bar.chosen_range, sought) == (None, [])
+    assert (bar.selected_range, seek_requested) == (None, [])
 
 
 async def test_it_says_in_words_where_it_stands(bar: HistoryBar) -> None:
@@ -181,7 +181,7 @@ async def test_it_says_in_words_where_it_stands(bar: HistoryBar) -> None:
 # The same in words
 
 
-def survey() -> RecordingOverview:
+def overview() -> RecordingOverview:
     """Twenty minutes: node1 leads for ten, no node for a second, node2 for five, then two are missing, then node1."""
     lost = FIRST + 10 * MINUTE
     counts, problems = np.full(20, 60, dtype=np.int64), np.zeros(20, dtype=np.int64)
@@ -205,18 +205,18 @@ def survey() -> RecordingOverview:
 
 def test_words_for_a_time_have_the_leader_what_is_missing_and_notes() -> None:
     scale, note = TimeScale(FIRST, LAST, 1_000), Note(1, FIRST + 10 * MINUTE, None, None, "It began here\nand so on", 1)
-    words = time_words(FIRST + 10 * MINUTE, survey(), (note,), scale, TimeStyle.UTC)
+    words = describe_time(FIRST + 10 * MINUTE, overview(), (note,), scale, TimeStyle.UTC)
     assert words.splitlines()[1:] == [
         "No leader for 1.0\N{NO-BREAK SPACE}s",
         "2 critical events here",
         "Note: It began here",
     ]
-    words = time_words(FIRST + 16 * MINUTE, survey(), (note,), scale, TimeStyle.UTC)
+    words = describe_time(FIRST + 16 * MINUTE, overview(), (note,), scale, TimeStyle.UTC)
     assert words.splitlines()[1:] == ["Not recorded: Helios Desktop was not running"]
 
 
 def test_table_has_leaders_and_gaps_newest_first(qtbot: QtBot) -> None:
-    assert [(row.what, row.problems) for row in history_rows(survey())] == [
+    assert [(row.what, row.problems) for row in history_rows(overview())] == [
         ("Leader node1 · term 4", 0),
         ("No leader for 1.0\N{NO-BREAK SPACE}s", 1),
         ("Leader node2 · term 5", 1),
@@ -225,13 +225,13 @@ def test_table_has_leaders_and_gaps_newest_first(qtbot: QtBot) -> None:
     ]
     dialog = HistoryTable()
     qtbot.addWidget(dialog)
-    dialog.show_survey(survey())
+    dialog.show_overview(overview())
     dialog.show()
     model = dialog.model
     newest = [model.data(model.index(0, column)) for column in HistoryColumn]
     assert newest == ["2023-11-14 22:30:20", "2023-11-14 22:33:20", "3\xa0min", "Leader node1 · term 6", "0"]
-    sought: list[int] = []
-    dialog.sought.connect(sought.append)
+    seek_requested: list[int] = []
+    dialog.seek_requested.connect(seek_requested.append)
     dialog.table.setCurrentIndex(model.index(1, 0))
     QTest.keyClick(dialog.table, Qt.Key.Key_Return)
-    assert sought == [FIRST + 15 * MINUTE]
+    assert seek_requested == [FIRST + 15 * MINUTE]

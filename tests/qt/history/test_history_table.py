@@ -19,10 +19,10 @@ def test_enter_goes_to_the_row_and_does_not_close_the_dialog(qtbot: QtBot) -> No
     qtbot.addWidget(dialog)
     dialog.show()
     dialog.model.show([HistoryRow(START_S * NS, (START_S + 1) * NS, "Leader node1 · term 4", 0)], TimeStyle.UTC)
-    sought = QSignalSpy(dialog.sought)
+    seek_requested = QSignalSpy(dialog.seek_requested)
     dialog.table.selectRow(0)
     QTest.keyClick(dialog.table, Qt.Key.Key_Return)
-    assert (sought.count(), dialog.isVisible()) == (1, True)
+    assert (seek_requested.count(), dialog.isVisible()) == (1, True)
 
 
 def test_enter_goes_there_once_though_a_button_does_the_same(qtbot: QtBot) -> None:

@@ -26,9 +26,9 @@ async def test_a_file_that_took_the_place_of_another_is_looked_over_instead(tmp_
         seen.clear()
         surveying.load(OverviewRequest(path, None, None))
         await until(lambda: bool(seen))
-        survey = seen[0].survey
-        assert survey is not None
-        spans_ns.append(survey.last_ns - survey.first_ns)
+        overview = seen[0].overview
+        assert overview is not None
+        spans_ns.append(overview.last_ns - overview.first_ns)
         path.rename(tmp_path / f"away-{seconds}.journal")
     assert spans_ns == [BEFORE_S * 10**9, AFTER_S * 10**9]
     surveying.close()

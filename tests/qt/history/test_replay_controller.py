@@ -46,7 +46,7 @@ async def window(qapp: QApplication, host: FakeHost, settings: QSettings, story:
 @pytest.fixture
 async def replaying(window: MainWindow, story: Story, until: Until) -> MainWindow:
     """Give the same, gone back to the middle of the second run."""
-    window.history_controller.history.sought.emit(story.now_ns - 30 * NS)
+    window.history_controller.history.seek_requested.emit(story.now_ns - 30 * NS)
     await until(lambda: window.history_controller.replay is not None)
     return window
 
@@ -93,7 +93,7 @@ async def test_a_replay_is_marked_in_words_in_colour_and_in_the_title(replaying:
 
 async def test_the_instant_is_shown_with_its_date_and_zone(replaying: MainWindow, story: Story, until: Until) -> None:
     at_ns = story.now_ns - 12 * NS
-    replaying.history_controller.history.sought.emit(at_ns)
+    replaying.history_controller.history.seek_requested.emit(at_ns)
     await until(lambda: is_at(replaying, at_ns))
     replaying.pacer.refresh()
     assert replaying.panels.header.time.text() == "2023-11-14 22:15:20.000 UTC"
@@ -119,7 +119,7 @@ async def test_live_is_asked_for_while_the_past_is_being_opened(
     window: MainWindow, story: Story, until: Until, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     opened = watch_opening(monkeypatch)
-    window.history_controller.history.sought.emit(story.now_ns - 30 * NS)
+    window.history_controller.history.seek_requested.emit(story.now_ns - 30 * NS)
     await until(lambda: opened.begun == 1)
     QTest.keyClick(window, Qt.Key.Key_L)
     opened.may_end.set()
@@ -127,9 +127,9 @@ async def test_live_is_asked_for_while_the_past_is_being_opened(
     assert window.shown is story.monitor
     # The strip dragged back to its end means the present, too.
     opened.may_end.clear()
-    window.history_controller.history.sought.emit(story.now_ns - 30 * NS)
+    window.history_controller.history.seek_requested.emit(story.now_ns - 30 * NS)
     await until(lambda: opened.begun == 2)
-    window.history_controller.history.sought.emit(story.now_ns)
+    window.history_controller.history.seek_requested.emit(story.now_ns)
     opened.may_end.set()
     await until(lambda: opened.closed == 2)
     assert window.shown is story.monitor
@@ -139,9 +139,9 @@ async def test_a_move_that_is_asked_for_while_the_past_is_being_opened_is_made(
     window: MainWindow, story: Story, until: Until, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     opened = watch_opening(monkeypatch)
-    window.history_controller.history.sought.emit(story.now_ns - 30 * NS)
+    window.history_controller.history.seek_requested.emit(story.now_ns - 30 * NS)
     await until(lambda: opened.begun == 1)
-    window.history_controller.history.sought.emit(story.now_ns - 10 * NS)
+    window.history_controller.history.seek_requested.emit(story.now_ns - 10 * NS)
     opened.may_end.set()
     await until(lambda: window.history_controller.replay is not None and is_at(window, story.now_ns - 10 * NS))
 
@@ -158,7 +158,7 @@ async def test_what_is_chosen_stays_so_on_the_way_into_the_past_and_back(
     lost, elected = (events_of(story.monitor.history, name)[-1] for name in ("leader_lost", "leader_change"))
     window.panels.charts.event_activated.emit(lost)
     assert chosen() == (lost, "leader_lost")
-    window.history_controller.history.sought.emit(story.now_ns - 30 * NS)
+    window.history_controller.history.seek_requested.emit(story.now_ns - 30 * NS)
     await until(lambda: window.history_controller.replay is not None)
     await until(lambda: chosen() == (lost, "leader_lost"))
     assert is_at(window, story.now_ns - 30 * NS)
@@ -236,7 +236,7 @@ async def test_of_many_seeks_the_latest_is_shown(replaying: MainWindow, story: S
     replay.jumped = count_jump
     first_ns, last_ns = replay.first_ns, story.now_ns - 5 * NS
     for part in range(200, -1, -1):
-        replaying.history_controller.history.sought.emit(first_ns + (last_ns - first_ns) * part // 200)
+        replaying.history_controller.history.seek_requested.emit(first_ns + (last_ns - first_ns) * part // 200)
     await until(lambda: is_at(replaying, first_ns))
     assert len(jumps) <= 3
 
@@ -290,7 +290,7 @@ async def test_it_plays_to_the_end_at_a_thousand_times_the_pace(
     replaying: MainWindow, story: Story, until: Until
 ) -> None:
     replay = replay_of(replaying)
-    replaying.history_controller.history.sought.emit(0)
+    replaying.history_controller.history.seek_requested.emit(0)
     await until(lambda: replay.now_ns() == replay.first_ns)
     controls = replaying.history_controller.history.controls
     controls.speed_chosen.emit(1000)
@@ -360,7 +360,7 @@ async def test_trouble_of_the_past_is_shown_without_a_way_to_act_on_it(
     story.now_s += 5
     story.tick()
     await written(story, until)
-    window.history_controller.history.sought.emit(story.now_ns - 3 * NS)
+    window.history_controller.history.seek_requested.emit(story.now_ns - 3 * NS)
     await until(lambda: window.history_controller.replay is not None)
     window.pacer.refresh()
     assert window.panels.banner.isVisible()
@@ -424,7 +424,7 @@ async def test_a_file_that_breaks_while_it_is_replayed_is_shown_and_live_stays(
     path = replay_of(replaying).history
     await story.monitor.close_recording()
     spoil(path)
-    replaying.history_controller.history.sought.emit(0)
+    replaying.history_controller.history.seek_requested.emit(0)
     await until(replaying.panels.banner.isVisible)
     assert path.name in replaying.panels.banner.text
     replaying.go_live()

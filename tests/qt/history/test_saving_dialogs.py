@@ -15,7 +15,7 @@ from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.system.atomic_file import ExportCancelled
 from helios_desktop.qt.clusters.saved_clusters import recent_recordings
-from helios_desktop.qt.history.saving_dialogs import SaveDialog, choices_of
+from helios_desktop.qt.history.saving_dialogs import SaveDialog, time_span_options
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.recordings import Until
@@ -83,12 +83,12 @@ async def test_the_range_of_the_strip_is_what_is_meant_where_there_is_one(
     dialog.path.setText(str(tmp_path / "part.helios"))
     dialog.start()
     await until(lambda: not dialog.is_writing)
-    assert strip.chosen_range is not None
+    assert strip.selected_range is not None
     with JournalReader(tmp_path / "part.helios") as part, JournalReader(tmp_path / "demo.journal") as whole:
         extent, all_there_is = part.extent(), whole.extent()
     assert extent.first_ns is not None
     assert extent.last_ns is not None
-    assert strip.chosen_range[0] <= extent.first_ns <= extent.last_ns < strip.chosen_range[1]
+    assert strip.selected_range[0] <= extent.first_ns <= extent.last_ns < strip.selected_range[1]
     assert 0 < extent.observations < all_there_is.observations
     dialog.reject()
 
@@ -177,7 +177,7 @@ async def test_where_nothing_is_recorded_nothing_can_be_saved(window: MainWindow
 
 def test_what_can_be_chosen_says_until_when() -> None:
     now_ns = 1_700_000_000 * NS
-    plain = choices_of(now_ns, None, None, TimeStyle.UTC)
+    plain = time_span_options(now_ns, None, None, TimeStyle.UTC)
     assert [choice.text for choice in plain] == [
         "Last 5 minutes",
         "Last 30 minutes",
@@ -186,6 +186,6 @@ def test_what_can_be_chosen_says_until_when() -> None:
     assert plain[0].span == (now_ns - 300 * NS, now_ns + 1)
     assert plain[0].detail == "until 2023-11-14 22:13:20 UTC"
     view, chosen = (now_ns - 60 * NS, now_ns), (now_ns - 30 * NS, now_ns - 10 * NS)
-    more = choices_of(now_ns, chosen, view, TimeStyle.RELATIVE)
-    assert [choice.span for choice in more if choice.is_first] == [chosen]
+    more = time_span_options(now_ns, chosen, view, TimeStyle.RELATIVE)
+    assert [choice.span for choice in more if choice.is_default] == [chosen]
     assert view in [choice.span for choice in more]

@@ -3,6 +3,7 @@
 from collections.abc import AsyncIterator
 
 import pytest
+from helios_desktop.qt.manage.profiles_model import ProfileColumn
 from msgspec.structs import replace
 from PySide6.QtCore import Qt
 from PySide6.QtTest import QAbstractItemModelTester, QTest
@@ -11,7 +12,6 @@ from PySide6.QtWidgets import QApplication
 from helios_desktop.core.config.saved_clusters import Profile
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.manage.profiles_dialog import ProfilesDialog
-from helios_desktop.qt.manage.profiles_model import ProfileColumn
 from helios_desktop.qt.style.theme import DARK, LIGHT
 from tests.qt.recordings import Until
 from tests.qt.scene import FakeHost
@@ -77,7 +77,7 @@ async def test_a_copy_gets_a_name_of_its_own(dialog: ProfilesDialog, until: Unti
 
 async def test_connect_opens_the_selected_cluster(dialog: ProfilesDialog) -> None:
     opened: list[Profile] = []
-    dialog.open_asked.connect(opened.append)
+    dialog.open_requested.connect(opened.append)
     choose(dialog, "Dev")
     dialog.open_.click()
     assert opened == [DEV]

@@ -22,9 +22,9 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline import event_feed
-from helios_desktop.qt.timeline.event_feed import Feed
+from helios_desktop.qt.timeline.event_feed import EventFeed
 from helios_desktop.qt.timeline.event_model import TimelineModel
-from helios_desktop.qt.timeline.event_page import Jumps
+from helios_desktop.qt.timeline.jumps import Jumps
 from helios_desktop.qt.view import ViewContext
 from tests.qt.recorded import START_NS, Recorded, Recording
 
@@ -46,7 +46,7 @@ class FeedScene:
         self.recording = Recording(self.path)
         self.model = TimelineModel(ViewContext(DARK, TimeStyle.UTC), parent)
         moving: Callable[[], AbstractContextManager[None]] = nullcontext
-        self.feed = Feed(self.model, moving, parent)
+        self.feed = EventFeed(self.model, moving, parent)
         self.jumps = Jumps(self.feed)
         self.found: list[int] = []
 
@@ -66,7 +66,7 @@ class FeedScene:
     @property
     def numbers(self) -> list[int]:
         """What is held."""
-        return list(self.model.numbers())
+        return list(self.model.rows.numbers)
 
 
 @pytest.fixture
@@ -74,10 +74,10 @@ def scene(tmp_path: Path, qtbot: QtBot) -> Iterator[FeedScene]:
     parent = QObject()
     made = FeedScene(tmp_path, parent)
     yield made
-    searcher = made.feed.searcher
+    worker = made.feed.worker
     made.feed.close()
-    if searcher is not None:
-        searcher.join(10)
+    if worker is not None:
+        worker.join(10)
     made.recording.close()
 
 
@@ -151,7 +151,7 @@ def test_what_memory_let_go_before_it_was_looked_at_comes_from_the_file(scene: F
     scene.feed.catch_up()
     assert scene.numbers == list(range(1, 101))
     assert not scene.feed.is_at_newest
-    scene.feed.want_newer()
+    scene.feed.load_newer()
     qtbot.waitUntil(lambda: scene.feed.is_at_newest)
     assert scene.numbers == list(range(1, 201))
 
@@ -179,7 +179,7 @@ def test_a_flood_larger_than_memory_leaves_its_last_events(scene: FeedScene) -> 
 def test_nothing_newer_is_shown_while_held(scene: FeedScene, qtbot: QtBot) -> None:
     watched = scene.live([event(n) for n in range(10)], capacity=5)
     scene.feed.show(watched, ALL)
-    scene.feed.hold(watched.log.end)
+    scene.feed.paused_end = watched.log.end
     watched.log.extend([event(10), event(11)])
     scene.feed.catch_up()
     for chosen in (EventFilter(text="fau"), ALL):
@@ -187,7 +187,7 @@ def test_nothing_newer_is_shown_while_held(scene: FeedScene, qtbot: QtBot) -> No
         wait(qtbot, scene)
         assert scene.numbers == list(range(1, 11))
     assert scene.feed.unseen == 2
-    scene.feed.hold(None)
+    scene.feed.paused_end = None
     scene.feed.catch_up()
     assert scene.numbers == list(range(1, 13))
 
@@ -208,14 +208,14 @@ def test_a_replay_has_all_from_the_file_whatever_its_log_holds(scene: FeedScene,
 def test_only_a_stretch_is_held_however_much_there_is(
     scene: FeedScene, qtbot: QtBot, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    for name, value in (("FIRST", 20), ("PAGE", 50), ("AHEAD", 100), ("HELD", 200)):
+    for name, value in (("FIRST_PAGE_ROWS", 20), ("PAGE_ROWS", 50), ("MAX_ROWS", 200)):
         monkeypatch.setattr(event_feed, name, value)
     watched = scene.live([event(n) for n in range(1_000)], capacity=30)
     scene.feed.show(watched, ALL, 100)
     wait(qtbot, scene)
     assert len(scene.numbers) <= 160
-    while not scene.feed.has_no_older:
-        scene.feed.want_older()
+    while not scene.feed.is_at_oldest:
+        scene.feed.load_older()
         wait(qtbot, scene)
         assert len(scene.numbers) <= 250
         assert scene.numbers == list(range(scene.numbers[0], scene.numbers[-1] + 1))
@@ -225,7 +225,7 @@ def test_only_a_stretch_is_held_however_much_there_is(
     scene.feed.catch_up()
     assert scene.numbers[-1] < 900
     while not scene.feed.is_at_newest:
-        scene.feed.want_newer()
+        scene.feed.load_newer()
         wait_for_more(qtbot, scene, scene.feed.high)
         assert len(scene.numbers) <= 250
     assert scene.numbers == list(range(scene.numbers[0], 1_002))
@@ -238,10 +238,9 @@ def test_a_search_can_be_stopped_and_what_was_found_stays(scene: FeedScene, qtbo
     qtbot.waitUntil(lambda: len(scene.numbers) > 0)
     if scene.feed.can_stop:
         scene.feed.stop()
-        assert scene.feed.is_stopped
     found = scene.numbers
     assert not scene.feed.is_searching
-    scene.feed.want_older()
+    scene.feed.load_older()
     assert scene.numbers == found
 
 
@@ -281,8 +280,7 @@ def test_missing_journal_is_reported_and_memory_is_shown(scene: FeedScene, qtbot
 def test_a_jump_brings_an_event_far_away_into_the_rows(
     scene: FeedScene, qtbot: QtBot, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    for name, value in (("AHEAD", 100), ("PAGE", 50)):
-        monkeypatch.setattr(event_feed, name, value)
+    monkeypatch.setattr(event_feed, "PAGE_ROWS", 50)
     events = [event(n) for n in range(1_000)]
     watched = scene.live(events, capacity=30)
     scene.feed.show(watched, ALL, 100)
@@ -313,12 +311,12 @@ def test_invalid_pattern_is_reported_once_and_nothing_waits_for_it(scene: FeedSc
         assert scene.feed.unseen == 0
         scene.feed.catch_up()
     assert (failed.count(), scene.feed.high, scene.numbers) == (1, watched.log.end, [])
-    scene.feed.hold(watched.log.end)
+    scene.feed.paused_end = watched.log.end
     watched.log.extend([event(30)])
     scene.feed.catch_up()
     assert (failed.count(), scene.feed.unseen) == (1, 0)
     # Another filter starts again.
-    scene.feed.hold(None)
+    scene.feed.paused_end = None
     scene.feed.show(watched, EventFilter(pattern="fault 2[0-9]"))
     watched.log.extend([event(25)])
     scene.feed.catch_up()

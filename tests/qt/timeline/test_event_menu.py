@@ -58,10 +58,10 @@ def panel(qtbot: QtBot, tmp_path: Path) -> Iterator[TimelinePanel]:
     made.header.choose_tab(Tab.CHANGES)
     qtbot.waitUntil(lambda: made.model.rowCount() == 9 and not made.events.feed.is_searching)
     yield made
-    searcher = made.events.feed.searcher
+    worker = made.events.feed.worker
     made.close_files()
-    if searcher is not None:
-        searcher.join(10)
+    if worker is not None:
+        worker.join(10)
     recording.close()
 
 
@@ -92,7 +92,7 @@ def test_several_rows_are_chosen_and_the_inspector_shows_the_one_clicked_last(pa
 def test_the_choice_stays_while_rows_come_and_go_elsewhere(panel: TimelinePanel) -> None:
     click(panel, 1)
     click(panel, 3, SHIFT)
-    panel.model.unfold(8)
+    panel.model.expand(8)
     panel.set_instant(START_NS)
     assert len(copied(panel, "Copy as text")) == 3
 
@@ -170,7 +170,7 @@ def test_the_row_nearest_to_an_instant_elsewhere_is_marked_and_nothing_scrolls(p
 def test_the_model_keeps_to_the_rules_of_qt_while_rows_are_marked(panel: TimelinePanel) -> None:
     tester = QAbstractItemModelTester(panel.model, QAbstractItemModelTester.FailureReportingMode.Fatal)
     panel.point(START_NS)
-    panel.model.unfold(8)
+    panel.model.expand(8)
     panel.model.fold(8)
     panel.point(None)
     assert tester.model() is panel.model

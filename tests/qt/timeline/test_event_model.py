@@ -87,9 +87,9 @@ def test_rows_of_events_that_the_log_let_go_are_empty_until_they_leave(model: Ti
     assert model.event_at(0) is None
     assert model.data(model.index(0), DISPLAY) is None
     model.drop_before(log.first)
-    assert model.numbers() == (2, 3, 4, 5, 6)
+    assert model.rows.numbers.tolist() == (2, 3, 4, 5, 6)
     model.drop_from(4)
-    assert model.numbers() == (2, 3)
+    assert model.rows.numbers.tolist() == (2, 3)
 
 
 def test_repeats_share_a_row_with_a_count(model: TimelineModel) -> None:
@@ -127,9 +127,9 @@ def test_older_rows_come_at_the_top_and_join_the_first_run(model: TimelineModel)
 def test_a_row_of_several_unfolds_and_folds_again(model: TimelineModel) -> None:
     log = filled([event(0), *(event(n, "error", text="x") for n in range(1, 4)), event(4)])
     show(model, log)
-    model.unfold(1)
+    model.expand(1)
     assert sentences(model) == ["node1: peer0 added", "node1: x", "node1: x", "node1: x", "node1: peer4 added"]
-    model.fold(2)
+    model.collapse(2)
     assert sentences(model) == ["node1: peer0 added", "node1: x ×3", "node1: peer4 added"]
     assert model.number_at(1) == 3
 
@@ -196,7 +196,7 @@ def test_completed_event_is_painted_again(model: TimelineModel) -> None:
     )
     model.repaint()
     assert painted.count() == 1
-    assert model.numbers() == (0, 1)
+    assert model.rows.numbers.tolist() == (0, 1)
     assert model.data(model.index(1), DISPLAY) == "node1: peer1 added (localhost:8001)"
     tip = model.data(model.index(1), Qt.ItemDataRole.ToolTipRole)
     assert tip.splitlines()[3:] == [

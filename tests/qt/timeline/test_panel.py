@@ -280,7 +280,7 @@ def test_keys_and_values_of_the_filter_are_completed(timeline: Timeline, qtbot: 
         for key in (Qt.Key.Key_Down, Qt.Key.Key_Return):
             QTest.keyClick(popup, key)
         assert header.search.text() == text
-    qtbot.waitUntil(lambda: timeline.panel.model.numbers() == (1,))
+    qtbot.waitUntil(lambda: timeline.panel.model.rows.numbers.tolist() == (1,))
 
 
 def test_mistake_in_the_filter_is_explained_and_the_last_filter_stays(timeline: Timeline, qtbot: QtBot) -> None:
@@ -306,7 +306,7 @@ def test_menus_write_the_text_of_the_filter(timeline: Timeline) -> None:
     actions = {action.text(): action for action in panel.event_menu(0).actions() if action.text()}
     actions["Not node1"].trigger()
     assert panel.header.search.text() == "-node:node1"
-    assert panel.model.numbers() == (1,)
+    assert panel.model.rows.numbers.tolist() == (1,)
     actions["Only node1"].trigger()
     assert panel.header.search.text() == "node:node1"
     assert panel.header.nodes.text() == "node1"
@@ -318,7 +318,7 @@ def test_menus_write_the_text_of_the_filter(timeline: Timeline) -> None:
 def test_opening_a_node_shows_what_concerns_it(timeline: Timeline) -> None:
     timeline.add([event(0, node="node1"), event(1, node="node2")])
     timeline.view.open_node("node2")
-    assert timeline.panel.model.numbers() == (1,)
+    assert timeline.panel.model.rows.numbers.tolist() == (1,)
     timeline.panel.header.nodes.click()
     assert timeline.view.node is None
     assert timeline.panel.model.rowCount() == 2
@@ -404,10 +404,10 @@ class Past:
 def past(qtbot: QtBot, tmp_path: Path) -> Iterator[Past]:
     made = Past(qtbot, tmp_path)
     yield made
-    searcher = made.panel.events.feed.searcher
+    worker = made.panel.events.feed.worker
     made.panel.close_files()
-    if searcher is not None:
-        searcher.join(10)
+    if worker is not None:
+        worker.join(10)
     made.recording.close()
 
 
@@ -466,7 +466,7 @@ def test_end_of_a_recording_leaves_what_memory_has(past: Past) -> None:
     source.history, source.recording = None, None
     past.panel.refresh()
     past.wait()
-    assert past.panel.model.numbers() == tuple(range(161, 201))
+    assert past.panel.model.rows.numbers.tolist() == tuple(range(161, 201))
 
 
 @pytest.mark.parametrize("is_paused", [False, True])
@@ -479,10 +479,10 @@ def test_events_of_a_night_without_a_look_are_complete(past: Past, is_paused: bo
     past.recording.add(night)
     past.panel.show()
     if is_paused:
-        assert past.panel.model.numbers()[-1] == 100
+        assert past.panel.model.rows.numbers.tolist()[-1] == 100
         past.timeline.view.pause(False)
     past.wait()
-    assert past.panel.model.numbers() == tuple(range(1, 501))
+    assert past.panel.model.rows.numbers.tolist() == tuple(range(1, 501))
     assert past.panel.events.table.is_at_end
 
 

@@ -65,12 +65,12 @@ def test_unfolding_shows_each_and_folding_brings_the_run_back(words: list[str], 
     before = runs(rows)
     row = data.draw(st.integers(0, len(rows) - 1))
     count = len(before[row])
-    unfolded = rows.unfolded(row)
-    assert runs(unfolded) == [*before[:row], *([number] for number in before[row]), *before[row + 1 :]]
+    expanded = rows.expanded(row)
+    assert runs(expanded) == [*before[:row], *([number] for number in before[row]), *before[row + 1 :]]
     inside = row + data.draw(st.integers(0, count - 1))
-    assert unfolded.is_unfolded(inside) == (count > 1)
-    assert unfolded.first_of_run(inside) == row
-    assert runs(unfolded.folded(inside)) == before
+    assert expanded.is_expanded(inside) == (count > 1)
+    assert expanded.first_of_run(inside) == row
+    assert runs(expanded.collapsed(inside)) == before
 
 
 @given(words=WORDS.filter(bool), data=st.data())
@@ -88,7 +88,7 @@ def test_an_event_is_found_in_its_run(words: list[str], data: st.DataObject) -> 
 
 
 def test_what_repeats_an_unfolded_run_is_shown_too() -> None:
-    rows = filled(["a", "a"]).unfolded(0)
+    rows = filled(["a", "a"]).expanded(0)
     more = rows.appended(np.array([20, 30]), np.array([True, True]))
     assert runs(more) == [[0], [10], [20], [30]]
     older = rows.prepended(np.array([-10]), np.array([False]), repeats_last=True)

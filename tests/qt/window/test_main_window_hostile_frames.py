@@ -62,7 +62,7 @@ async def test_no_message_keeps_a_panel_from_being_drawn(
         if step % 3 == 0:
             graphs.selection.show(list(graphs.selection.titles))
             window.pacer.refresh()
-            window.panels.inspector.show_event(timeline.model.numbers()[-1])
+            window.panels.inspector.show_event(timeline.model.rows.numbers.tolist()[-1])
             await asyncio.sleep(0)  # paints; a nested loop would disturb the tasks of the window
     window.close()
     await window.shut_down()

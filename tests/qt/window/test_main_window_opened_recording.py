@@ -67,7 +67,7 @@ async def test_recording_with_damaged_metadata_is_shown(
         connection.execute(change)
     replay = await show(path)
     assert window.shown is replay
-    await until(lambda: window.history_controller.history.survey is not None)
+    await until(lambda: window.history_controller.history.overview is not None)
     window.commands["recording.save"].trigger()
     window.commands["changes.show"].trigger()
     await until(lambda: bool(window.history_controller.comparison_controller.dialog.model.rows))

@@ -29,7 +29,7 @@ from helios_desktop.qt.graphs.time_range import RangeDialog
 from helios_desktop.qt.history.changes_dialog import ChangesDialog
 from helios_desktop.qt.history.history_bar import HistoryBar
 from helios_desktop.qt.history.history_table import HistoryTable
-from helios_desktop.qt.history.notes import NoteDialog
+from helios_desktop.qt.history.notes_controller import NoteDialog
 from helios_desktop.qt.history.notes_dialog import NotesDialog
 from helios_desktop.qt.history.saving_dialogs import SaveDialog
 from helios_desktop.qt.manage.profiles_dialog import ProfilesDialog

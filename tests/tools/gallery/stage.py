@@ -163,7 +163,7 @@ async def _enter(stage: Stage, cluster: GalleryCluster, state: State) -> None:
             window.pause()
             await cluster.run(state.goes_on_s)
         case "replay":
-            window.history_controller.history.sought.emit(story.now_ns - 17 * NS)
+            window.history_controller.history.seek_requested.emit(story.now_ns - 17 * NS)
             await until(lambda: window.history_controller.replay is not None)
         case "faults":
             window.panels.side.open("demo")

@@ -28,15 +28,16 @@ from helios_desktop.qt.style.style_sheet import PAD
 from helios_desktop.qt.widgets.dialogs import ModalDialog, bring_up, show_dialog
 from helios_desktop.qt.widgets.labels import make_label, make_note
 
-_WIDTH_PX = 560
-_TEXT_PX = 96
+_WIDTH_PX: Final = 560
+_TEXT_PX: Final = 96
+_NOT_RECORDED: Final = "Bookmarks need a recording, and nothing is recorded for this cluster."
 
 
 class _Text(QPlainTextEdit):
     """Enter accepts the dialog, Shift+Enter starts a new line, and Tab goes to the buttons."""
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
-        """Handle keys."""
+        """Leave Enter to the dialog."""
         is_enter = event.key() in {Qt.Key.Key_Return, Qt.Key.Key_Enter}
         if is_enter and not event.modifiers() & Qt.KeyboardModifier.ShiftModifier:
             event.ignore()
@@ -68,8 +69,8 @@ class NoteDialog(ModalDialog):
             self.body.addWidget(make_note(problem, kind="problem"))
         self.body.addWidget(self.on)
         self.body.addWidget(self.edit)
-        most = make_label(f"Maximum {count_text(MAX_CHARACTERS)} characters", kind="faint")
-        self.add_buttons(cancel, self.save, left=(most,))
+        limit = make_label(f"Maximum {count_text(MAX_CHARACTERS)} characters", kind="faint")
+        self.add_buttons(cancel, self.save, left=(limit,))
         self.edit.setFocus()
 
     @property
@@ -84,8 +85,7 @@ def instant_about(at_ns: int, until_ns: int | None, summary: str, style: TimeSty
     if summary:
         return f"Event at {at}: {summary}"
     if until_ns is not None:
-        until = date_time_text(until_ns, style, with_zone=True)
-        return f"From {at} to {until}"
+        return f"From {at} to {date_time_text(until_ns, style, with_zone=True)}"
     return f"At {at}"
 
 
@@ -94,7 +94,7 @@ _MAX_POLLS: Final = 30
 """The journal of a live cluster saves a note within a quarter of a second, unless the disk is slow."""
 
 
-class Listed(NamedTuple):
+class _LoadedNotes(NamedTuple):
     """The notes of a file, and the summaries of the events that they are on, by number."""
 
     notes: Sequence[Note]
@@ -122,20 +122,24 @@ class NotesController:
         self._tasks = tasks
         self._say = say
         self._changed = changed
-        self._watched: ClusterSource | None = None
+        self._source: ClusterSource | None = None
         self._live: ClusterSource | None = None
         self._style = TimeStyle.UTC
         self._asking: object | None = None
         self.list = NotesDialog(window)
         self.list.chosen.connect(go)
-        self.list.edit_asked.connect(lambda note: self._begin(partial(self._edit, note)))
-        self.list.remove_asked.connect(lambda note: self._begin(partial(self._remove, note)))
+        self.list.edit_requested.connect(lambda note: self._start(partial(self._edit, note)))
+        self.list.remove_requested.connect(lambda note: self._start(partial(self._remove, note)))
 
-    def set_source(self, watched: ClusterSource | None, live: ClusterSource | None) -> None:
+    @property
+    def _path(self) -> Path | None:
+        return None if self._source is None else self._source.history
+
+    def set_source(self, source: ClusterSource | None, live: ClusterSource | None) -> None:
         """Use the bookmarks of this source. `live` continues behind a replay, and may be the same source."""
-        before = None if self._watched is None else self._watched.history
-        self._watched, self._live = watched, live
-        path = None if watched is None else watched.history
+        before = self._path
+        self._source, self._live = source, live
+        path = self._path
         if path != before:
             self.list.show_notes((), {})
         if path is None:
@@ -150,23 +154,23 @@ class NotesController:
 
     def bookmark(self, event: int | None, span: tuple[int, int] | None) -> None:
         """Ask for a text and save it for the event; without one for the range, and otherwise for the time."""
-        self._begin(partial(self._bookmark, event, span))
+        self._start(partial(self._bookmark, event, span))
 
     def show_list(self) -> None:
-        """List all of them."""
-        path = None if self._watched is None else self._watched.history
+        """Open the list of bookmarks."""
+        path = self._path
         if path is None:
-            self._say("Bookmarks need a recording, and nothing is recorded for this cluster.")
+            self._say(_NOT_RECORDED)
             return
         bring_up(self.list)
         self._tasks.start(self._load(path))
 
-    def _begin(self, ask: Callable[[], Coroutine[Any, Any, None]]) -> None:
+    def _start(self, ask: Callable[[], Coroutine[Any, Any, None]]) -> None:
         if self._asking is None:
             self._asking = asking = object()
-            self._tasks.start(self._carry_out(ask, asking))
+            self._tasks.start(self._run(ask, asking))
 
-    async def _carry_out(self, ask: Callable[[], Coroutine[Any, Any, None]], asking: object) -> None:
+    async def _run(self, ask: Callable[[], Coroutine[Any, Any, None]], asking: object) -> None:
         try:
             await ask()
         except RecordingError as error:
@@ -176,39 +180,38 @@ class NotesController:
                 self._asking = None
 
     async def _bookmark(self, number: int | None, span: tuple[int, int] | None) -> None:
-        watched = self._watched
-        path = None if watched is None else watched.history
-        if watched is None or path is None:
-            self._say("Bookmarks need a recording, and nothing is recorded for this cluster.")
+        source, path = self._source, self._path
+        if source is None or path is None:
+            self._say(_NOT_RECORDED)
             return
-        at_ns, until_ns = (watched.now_ns(), None) if span is None else span
+        at_ns, until_ns = (source.now_ns(), None) if span is None else span
         summary_text = ""
         if number is not None:
-            found = await self._find_event(watched, path, number)
+            found = await self._find_event(source, path, number)
             if found is None:
                 number = None
             else:
                 at_ns, until_ns, summary_text = found[0], None, found[1]
 
-        async def keep(text: str) -> None:
-            await self._put(path, new_note(text, time.time_ns(), at_ns, until_ns=until_ns, event=number))
+        async def save(text: str) -> None:
+            await self._save(path, new_note(text, time.time_ns(), at_ns, until_ns=until_ns, event=number))
 
-        await self._ask("Bookmark this", instant_about(at_ns, until_ns, summary_text, self._style), "", keep)
+        await self._ask("Bookmark this", instant_about(at_ns, until_ns, summary_text, self._style), "", save)
 
     async def _edit(self, note: Note) -> None:
-        path = None if self._watched is None else self._watched.history
+        path = self._path
         if path is None:
             return
         at = date_time_text(note.at_ns, self._style, digits=9, with_zone=True)
         about = f"{at}  {note_about(note, self.list.summaries, self._style)}"
 
-        async def keep(text: str) -> None:
-            await self._put(path, replace(note, text=tidy_text(text), written_ns=time.time_ns()))
+        async def save(text: str) -> None:
+            await self._save(path, replace(note, text=tidy_text(text), written_ns=time.time_ns()))
 
-        await self._ask("Edit note", about, note.text, keep)
+        await self._ask("Edit note", about, note.text, save)
 
     async def _remove(self, note: Note) -> None:
-        path = None if self._watched is None else self._watched.history
+        path = self._path
         if path is None:
             return
         recorder = self._recorder(path)
@@ -218,7 +221,7 @@ class NotesController:
             await in_thread(partial(remove_note, path, note.id))
         await self._wait_until_saved(path, lambda notes: all(one.id != note.id for one in notes))
 
-    async def _put(self, path: Path, note: Note) -> None:
+    async def _save(self, path: Path, note: Note) -> None:
         recorder = self._recorder(path)
         if recorder is not None:
             recorder.put_note(note)
@@ -227,18 +230,18 @@ class NotesController:
         if not await self._wait_until_saved(path, lambda notes: note in notes):
             self._say(f"Bookmark not saved yet: cannot write {path}. Helios Desktop will try again.")
 
-    async def _ask(self, title: str, on: str, text: str, keep: Callable[[str], Awaitable[None]]) -> None:
-        """Ask for the words until they are kept, or the user lets go of them: what was typed is not lost."""
+    async def _ask(self, title: str, on: str, text: str, save: Callable[[str], Awaitable[None]]) -> None:
+        """Ask for the text until it is saved or the user cancels, so that a failed write does not lose it."""
         problem = ""
-        while (typed := await self._answer(title, on, text, problem)) is not None:
+        while (typed := await self._show_dialog(title, on, text, problem)) is not None:
             try:
-                await keep(typed)
+                await save(typed)
             except RecordingError as error:
                 text, problem = typed, str(error)
             else:
                 return
 
-    async def _answer(self, title: str, on: str, text: str, problem: str) -> str | None:
+    async def _show_dialog(self, title: str, on: str, text: str, problem: str) -> str | None:
         self._asking = object()
         parent = self.list if self.list.isVisible() else self._window
         dialog = NoteDialog(parent, title=title, on=on, text=text, problem=problem)
@@ -247,29 +250,25 @@ class NotesController:
             return dialog.text if result == QDialog.DialogCode.Accepted else None
         finally:
             dialog.deleteLater()
-            self._asking = None  # while the answer is written, the next one may be asked
+            self._asking = None  # the next dialog may open while this note is written
 
     def _recorder(self, path: Path) -> Monitor | None:
         """Return the monitor that writes this file. Only it may add notes."""
-        match self._live:
-            case Monitor() as live if live.history == path:
-                return live
-            case _:
-                return None
+        return self._live if isinstance(self._live, Monitor) and self._live.history == path else None
 
-    async def _find_event(self, watched: ClusterSource, path: Path, number: int) -> tuple[int, str] | None:
+    async def _find_event(self, source: ClusterSource, path: Path, number: int) -> tuple[int, str] | None:
         try:
-            event = watched.log[number]
+            event = source.log[number]
         except IndexError:
-            return (await in_thread(partial(_rows, path, (number,)))).get(number)
+            return (await in_thread(partial(_read_summaries, path, (number,)))).get(number)
         return event.at_ns, summary(event)
 
     async def _wait_until_saved(self, path: Path, is_saved: Callable[[Sequence[Note]], bool]) -> bool:
         """Poll the file until it contains the change, then show it. Return False on timeout."""
         for _attempt in range(_MAX_POLLS):
-            listed = await in_thread(partial(_listed, path))
-            if is_saved(listed.notes):
-                self._show(path, listed)
+            loaded = await in_thread(partial(_read_notes, path))
+            if is_saved(loaded.notes):
+                self._show(path, loaded)
                 self._changed()
                 return True
             await asyncio.sleep(_POLL_INTERVAL_S)
@@ -277,27 +276,27 @@ class NotesController:
 
     async def _load(self, path: Path) -> None:
         try:
-            self._show(path, await in_thread(partial(_listed, path)))
+            self._show(path, await in_thread(partial(_read_notes, path)))
         except RecordingError as error:
             self._say(str(error))
 
-    def _show(self, path: Path, listed: Listed) -> None:
-        if self._watched is not None and self._watched.history == path:
-            self.list.show_notes(listed.notes, listed.summaries)
+    def _show(self, path: Path, loaded: _LoadedNotes) -> None:
+        if self._path == path:
+            self.list.show_notes(loaded.notes, loaded.summaries)
 
 
-def _listed(path: Path) -> Listed:
+def _read_notes(path: Path) -> _LoadedNotes:
     """Raises `RecordingError`."""
     try:
         with JournalReader(path) as reader:
             notes = reader.notes()
             rows = reader.rows(note.event for note in notes if note.event is not None)
-            return Listed(notes, {number: row.summary for number, row in rows.items()})
+            return _LoadedNotes(notes, {number: row.summary for number, row in rows.items()})
     except FAILURES as error:
         raise unreadable(path, error) from error
 
 
-def _rows(path: Path, numbers: Sequence[int]) -> dict[int, tuple[int, str]]:
+def _read_summaries(path: Path, numbers: Sequence[int]) -> dict[int, tuple[int, str]]:
     """Raises `RecordingError`."""
     try:
         with JournalReader(path) as reader:

@@ -16,7 +16,7 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.history.changes_dialog import ChangesDialog, Column
-from helios_desktop.qt.history.comparison import ComparisonController
+from helios_desktop.qt.history.comparison_controller import ComparisonController
 from helios_desktop.qt.style.theme import DARK, LIGHT
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.recordings import ELECTION_S, Until, events_of, go_on
@@ -147,7 +147,7 @@ async def test_the_event_that_is_selected_is_offered_and_one_that_was_chosen_sta
     field.choose(field.itemText(row_of("Before status, ")))
     chosen = field.instant()
     inspected.append(log[log.first])
-    dialog.compare_asked.emit()
+    dialog.compare_requested.emit()
     await until(lambda: row_of("Before connection, ") > 0)
     assert field.instant() == chosen
 
@@ -158,7 +158,7 @@ async def test_event_of_a_change_is_not_looked_for_in_another_cluster(
     choose(comparing, "-20s")
     await until(lambda: dialog.model.rowCount() > 0)
     activated = QSignalSpy(comparing.event_activated)
-    dialog.evidence_asked.emit(dialog.model.rows[0].change)
+    dialog.evidence_requested.emit(dialog.model.rows[0].change)
     await asyncio.sleep(0)  # it is asked of the file now
     comparing.set_source(live.monitor)
     await until(lambda: True)

@@ -7,7 +7,7 @@ from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.qt.style.theme import DARK
-from helios_desktop.qt.timeline.filters import TopicSwitches
+from helios_desktop.qt.timeline.topic_switches import TopicSwitches
 from helios_desktop.qt.view import ViewContext
 from tests.qt.real_cluster import RealCluster
 from tests.qt.recorded import Recorded

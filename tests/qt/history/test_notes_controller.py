@@ -12,7 +12,7 @@ from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.recordings.replay import open_replay
-from helios_desktop.qt.history.notes import NoteDialog
+from helios_desktop.qt.history.notes_controller import NoteDialog
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.recordings import Until, events_of, journal
@@ -104,7 +104,7 @@ async def test_b_bookmarks_the_range_that_is_chosen_on_the_strip(
     await until(lambda: strip.whole[0] < story.now_ns - 60 * NS)
     for _press in range(5):
         QTest.keyClick(strip, Qt.Key.Key_Left, Qt.KeyboardModifier.ShiftModifier)
-    chosen = strip.chosen_range
+    chosen = strip.selected_range
     assert chosen is not None
     await noted(window, "all of it", until)
     await until(lambda: len(notes_in(journal_of(story))) == 1)
@@ -138,9 +138,9 @@ async def test_they_are_listed_edited_removed_and_gone_to(window: MainWindow, st
     (number,) = events_of(journal_of(story), "leader_lost")
     window.panels.timeline.event_activated.emit(number)
     await noted(window, "lost", until)
-    window.history_controller.noting.show_list()
-    notes = window.history_controller.noting.list
-    await until(lambda: len(notes.model.notes) == 1)
+    window.history_controller.notes_controller.show_list()
+    notes = window.history_controller.notes_controller.list
+    await until(lambda: len(notes.model.rows) == 1)
     assert notes.model.data(notes.model.index(0, 1)) == "lost"
     assert "node1" in str(notes.model.data(notes.model.index(0, 2)))
     notes.table.setCurrentIndex(notes.model.index(0, 0))
@@ -149,14 +149,14 @@ async def test_they_are_listed_edited_removed_and_gone_to(window: MainWindow, st
     assert dialog.text == "lost"
     dialog.edit.setPlainText("lost for good")
     dialog.accept()
-    await until(lambda: [note.text for note in notes.model.notes] == ["lost for good"])
+    await until(lambda: [note.text for note in notes.model.rows] == ["lost for good"])
     assert len(notes_in(journal_of(story))) == 1
     QTest.keyClick(notes.table, Qt.Key.Key_Return)
     await until(lambda: window.history_controller.replay is not None)
     assert window.history_controller.replay is not None
-    assert window.history_controller.replay.now_ns() == notes.model.notes[0].at_ns
+    assert window.history_controller.replay.now_ns() == notes.model.rows[0].at_ns
     notes.remove.click()
-    await until(lambda: notes.model.notes == [])
+    await until(lambda: notes.model.rows == [])
     assert notes_in(journal_of(story)) == []
     assert "No bookmarks yet" in notes.whole.text()
 
@@ -184,11 +184,11 @@ async def test_where_nothing_is_recorded_there_is_nothing_to_keep_it_in(window: 
 
 async def test_of_another_cluster_nothing_of_this_one_is_said(window: MainWindow, until: Until) -> None:
     await noted(window, "the lease expired", until)
-    notes, history = window.history_controller.noting.list.model, window.history_controller.history
-    window.history_controller.noting.show_list()
-    await until(lambda: bool(notes.notes and history.survey))
+    notes, history = window.history_controller.notes_controller.list.model, window.history_controller.history
+    window.history_controller.notes_controller.show_list()
+    await until(lambda: bool(notes.notes and history.overview))
     window.show_monitor(Story().monitor)
-    assert (notes.notes, history.survey) == ([], None)
+    assert (notes.notes, history.overview) == ([], None)
 
 
 async def test_where_a_note_cannot_be_written_its_words_are_not_lost(
@@ -201,7 +201,7 @@ async def test_where_a_note_cannot_be_written_its_words_are_not_lost(
     def refuse(path: Path, _note: Note) -> None:
         raise RecordingError(f"The note was not kept in {path}.")
 
-    monkeypatch.setattr("helios_desktop.qt.history.notes.add_note", refuse)
+    monkeypatch.setattr("helios_desktop.qt.history.notes_controller.add_note", refuse)
     await noted(window, "the lease expired", until)
     again = await asked(window, until)
     assert again.text == "the lease expired"

@@ -1,0 +1,179 @@
+"""Parses, formats and completes the text of the timeline's filter.
+
+An example: `node:node3 type:leader_change -source:node1 election`.
+"""
+
+import re
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Final
+
+from helios_desktop.core.model.event_filter import EventFilter, TextMatcher
+from helios_desktop.core.model.event_types import EVENT_TYPES, Severity
+from helios_desktop.core.model.timestamps import format_timestamp, parse_timestamp
+from helios_desktop.core.model.topics import Topic, types_of
+
+KEYS: Final = ("node", "type", "severity", "source", "topic", "since", "until")
+_SEVERITIES: Final = {severity.name.lower(): severity for severity in Severity}
+_VALUE: Final = r'(?:"(?:[^"\\]|\\.)*"?|[^\s,"]+)'
+_TOKEN: Final = re.compile(
+    rf"(?P<not>-?)(?P<key>{'|'.join(KEYS)}):(?P<values>(?:{_VALUE}|,)*)(?!\S)"
+    r"|/(?P<pattern>(?:[^/\\]|\\.)+)/(?!\S)"
+    r'|"(?P<quoted>(?:[^"\\]|\\.)*)"?(?!\S)'
+    r"|(?P<word>\S+)",
+    re.DOTALL,
+)
+_VALUES: Final = re.compile(_VALUE, re.DOTALL)
+_PLAIN: Final = re.compile(r'[^\s,"]+')
+
+
+class FilterTextError(ValueError):
+    """A value is unknown or invalid. The message is a sentence for the user."""
+
+
+def parse_filter(text: str) -> EventFilter:
+    """Return what the text selects. Raises `FilterTextError`, and `PatternError` for an invalid regular expression."""
+    words: list[str] = []
+    pattern = ""
+    names: dict[tuple[str, bool], frozenset[str]] = {}
+    times: dict[str, int] = {}
+    for token in _TOKEN.finditer(text):
+        if token["pattern"] is not None:
+            pattern = token["pattern"].replace(r"\/", "/")
+        elif token["key"] is None:
+            words.append(token["word"] if token["quoted"] is None else _unquoted(f'"{token["quoted"]}"'))
+        elif values := [_unquoted(value) for value in _VALUES.findall(token["values"])]:
+            key, is_hidden = token["key"], bool(token["not"])
+            if key in ("since", "until"):
+                times[key] = _parse_time(key, values[0])
+                continue
+            found = frozenset(values)
+            if key == "topic":
+                key, found = "type", frozenset().union(*(types_of(_parse_topic(value)) for value in values))
+            names[key, is_hidden] = names.get((key, is_hidden), frozenset()) | found
+    severities = _severities(names)
+    event_filter = EventFilter(
+        types=names.get(("type", False)),
+        hidden_types=names.get(("type", True), frozenset()),
+        text=" ".join(" ".join(words).split()),
+        severities=severities,
+        nodes=names.get(("node", False)),
+        hidden_nodes=names.get(("node", True), frozenset()),
+        observers=names.get(("source", False)),
+        hidden_observers=names.get(("source", True), frozenset()),
+        pattern=pattern,
+        since_ns=times.get("since"),
+        until_ns=times.get("until"),
+    )
+    TextMatcher(event_filter)
+    return event_filter
+
+
+def filter_text(event_filter: EventFilter) -> str:
+    """Return the text that `parse_filter` reads as this filter, "" if it selects everything.
+
+    An empty set of types, severities, nodes or gateways, which selects nothing, cannot be written.
+    """
+    parts = [
+        *_name_terms("node", event_filter.nodes, event_filter.hidden_nodes),
+        *_type_terms(event_filter.types, ""),
+        *_type_terms(event_filter.hidden_types, "-"),
+    ]
+    if event_filter.severities:
+        parts.append("severity:" + ",".join(severity.name.lower() for severity in sorted(event_filter.severities)))
+    parts += _name_terms("source", event_filter.observers, event_filter.hidden_observers)
+    for key, at_ns in (("since", event_filter.since_ns), ("until", event_filter.until_ns)):
+        if at_ns is not None:
+            digits = next(digits for digits in (0, 3, 6, 9) if at_ns % 10 ** (9 - digits) == 0)
+            parts.append(f"{key}:{format_timestamp(at_ns, digits)}")
+    parts += [word if _is_plain_word(word) else _quoted(word) for word in event_filter.text.split()]
+    if event_filter.pattern:
+        parts.append(
+            "/" + re.sub(r"\\.|/", lambda found: r"\/" if found[0] == "/" else found[0], event_filter.pattern) + "/"
+        )
+    return " ".join(parts)
+
+
+def completions(text: str, values: Mapping[str, Iterable[str]]) -> Sequence[str]:
+    """Return whole texts that continue the last word: a key, or after its colon one of its `values`."""
+    before, space, last = text.rpartition(" ")
+    sign, word = ("-", last[1:]) if last.startswith("-") else ("", last)
+    key, colon, typed = word.partition(":")
+    if not colon:
+        return [f"{before}{space}{sign}{name}:" for name in KEYS if word and name.startswith(word)]
+    listed, comma, part = typed.rpartition(",")
+    start = f"{before}{space}{sign}{key}:{listed}{comma}"
+    known: Mapping[str, Iterable[str]] = {"type": EVENT_TYPES, "severity": _SEVERITIES, "topic": Topic, **values}
+    return [
+        start + _value(name)
+        for name in sorted(known.get(key, ()))
+        if name.lower().startswith(part.lower()) and name != part
+    ]
+
+
+def _name_terms(key: str, names: frozenset[str] | None, hidden: frozenset[str]) -> list[str]:
+    return [f"{sign}{key}:{_value_list(some)}" for sign, some in (("", names), ("-", hidden)) if some]
+
+
+def _type_terms(types: frozenset[str] | None, sign: str) -> list[str]:
+    if not types:
+        return []
+    topic = next((topic for topic in Topic if types_of(topic) == types), None)
+    return [f"{sign}type:{_value_list(types)}" if topic is None else f"{sign}topic:{topic.value}"]
+
+
+def _value_list(names: frozenset[str]) -> str:
+    return ",".join(map(_value, sorted(names)))
+
+
+def _value(name: str) -> str:
+    return name if _PLAIN.fullmatch(name) else _quoted(name)
+
+
+def _quoted(text: str) -> str:
+    return '"' + re.sub(r'["\\]', lambda found: "\\" + found[0], text) + '"'
+
+
+def _unquoted(value: str) -> str:
+    if not value.startswith('"'):
+        return value
+    return re.sub(r"\\(.)", r"\1", value[1:].removesuffix('"') if len(value) > 1 else "", flags=re.DOTALL)
+
+
+def _is_plain_word(word: str) -> bool:
+    token = _TOKEN.fullmatch(word)
+    return token is not None and token["word"] == word
+
+
+def _severities(names: Mapping[tuple[str, bool], frozenset[str]]) -> frozenset[Severity] | None:
+    wanted, hidden = (names.get(("severity", is_hidden)) for is_hidden in (False, True))
+    if wanted is None and hidden is None:
+        return None
+    selected = frozenset(Severity) if wanted is None else frozenset(map(_parse_severity, wanted))
+    return selected - frozenset(map(_parse_severity, hidden or ()))
+
+
+def _parse_severity(name: str) -> Severity:
+    found = [severity for known, severity in _SEVERITIES.items() if known.startswith(name.lower())]
+    if not found:
+        raise _unknown("severity", name, _SEVERITIES)
+    return found[0]
+
+
+def _parse_topic(name: str) -> Topic:
+    found = [topic for topic in Topic if topic.value.startswith(name.lower())]
+    if not found:
+        raise _unknown("topic", name, Topic)
+    return found[0]
+
+
+def _unknown(key: str, name: str, known: Iterable[str]) -> FilterTextError:
+    return FilterTextError(f"Unknown {key} “{name}”. Known: {', '.join(known)}.")
+
+
+def _parse_time(key: str, text: str) -> int:
+    # A date, or a time without a zone, is in UTC.
+    for suffix in ("", "Z", ":00Z", "T00:00:00Z"):
+        at_ns = parse_timestamp(text + suffix)
+        if at_ns is not None:
+            return at_ns
+    raise FilterTextError(f"“{key}:” needs a time such as 2026-12-23T03:12:09Z.")
