@@ -143,7 +143,7 @@ class EventTable(QTableView):
         last = self.rowAt(self.viewport().height() - 1)
         return max(self.rowAt(0), 0), last if last >= 0 else self.model().rowCount() - 1
 
-    def put_on_top(self, row: int, hidden_px: int) -> None:
+    def put_on_top(self, row: int, hidden_px: int = 0) -> None:
         """Scroll until this row is the first in view, as far as there are enough below."""
         self.executeDelayedItemsLayout()
         last = self.model().rowCount() - 1

@@ -171,7 +171,7 @@ def test_synonyms_find_event_types_on_disk(journal: SearchableJournal) -> None:
         assert numbers(older_pages(journal.search(EventFilter(text=text)), 10)) == expected, text
 
 
-def test_page_has_the_newest_events_with_time_and_severity(journal: SearchableJournal) -> None:
+def test_page_has_the_newest_events(journal: SearchableJournal) -> None:
     journal.add([error(n) for n in range(1, 6)] + [make_event(6, "leader_lost", "node1", "gw1:80", "gone")])
     page = journal.search(EventFilter()).older(NEWEST, 2)
     assert page.numbers.tolist() == [5, 6]

@@ -1,4 +1,4 @@
-"""From a choice to a cluster that is shown: what goes on beside the dialog may outlive it."""
+"""Background work of the connect controller may outlive the dialog."""
 
 import asyncio
 
@@ -14,7 +14,7 @@ from tests.qt.scene import FakeHost
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
 
-async def test_a_keyring_may_answer_when_the_dialog_is_gone(
+async def test_keyring_may_respond_after_the_dialog_is_closed(
     qapp: QApplication, host: FakeHost, until: Until, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     is_unlocked = asyncio.Event()

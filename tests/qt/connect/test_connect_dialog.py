@@ -1,4 +1,4 @@
-"""The Connect dialog: what is wrong is said where it is wrong, and a secret is kept where it belongs."""
+"""The Connect dialog: errors appear beside their fields, and secrets never reach the profile."""
 
 from pathlib import Path
 
@@ -42,7 +42,7 @@ class Asked:
         self.dialog.name.setText(name)
 
     def is_open_with(self, label: QLabel, words: str) -> bool:
-        """True where the dialog refused, and said so there."""
+        """Return whether the dialog rejected the input and shows the error in this label."""
         self.dialog.accept()
         return self.dialog.isVisible() and label.isVisible() and words in label.text() and self.dialog.answer is None
 
@@ -52,7 +52,7 @@ def asked(qtbot: QtBot, host: FakeHost) -> Asked:
     return Asked(qtbot, host)
 
 
-def test_all_that_is_needed_makes_a_target(asked: Asked) -> None:
+def test_required_fields_give_a_configuration(asked: Asked) -> None:
     asked.fill("localhost:8080")
     asked.dialog.accept()
     answer = asked.dialog.answer
@@ -79,7 +79,7 @@ def test_a_wrong_address_is_shown_below_the_field(asked: Asked, address: str, wo
     assert asked.is_open_with(asked.dialog.address_error, words)
 
 
-def test_without_a_user_nothing_is_tried(asked: Asked) -> None:
+def test_username_or_token_is_required(asked: Asked) -> None:
     asked.fill("localhost:8080", username=" ")
     assert asked.is_open_with(asked.dialog.error, "Enter a username")
 
@@ -113,7 +113,7 @@ def test_a_token_that_no_header_can_carry_is_refused(asked: Asked, token: str) -
     assert asked.is_open_with(asked.dialog.error, "Copy it again")
 
 
-def test_editing_saves_without_anybody_signing_in(qtbot: QtBot, host: FakeHost) -> None:
+def test_editing_saves_without_signing_in(qtbot: QtBot, host: FakeHost) -> None:
     known = Profile(id="p1", name="prod", addresses=("https://a.example.com",))
     host.profiles.save(known)
     window = QWidget()
@@ -130,7 +130,7 @@ def test_editing_saves_without_anybody_signing_in(qtbot: QtBot, host: FakeHost) 
     assert [(one.id, one.name) for one in host.profiles.list()] == [("p1", "production")]
 
 
-def test_plain_text_to_another_machine_is_said_in_words_and_must_be_allowed(asked: Asked) -> None:
+def test_unencrypted_remote_connection_warns_and_must_be_allowed(asked: Asked) -> None:
     asked.fill("localhost:8080")
     assert not asked.dialog.plain_text.isVisible()
     asked.fill("http://gateway.example.com:8080")
@@ -142,7 +142,7 @@ def test_plain_text_to_another_machine_is_said_in_words_and_must_be_allowed(aske
     assert asked.dialog.answer.target.allows_plain_text
 
 
-def test_an_allowance_given_for_one_address_does_not_hold_for_the_next(asked: Asked) -> None:
+def test_allowing_plain_text_does_not_carry_over_to_another_address(asked: Asked) -> None:
     asked.fill("http://gateway.example.com:8080")
     asked.dialog.plain_text.setChecked(True)
     asked.fill("https://gateway.example.com:8443")
@@ -151,7 +151,7 @@ def test_an_allowance_given_for_one_address_does_not_hold_for_the_next(asked: As
     assert not asked.dialog.answer.target.allows_plain_text
 
 
-def test_a_ca_file_that_is_none_is_shown_below_the_field(asked: Asked, tmp_path: Path) -> None:
+def test_invalid_ca_file_is_reported_below_the_field(asked: Asked, tmp_path: Path) -> None:
     asked.fill("https://gateway.example.com:8443")
     asked.dialog.more.ca_file.setText(str(tmp_path / "missing.pem"))
     assert asked.is_open_with(asked.dialog.more.ca_error, "missing.pem: No such file")
@@ -180,7 +180,7 @@ def test_a_name_saves_a_profile_that_holds_no_secret(asked: Asked) -> None:
     assert "s3cret" not in repr(answer)
 
 
-def test_a_password_that_is_not_to_be_kept_is_not_handed_on(asked: Asked) -> None:
+def test_password_is_not_stored_unless_remembered(asked: Asked) -> None:
     asked.fill("localhost:8080", name="local")
     asked.dialog.keep.setChecked(False)
     asked.dialog.accept()
@@ -226,7 +226,7 @@ def test_editing_a_profile_keeps_what_the_dialog_does_not_show(qtbot: QtBot, hos
 # Several gateways
 
 
-def test_each_gateway_is_asked_and_saved_as_it_is_written(asked: Asked) -> None:
+def test_each_gateway_is_used_and_saved_as_typed(asked: Asked) -> None:
     asked.fill("https://a.example.com\nb.example.com:8443, localhost:8080", name="prod")
     asked.dialog.accept()
     answer, saved = asked.dialog.answer, asked.host.profiles.get("prod")
@@ -238,7 +238,7 @@ def test_each_gateway_is_asked_and_saved_as_it_is_written(asked: Asked) -> None:
     assert answer.target.profile_id == saved.id
 
 
-def test_without_a_name_a_cluster_is_called_by_its_gateways(asked: Asked) -> None:
+def test_unnamed_cluster_is_named_after_its_gateways(asked: Asked) -> None:
     asked.fill("localhost:1 localhost:2 localhost:3")
     asked.dialog.accept()
     assert asked.dialog.answer is not None
@@ -258,7 +258,7 @@ def test_the_address_that_is_wrong_is_shown_by_its_number(asked: Asked, addresse
     assert asked.is_open_with(asked.dialog.address_error, words)
 
 
-def test_the_host_that_would_be_asked_in_plain_text_is_named(asked: Asked) -> None:
+def test_warning_names_the_unencrypted_host(asked: Asked) -> None:
     asked.fill("https://a.example.com\nhttp://b.example.com:80\nlocalhost:3")
     assert asked.is_open_with(asked.dialog.plain_text_error, "sent to b.example.com unencrypted")
     assert "a.example.com" not in asked.dialog.plain_text_error.text()
@@ -304,7 +304,7 @@ def test_another_environment_label_can_be_typed_and_is_shown_again(qtbot: QtBot,
 # More
 
 
-def test_what_few_need_is_folded_away(asked: Asked) -> None:
+def test_advanced_options_are_collapsed(asked: Asked) -> None:
     for field in (asked.dialog.more.ca_file, asked.dialog.more.life):
         assert not field.isVisible()
     asked.dialog.more.switch.click()
@@ -328,14 +328,14 @@ def test_a_tls_server_name_is_saved_and_used(asked: Asked) -> None:
     assert make_target(saved, answer.target.credentials).tls_server_name == "gw.raft.internal"
 
 
-def test_a_profile_that_says_more_begins_unfolded(qtbot: QtBot, host: FakeHost) -> None:
+def test_profile_with_advanced_options_starts_expanded(qtbot: QtBot, host: FakeHost) -> None:
     known = Profile(id="p1", name="prod", addresses=("https://a.example.com",), opaque_token_life_s=3600)
     asked = Asked(qtbot, host, known)
     assert asked.dialog.more.life.isVisible()
     assert asked.dialog.more.life.text() == "60"
 
 
-def test_a_token_s_life_is_saved_in_seconds_and_kept_to_the_fraction(qtbot: QtBot, host: FakeHost) -> None:
+def test_token_lifetime_is_saved_in_seconds_without_rounding(qtbot: QtBot, host: FakeHost) -> None:
     known = Profile(id="p1", name="prod", addresses=("localhost:1",), username="ops", opaque_token_life_s=90.5)
     host.profiles.save(known)
     for typed, life_s in ((None, 90.5), ("", 90.5), ("0", 90.5), ("5", 300.0)):

@@ -33,7 +33,7 @@ SLOW_CLOCK = CheckResult("", CheckStep.CLOCK, Outcome.NOTE, 0.0, "The clock is 5
 
 
 class Bench:
-    """A dialog whose checks give what the test lays down: a result each time that one is let go."""
+    """A dialog with fake checks, which yield each result when the test releases it."""
 
     def __init__(self, host: FakeHost, *, check_one: Check | None = None, known: Profile | None = None) -> None:
         self.host = host
@@ -75,12 +75,12 @@ class Bench:
         self.dialog.test.button.click()
 
     def give(self, *results: CheckResult | BaseException | None) -> None:
-        """Let go of results; None ends a gateway's check."""
+        """Release results; None ends a gateway's check."""
         for result in results:
             self.results.put_nowait(result)
 
     async def close(self) -> None:
-        """Clear up, however the test left it."""
+        """Clean up, whatever state the test left."""
         self.may_end.set()
         if isValid(self.dialog):
             self.dialog.close()

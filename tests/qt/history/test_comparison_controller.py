@@ -42,7 +42,7 @@ def inspected() -> list[Event]:
 
 @pytest.fixture
 async def comparing(recorded: Story, inspected: list[Event]) -> AsyncIterator[ComparisonController]:
-    """Give the comparison of it, without a window around it."""
+    """Give a comparison controller without a main window."""
     failures: list[BaseException] = []
     owner, tasks = QWidget(), Tasks(failures.append)
     made = ComparisonController(owner, tasks, DARK, lambda: inspected[-1] if inspected else None)
@@ -75,7 +75,7 @@ def choose(comparing: ComparisonController, first: str, last: str = "Now") -> No
 TAKEN_OVER = ("Leader", "", "node1", "node2")
 
 
-async def test_the_list_has_the_weightiest_first_and_what_is_the_same_in_a_sentence(
+async def test_most_severe_change_is_first_and_unchanged_facts_are_summarised(
     comparing: ComparisonController, dialog: ChangesDialog, until: Until
 ) -> None:
     QAbstractItemModelTester(dialog.model, QAbstractItemModelTester.FailureReportingMode.Fatal)
@@ -98,7 +98,7 @@ async def test_a_time_of_the_day_is_read_as_on_the_command_line(
     assert dialog.model.rows == ()
 
 
-async def test_between_two_bookmarks(
+async def test_two_bookmarks_can_be_compared(
     comparing: ComparisonController, dialog: ChangesDialog, recorded: Story, until: Until
 ) -> None:
     for text, ago_s in (("calm", 30), ("after", 5)):
@@ -117,7 +117,7 @@ async def test_between_two_bookmarks(
     await until(lambda: TAKEN_OVER in rows(dialog))
 
 
-async def test_the_present_goes_on_and_the_chosen_row_stays(
+async def test_comparison_with_now_is_repeated_and_keeps_the_selection(
     comparing: ComparisonController, dialog: ChangesDialog, recorded: Story, until: Until
 ) -> None:
     comparing.set_cursors((recorded.now_ns - 25 * NS, recorded.now_ns))
@@ -133,7 +133,7 @@ async def test_the_present_goes_on_and_the_chosen_row_stays(
     assert dialog.table.currentIndex().row() == 1
 
 
-async def test_the_event_that_is_selected_is_offered_and_one_that_was_chosen_stays(
+async def test_selected_event_is_offered_and_the_chosen_time_stays(
     comparing: ComparisonController, dialog: ChangesDialog, recorded: Story, inspected: list[Event], until: Until
 ) -> None:
     log, field = recorded.monitor.log, dialog.first
@@ -159,13 +159,15 @@ async def test_event_of_a_change_is_not_looked_for_in_another_cluster(
     await until(lambda: dialog.model.rowCount() > 0)
     activated = QSignalSpy(comparing.event_activated)
     dialog.evidence_requested.emit(dialog.model.rows[0].change)
-    await asyncio.sleep(0)  # it is asked of the file now
+    await asyncio.sleep(0)  # the file is being read now
     comparing.set_source(live.monitor)
     await until(lambda: True)
     assert activated.count() == 0
 
 
-async def test_copied_it_is_plain_text(comparing: ComparisonController, dialog: ChangesDialog, until: Until) -> None:
+async def test_comparison_is_copied_as_plain_text(
+    comparing: ComparisonController, dialog: ChangesDialog, until: Until
+) -> None:
     choose(comparing, "-25s")
     await until(lambda: TAKEN_OVER in rows(dialog))
     dialog.copy.click()
@@ -174,7 +176,7 @@ async def test_copied_it_is_plain_text(comparing: ComparisonController, dialog: 
     assert ["Leader", "node1", "→", "node2"] in [line.split()[1:5] for line in lines]
 
 
-async def test_where_nothing_is_recorded_it_says_so(
+async def test_comparison_without_a_recording_shows_a_message(
     comparing: ComparisonController, dialog: ChangesDialog, until: Until
 ) -> None:
     comparing.show()

@@ -1,4 +1,4 @@
-"""The history at the bottom: where times are, what hand and keys do to it, and the same in words."""
+"""The history bar: its scale, mouse and keyboard input, and its descriptions."""
 
 from collections.abc import AsyncIterator, Callable
 
@@ -33,7 +33,7 @@ instants = st.integers(FIRST, LAST)
 
 
 @given(st.integers(1, 4_000), instants)
-def test_pixel_and_time_belong_together(width: int, at_ns: int) -> None:
+def test_scale_converts_between_pixels_and_times(width: int, at_ns: int) -> None:
     scale = TimeScale(FIRST, LAST, width)
     assert abs(scale.at(scale.x_of(at_ns)) - at_ns) <= 1_000
     assert scale.at(-5) == FIRST
@@ -85,19 +85,19 @@ def sought_by(bar: HistoryBar) -> list[int]:
     return found
 
 
-async def test_it_shows_the_whole_of_a_short_recording_and_little_more(bar: HistoryBar) -> None:
+async def test_short_recording_is_shown_completely(bar: HistoryBar) -> None:
     first_ns, last_ns = bar.whole
     assert bar.shown_range[1] == last_ns
     assert last_ns - first_ns <= bar.scale.span_ns < last_ns - first_ns + GRAPHS_NS
 
 
-async def test_it_shows_many_times_the_range_of_the_graphs(bar: HistoryBar, recorded: Story) -> None:
+async def test_visible_range_is_a_multiple_of_the_range_of_the_graphs(bar: HistoryBar, recorded: Story) -> None:
     recorded.now_s += 2 * MAX_GRAPH_RANGES * GRAPHS_NS // NS
     since_ns, until_ns = bar.shown_range
     assert until_ns - since_ns == MAX_GRAPH_RANGES * GRAPHS_NS
 
 
-async def test_it_moves_only_when_the_recording_was_read_again(bar: HistoryBar, recorded: Story, until: Until) -> None:
+async def test_bar_moves_only_after_a_reload(bar: HistoryBar, recorded: Story, until: Until) -> None:
     before = bar.scale
     recorded.now_s += 1
     bar.refresh()
@@ -106,7 +106,7 @@ async def test_it_moves_only_when_the_recording_was_read_again(bar: HistoryBar, 
     await until(lambda: bar.scale.until_ns == recorded.now_ns)
 
 
-async def test_it_is_read_again_when_it_shows_more(
+async def test_overview_is_reloaded_when_the_visible_range_grows(
     bar: HistoryBar, recorded: Story, until: Until, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(bar, "_graph_range", lambda: (recorded.now_ns - MINUTE, recorded.now_ns))
@@ -172,7 +172,7 @@ async def test_shift_selects_a_range_and_escape_clears_it(bar: HistoryBar, recor
     assert (bar.selected_range, seek_requested) == (None, [])
 
 
-async def test_it_says_in_words_where_it_stands(bar: HistoryBar) -> None:
+async def test_accessible_description_has_the_shown_time(bar: HistoryBar) -> None:
     bar.refresh()
     assert bar.accessibleName() == "History"
     assert "Leader node2" in bar.accessibleDescription()
@@ -203,7 +203,7 @@ def overview() -> RecordingOverview:
     )
 
 
-def test_words_for_a_time_have_the_leader_what_is_missing_and_notes() -> None:
+def test_description_of_a_time_has_leader_gaps_and_notes() -> None:
     scale, note = TimeScale(FIRST, LAST, 1_000), Note(1, FIRST + 10 * MINUTE, None, None, "It began here\nand so on", 1)
     words = describe_time(FIRST + 10 * MINUTE, overview(), (note,), scale, TimeStyle.UTC)
     assert words.splitlines()[1:] == [

@@ -1,4 +1,4 @@
-"""The table of a dialog: Enter is for its rows, and for nothing else."""
+"""In the table of a dialog, Enter only activates the row."""
 
 import pytest
 from PySide6.QtCore import Qt
@@ -25,7 +25,7 @@ def test_enter_goes_to_the_row_and_does_not_close_the_dialog(qtbot: QtBot) -> No
     assert (seek_requested.count(), dialog.isVisible()) == (1, True)
 
 
-def test_enter_goes_there_once_though_a_button_does_the_same(qtbot: QtBot) -> None:
+def test_enter_activates_the_row_once_despite_the_default_button(qtbot: QtBot) -> None:
     dialog = NotesDialog()
     qtbot.addWidget(dialog)
     dialog.show()

@@ -26,7 +26,7 @@ pytestmark = [
 
 @pytest.fixture
 def story(recorded: Story) -> Story:
-    """Let the cluster be one that is recorded, with an election behind it."""
+    """Give a recorded cluster that has had an election."""
     return recorded
 
 
@@ -53,7 +53,7 @@ def journal_of(story: Story) -> Path:
 
 
 async def asked(window: MainWindow, until: Until) -> NoteDialog:
-    """Wait for the question."""
+    """Wait for the dialog."""
     found: list[NoteDialog] = []
 
     def is_open() -> bool:
@@ -65,7 +65,7 @@ async def asked(window: MainWindow, until: Until) -> NoteDialog:
 
 
 async def noted(window: MainWindow, text: str, until: Until) -> None:
-    """Bookmark by the key, with these words."""
+    """Press B, and save the bookmark with this text."""
     window.activateWindow()  # which the offscreen platform does not do by itself when a dialog closes
     await until(window.isActiveWindow)
     QTest.keyClick(window, Qt.Key.Key_B)
@@ -82,9 +82,7 @@ async def test_b_bookmarks_the_present_of_a_live_cluster(window: MainWindow, sto
     assert (note.at_ns, note.until_ns, note.event, note.text) == (story.now_ns, None, None, "")
 
 
-async def test_b_bookmarks_the_event_that_is_chosen_with_its_instant(
-    window: MainWindow, story: Story, until: Until
-) -> None:
+async def test_b_bookmarks_the_selected_event_at_its_time(window: MainWindow, story: Story, until: Until) -> None:
     (number,) = events_of(journal_of(story), "leader_lost")
     window.panels.timeline.event_activated.emit(number)
     QTest.keyClick(window, Qt.Key.Key_B)
@@ -97,7 +95,7 @@ async def test_b_bookmarks_the_event_that_is_chosen_with_its_instant(
     assert (note.at_ns, note.event, note.text) == (story.monitor.log[number].at_ns, number, "Here\nit began")
 
 
-async def test_b_bookmarks_the_range_that_is_chosen_on_the_strip(
+async def test_b_bookmarks_the_selected_range_of_the_history_bar(
     window: MainWindow, story: Story, until: Until
 ) -> None:
     strip = window.history_controller.history
@@ -125,7 +123,7 @@ async def test_a_note_in_a_recording_is_kept_there_and_the_live_one_stays_as_it_
     assert notes_in(journal_of(story)) == []
 
 
-async def test_cancelled_nothing_is_kept(window: MainWindow, story: Story, until: Until) -> None:
+async def test_cancel_saves_no_bookmark(window: MainWindow, story: Story, until: Until) -> None:
     QTest.keyClick(window, Qt.Key.Key_B)
     dialog = await asked(window, until)
     dialog.reject()
@@ -134,7 +132,7 @@ async def test_cancelled_nothing_is_kept(window: MainWindow, story: Story, until
     await until(lambda: len(notes_in(journal_of(story))) == 1)
 
 
-async def test_they_are_listed_edited_removed_and_gone_to(window: MainWindow, story: Story, until: Until) -> None:
+async def test_bookmarks_are_listed_edited_removed_and_opened(window: MainWindow, story: Story, until: Until) -> None:
     (number,) = events_of(journal_of(story), "leader_lost")
     window.panels.timeline.event_activated.emit(number)
     await noted(window, "lost", until)
@@ -161,7 +159,7 @@ async def test_they_are_listed_edited_removed_and_gone_to(window: MainWindow, st
     assert "No bookmarks yet" in notes.whole.text()
 
 
-async def test_a_bookmark_is_seen_on_the_strip_at_once(window: MainWindow, story: Story, until: Until) -> None:
+async def test_bookmark_appears_on_the_history_bar_immediately(window: MainWindow, story: Story, until: Until) -> None:
     await noted(window, "here", until)
     strip = window.history_controller.history
     story.now_s += 30  # as long as it is the present, the handle stands before it
@@ -175,23 +173,23 @@ async def test_a_bookmark_is_seen_on_the_strip_at_once(window: MainWindow, story
     await until(is_marked)
 
 
-async def test_where_nothing_is_recorded_there_is_nothing_to_keep_it_in(window: MainWindow, until: Until) -> None:
+async def test_bookmarks_need_a_recording(window: MainWindow, until: Until) -> None:
     window.show_monitor(Story().monitor)
     QTest.keyClick(window, Qt.Key.Key_B)
     await until(window.panels.banner.isVisible)
     assert "nothing is recorded" in window.panels.banner.text
 
 
-async def test_of_another_cluster_nothing_of_this_one_is_said(window: MainWindow, until: Until) -> None:
+async def test_notes_of_the_previous_cluster_are_not_shown(window: MainWindow, until: Until) -> None:
     await noted(window, "the lease expired", until)
     notes, history = window.history_controller.notes_controller.list.model, window.history_controller.history
     window.history_controller.notes_controller.show_list()
-    await until(lambda: bool(notes.notes and history.overview))
+    await until(lambda: bool(notes.rows and history.overview))
     window.show_monitor(Story().monitor)
-    assert (notes.notes, history.overview) == ([], None)
+    assert (notes.rows, history.overview) == ([], None)
 
 
-async def test_where_a_note_cannot_be_written_its_words_are_not_lost(
+async def test_text_is_kept_if_a_note_cannot_be_written(
     window: MainWindow, tmp_path: Path, until: Until, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     other = await journal(tmp_path / "other.journal")

@@ -1,4 +1,4 @@
-"""What the strip shows is what is on the disk, whatever becomes of the file."""
+"""The overview follows the file on disk, even if it is replaced."""
 
 from pathlib import Path
 
@@ -12,7 +12,7 @@ BEFORE_S, AFTER_S = 40, 10
 
 
 @pytest.mark.usefixtures("qapp")
-async def test_a_file_that_took_the_place_of_another_is_looked_over_instead(tmp_path: Path, until: Until) -> None:
+async def test_replaced_file_is_opened_again(tmp_path: Path, until: Until) -> None:
     path, parent = tmp_path / "a.journal", QObject()
     seen: list[OverviewResult] = []
     surveying = OverviewLoader(parent)

@@ -1,4 +1,4 @@
-"""A recording shown in the window, while live goes on beneath: moving in it, its marks, and what it can never reach."""
+"""Replays in the window while monitoring continues: seeking, markers, and isolation from the live cluster."""
 
 import asyncio
 import sqlite3
@@ -26,7 +26,7 @@ pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
 @pytest.fixture
 def story(recorded: Story) -> Story:
-    """Let the cluster be one that is recorded, with an election behind it."""
+    """Give a recorded cluster that has had an election."""
     return recorded
 
 
@@ -115,7 +115,7 @@ async def test_three_ways_lead_back_to_live(replaying: MainWindow, story: Story,
     assert replaying.panels.header.badge.text == "DEMO"
 
 
-async def test_live_is_asked_for_while_the_past_is_being_opened(
+async def test_going_live_cancels_a_replay_that_is_being_opened(
     window: MainWindow, story: Story, until: Until, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     opened = watch_opening(monkeypatch)
@@ -125,7 +125,7 @@ async def test_live_is_asked_for_while_the_past_is_being_opened(
     opened.may_end.set()
     await until(lambda: opened.closed == 1)
     assert window.shown is story.monitor
-    # The strip dragged back to its end means the present, too.
+    # The history bar dragged back to its end means the present, too.
     opened.may_end.clear()
     window.history_controller.history.seek_requested.emit(story.now_ns - 30 * NS)
     await until(lambda: opened.begun == 2)
@@ -135,7 +135,7 @@ async def test_live_is_asked_for_while_the_past_is_being_opened(
     assert window.shown is story.monitor
 
 
-async def test_a_move_that_is_asked_for_while_the_past_is_being_opened_is_made(
+async def test_seek_while_a_replay_is_being_opened_is_applied(
     window: MainWindow, story: Story, until: Until, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     opened = watch_opening(monkeypatch)
@@ -146,7 +146,7 @@ async def test_a_move_that_is_asked_for_while_the_past_is_being_opened_is_made(
     await until(lambda: window.history_controller.replay is not None and is_at(window, story.now_ns - 10 * NS))
 
 
-async def test_what_is_chosen_stays_so_on_the_way_into_the_past_and_back(
+async def test_selection_stays_when_entering_and_leaving_a_replay(
     window: MainWindow, story: Story, until: Until
 ) -> None:
     def chosen() -> tuple[int | None, str]:
@@ -215,7 +215,7 @@ async def test_a_replay_continues_when_a_new_monitor_records_the_same_journal(
     assert replaying.shown is successor
 
 
-async def test_who_watches_another_cluster_leaves_the_replay(replaying: MainWindow) -> None:
+async def test_switching_clusters_leaves_the_replay(replaying: MainWindow) -> None:
     other = Story(name="other", environment="")
     replaying.show_monitor(other.monitor)
     assert replaying.history_controller.replay is None
@@ -258,7 +258,7 @@ async def test_space_plays_and_pauses_and_arrows_step_from_event_to_event(replay
     assert replay.now_ns() <= at_ns
 
 
-async def test_arrows_belong_to_the_strip_while_it_has_the_focus(replaying: MainWindow, until: Until) -> None:
+async def test_arrow_keys_go_to_the_history_bar_while_it_has_the_focus(replaying: MainWindow, until: Until) -> None:
     replay, strip = replay_of(replaying), replaying.history_controller.history
     await until(lambda: "Leader" in strip.accessibleDescription())
     strip.setFocus()
@@ -278,7 +278,7 @@ async def test_choosing_a_row_moves_the_replay_there(replaying: MainWindow, unti
     assert replaying.panels.inspector.shown.at_ns == at_ns
 
 
-async def test_scrolling_in_a_replay_stops_it_and_never_holds(replaying: MainWindow) -> None:
+async def test_scrolling_pauses_the_replay_and_not_the_view(replaying: MainWindow) -> None:
     replaying.history_controller.replay_controller.toggle_play()
     assert replay_of(replaying).is_playing
     replaying.panels.charts.hold_requested.emit()
@@ -286,7 +286,7 @@ async def test_scrolling_in_a_replay_stops_it_and_never_holds(replaying: MainWin
     assert not replaying.view.is_paused
 
 
-async def test_it_plays_to_the_end_at_a_thousand_times_the_pace(
+async def test_replay_plays_to_the_end_at_1000_times_the_speed(
     replaying: MainWindow, story: Story, until: Until
 ) -> None:
     replay = replay_of(replaying)
@@ -352,9 +352,7 @@ async def test_no_control_of_a_replay_reaches_the_cluster(
     assert (demo.faults, host.targets, host.demos) == ([], [], 0)
 
 
-async def test_trouble_of_the_past_is_shown_without_a_way_to_act_on_it(
-    window: MainWindow, story: Story, until: Until
-) -> None:
+async def test_past_connection_problem_is_shown_without_actions(window: MainWindow, story: Story, until: Until) -> None:
     for node in ("node1", "node2", "node3"):
         story.phase(node, Phase.REJECTED, Cause.BAD_CREDENTIALS)
     story.now_s += 5
@@ -392,7 +390,7 @@ async def test_a_recording_is_opened_by_drop(window: MainWindow, host: FakeHost,
     await until(lambda: host.recordings == [path])
 
 
-async def test_why_a_recording_cannot_be_opened_is_a_sentence_in_the_window(
+async def test_error_opening_a_recording_is_shown_in_the_window(
     window: MainWindow, host: FakeHost, tmp_path: Path, until: Until
 ) -> None:
     host.error = "x.helios is no recording."

@@ -1,4 +1,4 @@
-"""From what is shown to a file: a recording and a report, of all or a part, with progress and Cancel."""
+"""Saving a recording or a report, completely or in part, with progress and Cancel."""
 
 import asyncio
 from collections.abc import AsyncIterator, Callable
@@ -26,7 +26,7 @@ pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
 @pytest.fixture
 def story(recorded: Story) -> Story:
-    """Let the cluster be one that is recorded, with an election behind it."""
+    """Give a recorded cluster that has had an election."""
     return recorded
 
 
@@ -70,9 +70,7 @@ async def test_the_last_half_hour_is_saved_into_a_file_that_opens(
     dialog.reject()
 
 
-async def test_the_range_of_the_strip_is_what_is_meant_where_there_is_one(
-    window: MainWindow, story: Story, tmp_path: Path, until: Until
-) -> None:
+async def test_selected_range_is_the_default(window: MainWindow, story: Story, tmp_path: Path, until: Until) -> None:
     strip = window.history_controller.history
     await until(lambda: strip.whole[0] < story.now_ns - 60 * NS)
     for _press in range(10):
@@ -104,7 +102,7 @@ async def test_a_report_is_one_page(window: MainWindow, tmp_path: Path, until: U
     dialog.reject()
 
 
-async def test_cancel_ends_the_writing_first_and_leaves_nothing(
+async def test_cancel_stops_saving_and_leaves_no_file(
     window: MainWindow, tmp_path: Path, until: Until, monkeypatch: pytest.MonkeyPatch
 ) -> None:
 
@@ -154,7 +152,7 @@ async def test_a_window_that_closes_ends_its_export_first(
     assert ended == [tmp_path / "x.jsonl"]
 
 
-async def test_the_journal_itself_is_no_target(window: MainWindow, story: Story, until: Until) -> None:
+async def test_journal_cannot_be_overwritten(window: MainWindow, story: Story, until: Until) -> None:
     window.commands["recording.save"].trigger()
     dialog = dialog_of(window)
     dialog.path.setText(str(story.monitor.history))
@@ -168,14 +166,14 @@ async def test_the_journal_itself_is_no_target(window: MainWindow, story: Story,
     dialog.reject()
 
 
-async def test_where_nothing_is_recorded_nothing_can_be_saved(window: MainWindow) -> None:
+async def test_saving_needs_a_recording(window: MainWindow) -> None:
     window.show_monitor(Story().monitor)
     assert not any(window.commands[name].isEnabled() for name in ("recording.save", "recording.report", "notes.list"))
     next(action for action in window.commands if action.id == "recording.save").run()
     assert "Nothing to save" in window.panels.banner.text
 
 
-def test_what_can_be_chosen_says_until_when() -> None:
+def test_time_ranges_show_their_end() -> None:
     now_ns = 1_700_000_000 * NS
     plain = time_span_options(now_ns, None, None, TimeStyle.UTC)
     assert [choice.text for choice in plain] == [

@@ -3,7 +3,6 @@
 from collections.abc import AsyncIterator
 
 import pytest
-from helios_desktop.qt.manage.profiles_model import ProfileColumn
 from msgspec.structs import replace
 from PySide6.QtCore import Qt
 from PySide6.QtTest import QAbstractItemModelTester, QTest
@@ -11,7 +10,7 @@ from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.config.saved_clusters import Profile
 from helios_desktop.core.system.tasks import Tasks
-from helios_desktop.qt.manage.profiles_dialog import ProfilesDialog
+from helios_desktop.qt.manage.profiles_dialog import ProfileColumn, ProfilesDialog
 from helios_desktop.qt.style.theme import DARK, LIGHT
 from tests.qt.recordings import Until
 from tests.qt.scene import FakeHost
@@ -47,7 +46,7 @@ def choose(dialog: ProfilesDialog, name: str) -> None:
     dialog.table.setCurrentIndex(dialog.model.index(shown(dialog).index(name), 0))
 
 
-async def test_clusters_stand_in_the_order_of_the_file(dialog: ProfilesDialog) -> None:
+async def test_clusters_are_listed_in_the_order_of_the_file(dialog: ProfilesDialog) -> None:
     assert shown(dialog) == ["Dev", "Production", "Staging"]
     row = [dialog.model.index(1, column).data() for column in ProfileColumn]
     assert row == ["Production", "PROD", "a:1 + 1", ""]
@@ -96,9 +95,7 @@ async def test_environment_label_has_the_colour_of_the_user_in_both_themes(
         assert "#8e24aa" in colours
 
 
-async def test_a_broken_file_is_shown_and_an_empty_one_says_the_next_thing(
-    dialog: ProfilesDialog, host: FakeHost
-) -> None:
+async def test_broken_file_is_reported_and_an_empty_list_shows_a_hint(dialog: ProfilesDialog, host: FakeHost) -> None:
     host.profiles.path.write_text("[", "utf-8")
     dialog.refresh()
     assert "line 1" in dialog.problem.text()

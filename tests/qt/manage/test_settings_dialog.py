@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from msgspec import Struct
 from PySide6.QtCore import QPoint, QPointF, Qt
-from PySide6.QtGui import QDesktopServices, QWheelEvent
+from PySide6.QtGui import QDesktopServices, QTextDocumentFragment, QWheelEvent
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication, QCheckBox, QComboBox, QDoubleSpinBox, QLineEdit, QPushButton
 
@@ -18,7 +18,7 @@ from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.manage.settings_controls import control_for
-from helios_desktop.qt.manage.settings_dialog import AlertTest, SettingsDialog
+from helios_desktop.qt.manage.settings_dialog import AlertTest, SettingsDialog, _highlighted
 from helios_desktop.qt.widgets.fields import Segments
 from tests.qt.recordings import Until
 
@@ -28,7 +28,7 @@ THEME, DAYS = ("window", "theme"), ("recording", "keep_days")
 
 @pytest.fixture
 def live(tmp_path: Path) -> LiveSettings:
-    """Give settings of which nothing is set."""
+    """Give the default settings."""
     return LiveSettings(SettingsFile(tmp_path / "config"))
 
 
@@ -60,20 +60,20 @@ def test_every_setting_has_a_row_that_is_shown_to_screen_readers(dialog: Setting
         assert (widget.accessibleName(), widget.accessibleDescription()) == (setting.title, setting.about)
 
 
-def test_what_is_chosen_holds_at_once_and_is_in_the_file(dialog: SettingsDialog, live: LiveSettings) -> None:
+def test_change_applies_immediately_and_is_saved(dialog: SettingsDialog, live: LiveSettings) -> None:
     segments(dialog, THEME).buttons["light"].click()
     assert live.current.window.theme == "light"
     spin = number(dialog, DAYS)
     spin.selectAll()
     QTest.keyClicks(spin, "30")
-    assert live.current.recording.keep_days == 7  # half a number is not meant
+    assert live.current.recording.keep_days == 7  # an unfinished number is not applied
     QTest.keyClick(spin, Qt.Key.Key_Return)
     assert live.current.recording.keep_days == 30
     assert live.file.read() == (live.current, ())
     assert dialog.isVisible()
 
 
-def test_what_is_half_typed_stays_while_another_setting_changes(dialog: SettingsDialog, live: LiveSettings) -> None:
+def test_unfinished_input_stays_while_another_setting_changes(dialog: SettingsDialog, live: LiveSettings) -> None:
     spin, hours = number(dialog, DAYS), dialog.rows["alerts", "quiet_hours"].control.widget
     assert isinstance(hours, QLineEdit)
     spin.selectAll()
@@ -116,7 +116,7 @@ def test_the_search_finds_by_help_keys_and_other_words(dialog: SettingsDialog) -
     assert not dialog.isVisible()
 
 
-def test_a_section_is_gone_to(dialog: SettingsDialog) -> None:
+def test_selecting_a_section_scrolls_to_it(dialog: SettingsDialog) -> None:
     dialog.resize(600, 300)
     QApplication.processEvents()
     dialog.sections.setCurrentRow(2)
@@ -142,9 +142,7 @@ async def test_an_editor_changes_the_dialog_and_a_mistake_is_shown_by_line(
     assert not dialog.mistakes.isVisible()
 
 
-def test_what_cannot_be_written_is_said_beside_it_and_the_control_goes_back(
-    dialog: SettingsDialog, live: LiveSettings
-) -> None:
+def test_write_error_is_shown_and_the_control_is_reverted(dialog: SettingsDialog, live: LiveSettings) -> None:
     live.file.path.parent.mkdir()
     live.file.path.write_text("[window", "utf-8")
     segments(dialog, THEME).buttons["light"].click()
@@ -199,7 +197,7 @@ class _Alerts(Struct, frozen=True):
 
 
 @pytest.mark.usefixtures("qapp")
-def test_several_of_a_few_are_ticked() -> None:
+def test_set_of_choices_has_checkboxes() -> None:
     chosen: list[Any] = []
     _setting, control = made("kinds", chosen)
     first = control.widget.findChildren(QCheckBox)[0]
@@ -209,7 +207,7 @@ def test_several_of_a_few_are_ticked() -> None:
 
 
 @pytest.mark.usefixtures("qapp")
-def test_a_text_is_shown_when_it_is_left_and_only_where_it_changed() -> None:
+def test_text_is_reported_when_editing_ends_and_only_if_it_changed() -> None:
     chosen: list[Any] = []
     _setting, control = made("quiet_hours", chosen)
     assert isinstance(control.widget, QLineEdit)
@@ -261,3 +259,9 @@ def test_the_url_of_the_webhook_is_hidden(dialog: SettingsDialog) -> None:
     assert isinstance(command, QLineEdit)
     assert webhook.echoMode() is QLineEdit.EchoMode.PasswordEchoOnEdit
     assert command.echoMode() is QLineEdit.EchoMode.Normal
+
+
+@pytest.mark.parametrize("typed", ["", "x", "27", "amp", "lt", "node's", "<b>"])
+def test_highlighting_search_words_keeps_the_text(typed: str) -> None:
+    text = "The node's <b> & max"
+    assert QTextDocumentFragment.fromHtml(_highlighted(text, typed)).toPlainText() == text

@@ -1,4 +1,4 @@
-"""The timeline's rows out of memory and a journal: one list of all that is recorded, a stretch of it held."""
+"""The timeline's feed: one list of the events in memory and in the journal, with a limited number of rows."""
 
 import json
 from collections.abc import Callable, Iterator
@@ -51,7 +51,7 @@ class FeedScene:
         self.found: list[int] = []
 
     def replay(self) -> Recorded:
-        """All from the file."""
+        """Return a source that has all events in the file."""
         return Recorded(TARGET, self.path)
 
     def live(self, events: list[Event], capacity: int) -> Recorded:
@@ -65,7 +65,7 @@ class FeedScene:
 
     @property
     def numbers(self) -> list[int]:
-        """What is held."""
+        """The events in the list."""
         return list(self.model.rows.numbers)
 
 
@@ -92,7 +92,7 @@ def wait_for_more(qtbot: QtBot, scene: FeedScene, high: int) -> None:
 def test_rows_of_memory_and_of_the_file_are_one_list(scene: FeedScene, qtbot: QtBot) -> None:
     watched = scene.live([event(n) for n in range(500)], capacity=50)
     scene.feed.show(watched, ALL)
-    # The newest are there at once, the rest comes without being asked for.
+    # The newest events are shown immediately, and the rest is loaded automatically.
     assert scene.numbers[-1] == 500
     wait(qtbot, scene)
     assert scene.numbers == list(range(1, 501))
@@ -109,7 +109,7 @@ def test_rows_of_memory_and_of_the_file_are_one_list(scene: FeedScene, qtbot: Qt
         EventFilter(since_ns=START_NS + 40_000_000_000, until_ns=START_NS + 160_000_000_000),
     ],
 )
-def test_each_filter_finds_in_both(scene: FeedScene, qtbot: QtBot, chosen: EventFilter) -> None:
+def test_filters_apply_to_memory_and_file(scene: FeedScene, qtbot: QtBot, chosen: EventFilter) -> None:
     events = [event(n, "pong" if n % 3 else "error") for n in range(200)]
     watched = scene.live(events, capacity=60)
     everything = EventLog(1_000, start=1)
@@ -119,7 +119,7 @@ def test_each_filter_finds_in_both(scene: FeedScene, qtbot: QtBot, chosen: Event
     assert scene.numbers == everything.select(chosen, 0)
 
 
-def test_what_is_not_written_yet_is_in_memory(scene: FeedScene, qtbot: QtBot) -> None:
+def test_unwritten_events_come_from_memory(scene: FeedScene, qtbot: QtBot) -> None:
     watched = scene.live([event(n) for n in range(100)], capacity=40)
     watched.log.extend([event(100), event(101)])
     for chosen in (ALL, EventFilter(text="fau")):
@@ -128,7 +128,7 @@ def test_what_is_not_written_yet_is_in_memory(scene: FeedScene, qtbot: QtBot) ->
         assert scene.numbers == list(range(1, 103))
 
 
-def test_what_comes_is_taken_in_and_what_memory_lets_go_stays(scene: FeedScene, qtbot: QtBot) -> None:
+def test_new_events_are_added_and_rows_dropped_from_memory_stay(scene: FeedScene, qtbot: QtBot) -> None:
     watched = scene.live([event(n) for n in range(100)], capacity=40)
     scene.feed.show(watched, ALL)
     wait(qtbot, scene)
@@ -141,7 +141,7 @@ def test_what_comes_is_taken_in_and_what_memory_lets_go_stays(scene: FeedScene, 
     assert row.summary == "fault 0"
 
 
-def test_what_memory_let_go_before_it_was_looked_at_comes_from_the_file(scene: FeedScene, qtbot: QtBot) -> None:
+def test_events_dropped_from_memory_unseen_come_from_the_file(scene: FeedScene, qtbot: QtBot) -> None:
     watched = scene.live([event(n) for n in range(100)], capacity=40)
     scene.feed.show(watched, ALL)
     wait(qtbot, scene)
@@ -167,7 +167,7 @@ def test_without_a_file_only_what_memory_keeps_is_shown(scene: FeedScene, qtbot:
     assert scene.numbers == list(range(32, 82))
 
 
-def test_a_flood_larger_than_memory_leaves_its_last_events(scene: FeedScene) -> None:
+def test_burst_larger_than_memory_leaves_its_last_events(scene: FeedScene) -> None:
     log = EventLog(5)
     log.extend([event(n) for n in range(5)])
     scene.feed.show(Recorded(TARGET, None, log), ALL)
@@ -176,7 +176,7 @@ def test_a_flood_larger_than_memory_leaves_its_last_events(scene: FeedScene) -> 
     assert scene.numbers == [35, 36, 37, 38, 39]
 
 
-def test_nothing_newer_is_shown_while_held(scene: FeedScene, qtbot: QtBot) -> None:
+def test_new_events_are_not_shown_while_paused(scene: FeedScene, qtbot: QtBot) -> None:
     watched = scene.live([event(n) for n in range(10)], capacity=5)
     scene.feed.show(watched, ALL)
     scene.feed.paused_end = watched.log.end
@@ -192,7 +192,7 @@ def test_nothing_newer_is_shown_while_held(scene: FeedScene, qtbot: QtBot) -> No
     assert scene.numbers == list(range(1, 13))
 
 
-def test_a_replay_has_all_from_the_file_whatever_its_log_holds(scene: FeedScene, qtbot: QtBot) -> None:
+def test_replay_reads_all_events_from_the_file(scene: FeedScene, qtbot: QtBot) -> None:
     scene.recording.add([event(n) for n in range(300)])
     watched = scene.replay()
     watched.log.extend([event(0, text="folded on the way")])
@@ -205,9 +205,7 @@ def test_a_replay_has_all_from_the_file_whatever_its_log_holds(scene: FeedScene,
     assert scene.feed.unseen == 0
 
 
-def test_only_a_stretch_is_held_however_much_there_is(
-    scene: FeedScene, qtbot: QtBot, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_number_of_rows_is_limited(scene: FeedScene, qtbot: QtBot, monkeypatch: pytest.MonkeyPatch) -> None:
     for name, value in (("FIRST_PAGE_ROWS", 20), ("PAGE_ROWS", 50), ("MAX_ROWS", 200)):
         monkeypatch.setattr(event_feed, name, value)
     watched = scene.live([event(n) for n in range(1_000)], capacity=30)
@@ -220,7 +218,7 @@ def test_only_a_stretch_is_held_however_much_there_is(
         assert len(scene.numbers) <= 250
         assert scene.numbers == list(range(scene.numbers[0], scene.numbers[-1] + 1))
     assert scene.numbers[0] == 1
-    assert scene.numbers[-1] < 900  # the newest went
+    assert scene.numbers[-1] < 900  # the newest rows were removed
     watched.log.extend([event(1_000)])
     scene.feed.catch_up()
     assert scene.numbers[-1] < 900
@@ -231,7 +229,7 @@ def test_only_a_stretch_is_held_however_much_there_is(
     assert scene.numbers == list(range(scene.numbers[0], 1_002))
 
 
-def test_a_search_can_be_stopped_and_what_was_found_stays(scene: FeedScene, qtbot: QtBot) -> None:
+def test_cancelled_search_keeps_its_results(scene: FeedScene, qtbot: QtBot) -> None:
     scene.recording.add([event(n) for n in range(3_000)])
     scene.feed.show(scene.replay(), EventFilter(pattern="fault"))
     assert scene.feed.can_stop
@@ -244,7 +242,7 @@ def test_a_search_can_be_stopped_and_what_was_found_stays(scene: FeedScene, qtbo
     assert scene.numbers == found
 
 
-def test_another_filter_drops_what_is_on_its_way(scene: FeedScene, qtbot: QtBot) -> None:
+def test_changing_the_filter_drops_pending_results(scene: FeedScene, qtbot: QtBot) -> None:
     scene.recording.add([event(n, "pong" if n % 2 else "error") for n in range(3_000)])
     watched = scene.replay()
     for chosen in (EventFilter(pattern="f"), ALL, EventFilter(text="fau"), EventFilter(types=frozenset({"pong"}))):
@@ -277,7 +275,7 @@ def test_missing_journal_is_reported_and_memory_is_shown(scene: FeedScene, qtbot
     assert scene.numbers == [1, 2, 3, 4]
 
 
-def test_a_jump_brings_an_event_far_away_into_the_rows(
+def test_jump_loads_the_rows_around_a_distant_event(
     scene: FeedScene, qtbot: QtBot, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(event_feed, "PAGE_ROWS", 50)

@@ -1,4 +1,4 @@
-"""Chosen rows leave the timeline: as text, as JSON, and as a command that finds the same events outside."""
+"""Copying selected rows as text, as JSON, and as a command that finds the same events."""
 
 import asyncio
 import io
@@ -35,7 +35,7 @@ STEP_NS = 1_000_000_007
 
 
 def error(number: int, text: str = "") -> Event:
-    """Of node0, node1 and node2 by turns."""
+    """Return events of node0, node1 and node2 in turn."""
     raw = json.dumps({"type": "error", "data": {"error": text or f"fault {number}"}})
     node = f"node{number % 3}"
     return plain_event(Observation(node, 1, START_NS + number * STEP_NS, Kind.FRAME, raw), node)
@@ -77,7 +77,7 @@ def copied(panel: TimelinePanel, title: str) -> list[str]:
     return QGuiApplication.clipboard().text().splitlines()
 
 
-def test_several_rows_are_chosen_and_the_inspector_shows_the_one_clicked_last(panel: TimelinePanel) -> None:
+def test_inspector_shows_the_last_clicked_of_several_selected_rows(panel: TimelinePanel) -> None:
     activated = QSignalSpy(panel.event_activated)
     click(panel, 1)
     click(panel, 3, SHIFT)
@@ -89,7 +89,7 @@ def test_several_rows_are_chosen_and_the_inspector_shows_the_one_clicked_last(pa
     assert lines[0].startswith("2023-11-14 22:13:21.000000007 UTC")
 
 
-def test_the_choice_stays_while_rows_come_and_go_elsewhere(panel: TimelinePanel) -> None:
+def test_selection_stays_while_other_rows_are_added_and_removed(panel: TimelinePanel) -> None:
     click(panel, 1)
     click(panel, 3, SHIFT)
     panel.model.expand(8)
@@ -97,7 +97,7 @@ def test_the_choice_stays_while_rows_come_and_go_elsewhere(panel: TimelinePanel)
     assert len(copied(panel, "Copy as text")) == 3
 
 
-def test_json_is_all_that_is_known_of_each_event_also_of_those_folded_into_one_row(panel: TimelinePanel) -> None:
+def test_json_has_all_details_of_each_event_including_repeats(panel: TimelinePanel) -> None:
     click(panel, 7)
     click(panel, 8, SHIFT)
     assert "×4" in copied(panel, "Copy as text")[1]
@@ -106,10 +106,10 @@ def test_json_is_all_that_is_known_of_each_event_also_of_those_folded_into_one_r
     assert [json.loads(line)["type"] for line in copied(panel, "Copy raw message")] == ["error"] * 5
 
 
-def test_the_command_finds_the_same_events_outside(panel: TimelinePanel) -> None:
+def test_copied_command_finds_the_same_events(panel: TimelinePanel) -> None:
     click(panel, 1)
     click(panel, 4, CTRL)
-    panel._copying.json()
+    panel._copier.json()
     chosen = [json.loads(line) for line in QGuiApplication.clipboard().text().splitlines()]
     (command,) = copied(panel, "Copy as command")
     program, *arguments = shlex.split(command)
@@ -119,7 +119,7 @@ def test_the_command_finds_the_same_events_outside(panel: TimelinePanel) -> None
     assert [json.loads(line) for line in out.getvalue().splitlines()] == chosen
 
 
-def test_without_a_chosen_row_it_says_so(panel: TimelinePanel) -> None:
+def test_copy_without_a_selection_shows_a_message(panel: TimelinePanel) -> None:
     actions = [action for action in panel.create_actions() if "Copy" in action.title]
     assert actions
     for action in actions:
@@ -131,7 +131,7 @@ def test_without_a_chosen_row_it_says_so(panel: TimelinePanel) -> None:
 def test_too_many_events_for_the_clipboard_are_not_copied(
     panel: TimelinePanel, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(event_menu, "MOST", 9)
+    monkeypatch.setattr(event_menu, "MAX_COPIED", 9)
     QGuiApplication.clipboard().setText("before")
     panel.events.table.selectAll()
     assert copied(panel, "Copy as JSON") == ["before"]
@@ -142,14 +142,14 @@ def test_too_many_events_for_the_clipboard_are_not_copied(
 # The crosshair
 
 
-def test_the_row_under_the_pointer_says_its_instant(panel: TimelinePanel) -> None:
+def test_row_under_the_pointer_reports_its_time(panel: TimelinePanel) -> None:
     activated = QSignalSpy(panel.pointed)
     row = panel.events.table.visualRect(panel.model.index(2)).center()
     QTest.mouseMove(panel.events.table.viewport(), row)
     assert activated.at(0) == [START_NS + 2 * STEP_NS]
 
 
-def test_the_row_nearest_to_an_instant_elsewhere_is_marked_and_nothing_scrolls(panel: TimelinePanel) -> None:
+def test_row_nearest_to_a_time_is_highlighted_without_scrolling(panel: TimelinePanel) -> None:
     def marked() -> list[int]:
         rows = [panel.model.painted(panel.model.index(row)) for row in range(panel.model.rowCount())]
         return [at for at, row in enumerate(rows) if row is not None and row.is_pointed]
@@ -167,10 +167,10 @@ def test_the_row_nearest_to_an_instant_elsewhere_is_marked_and_nothing_scrolls(p
     assert marked() == []
 
 
-def test_the_model_keeps_to_the_rules_of_qt_while_rows_are_marked(panel: TimelinePanel) -> None:
+def test_model_passes_the_qt_model_tester_while_rows_are_highlighted(panel: TimelinePanel) -> None:
     tester = QAbstractItemModelTester(panel.model, QAbstractItemModelTester.FailureReportingMode.Fatal)
     panel.point(START_NS)
     panel.model.expand(8)
-    panel.model.fold(8)
+    panel.model.collapse(8)
     panel.point(None)
     assert tester.model() is panel.model

@@ -80,7 +80,7 @@ def add(model: TimelineModel, log: EventLog, events: Sequence[Event]) -> None:
     model.append(page.numbers, page.repeats)
 
 
-def test_rows_of_events_that_the_log_let_go_are_empty_until_they_leave(model: TimelineModel) -> None:
+def test_rows_of_dropped_events_are_empty_until_removed(model: TimelineModel) -> None:
     log = filled([event(n) for n in range(5)], capacity=5)
     show(model, log)
     add(model, log, [event(5), event(6)])
@@ -102,7 +102,7 @@ def test_repeats_share_a_row_with_a_count(model: TimelineModel) -> None:
     assert "2 times since 2023-11-14 22:13:21.000000000 UTC" in tip
 
 
-def test_a_repeat_that_comes_joins_the_last_row(model: TimelineModel) -> None:
+def test_new_repeat_joins_the_last_row(model: TimelineModel) -> None:
     log = filled([event(0), event(1, "error", text="x")])
     show(model, log)
     painted = QSignalSpy(model.dataChanged)
@@ -124,7 +124,7 @@ def test_older_rows_come_at_the_top_and_join_the_first_run(model: TimelineModel)
     assert sentences(model) == ["node1: peer0 added", "node1: x ×5", "node1: peer6 added"]
 
 
-def test_a_row_of_several_unfolds_and_folds_again(model: TimelineModel) -> None:
+def test_row_of_repeats_expands_and_collapses(model: TimelineModel) -> None:
     log = filled([event(0), *(event(n, "error", text="x") for n in range(1, 4)), event(4)])
     show(model, log)
     model.expand(1)
@@ -227,7 +227,7 @@ def test_severity_is_a_symbol_and_a_word_and_has_a_colour_only_while_an_incident
         assert (row.symbol, row.colour) == ("cross", colour)
 
 
-def test_what_a_server_wrote_is_never_markup_in_a_tool_tip(model: TimelineModel) -> None:
+def test_server_text_is_escaped_in_tool_tips(model: TimelineModel) -> None:
     assert plain_tip("<b>x</b> & y\nz") == "<span>&lt;b&gt;x&lt;/b&gt; &amp; y<br>z</span>"
     assert plain_tip("a & b") == "a & b"
 

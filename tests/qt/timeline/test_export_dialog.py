@@ -75,12 +75,12 @@ def preview_of(dialog: ExportDialog) -> str:
 
 
 async def settled() -> None:
-    """Wait until nothing is written, counted or looked up any more, as whoever leaves the loop must."""
+    """Wait until all background tasks have ended, so that none outlives the loop."""
     while others := asyncio.all_tasks() - {asyncio.current_task()}:
         await asyncio.wait(others)
 
 
-async def test_each_choice_has_its_count(qtbot: QtBot, monitor: Monitor, until: Until) -> None:
+async def test_each_scope_shows_its_count(qtbot: QtBot, monitor: Monitor, until: Until) -> None:
     dialog = dialog_of(qtbot, monitor)
     assert dialog.scopes[0].isChecked()
     await until(lambda: [label.text() for label in dialog.counts] == ["2 events", "4 events"])
@@ -126,7 +126,7 @@ async def test_events_are_copied(qtbot: QtBot, monitor: Monitor, until: Until) -
     assert dialog.message.text() == "Copied."
 
 
-async def test_it_writes_what_was_chosen_and_says_how_much(
+async def test_export_writes_the_selected_events_and_reports_their_number(
     qtbot: QtBot, monitor: Monitor, tmp_path: Path, until: Until
 ) -> None:
     dialog = dialog_of(qtbot, monitor)
@@ -145,7 +145,7 @@ async def test_it_writes_what_was_chosen_and_says_how_much(
     assert dialog.isVisible()
 
 
-async def test_all_is_all(qtbot: QtBot, monitor: Monitor, tmp_path: Path) -> None:
+async def test_everything_recorded_exports_all_events(qtbot: QtBot, monitor: Monitor, tmp_path: Path) -> None:
     dialog = dialog_of(qtbot, monitor)
     dialog.scopes[1].click()
     dialog.path.setText(str(tmp_path / "out.csv"))
@@ -155,9 +155,7 @@ async def test_all_is_all(qtbot: QtBot, monitor: Monitor, tmp_path: Path) -> Non
     assert json.loads((tmp_path / "out.csv.meta.json").read_text())["filter"] is None
 
 
-async def test_of_a_replay_the_whole_recording_is_there_whatever_instant_is_shown(
-    qtbot: QtBot, replay: Replay, tmp_path: Path, until: Until
-) -> None:
+async def test_replay_exports_the_whole_recording(qtbot: QtBot, replay: Replay, tmp_path: Path, until: Until) -> None:
     dialog = dialog_of(qtbot, replay, EventFilter(types=frozenset({"leader_change"})))
     dialog.formats.buttons[Format.EVENTS].click()
     await until(lambda: dialog.counts[0].text() == "2 events")
@@ -180,7 +178,7 @@ async def test_frames_are_written_as_they_were_received(qtbot: QtBot, replay: Re
     assert dialog.message.text() == f"Exported 121 raw messages to {path}"
 
 
-async def test_a_folder_that_is_not_there_is_said_inline_and_another_try_is_possible(
+async def test_missing_folder_is_reported_inline_and_can_be_retried(
     qtbot: QtBot, monitor: Monitor, tmp_path: Path
 ) -> None:
     dialog = dialog_of(qtbot, monitor)
@@ -198,7 +196,7 @@ async def test_a_folder_that_is_not_there_is_said_inline_and_another_try_is_poss
 
 
 @pytest.mark.parametrize("typed", ["~nobody-of-that-name/out.jsonl", "x" * 300])
-async def test_a_file_that_cannot_be_is_said_inline_and_another_try_is_possible(
+async def test_unwritable_file_is_reported_inline_and_can_be_retried(
     qtbot: QtBot, monitor: Monitor, tmp_path: Path, typed: str
 ) -> None:
     dialog = dialog_of(qtbot, monitor)
@@ -212,9 +210,7 @@ async def test_a_file_that_cannot_be_is_said_inline_and_another_try_is_possible(
     assert (tmp_path / "out.jsonl").is_file()
 
 
-async def test_cancel_ends_the_writing_first_and_leaves_the_old_file(
-    qtbot: QtBot, monitor: Monitor, tmp_path: Path
-) -> None:
+async def test_cancel_stops_the_export_and_keeps_the_old_file(qtbot: QtBot, monitor: Monitor, tmp_path: Path) -> None:
     monitor.log.extend([event(n) for n in range(40_000)])
     path = tmp_path / "out.jsonl"
     path.write_text("old")
@@ -233,7 +229,7 @@ async def test_cancel_ends_the_writing_first_and_leaves_the_old_file(
     assert not dialog.isVisible()
 
 
-async def test_the_window_goes_on_while_it_writes(qtbot: QtBot, monitor: Monitor, tmp_path: Path) -> None:
+async def test_window_stays_responsive_during_an_export(qtbot: QtBot, monitor: Monitor, tmp_path: Path) -> None:
     monitor.log.extend([event(n) for n in range(20_000)])
     dialog = dialog_of(qtbot, monitor, EVERYTHING)
     dialog.path.setText(str(tmp_path / "out.jsonl"))
@@ -256,7 +252,7 @@ async def test_with_nothing_to_export_the_button_is_off_and_says_why(
     await settled()
 
 
-async def test_closed_early_it_ends_what_it_began(qtbot: QtBot, replay: Replay, tmp_path: Path) -> None:
+async def test_closing_the_dialog_cancels_its_tasks(qtbot: QtBot, replay: Replay, tmp_path: Path) -> None:
     dialog = dialog_of(qtbot, replay)
     dialog.reject()
     assert not dialog.isVisible()

@@ -45,7 +45,7 @@ def event(at_s: float, event_type: str, body: Incident | PeerChange, node: str =
 
 
 def incident(at_s: float, node: str = "node1", *, until_s: float | None = None) -> Event:
-    """Of a node that was partitioned at that time."""
+    """Return the incident of a node that was partitioned at that time."""
     until_ns = None if until_s is None else START_NS + round(until_s * NS)
     body = Incident(IncidentCause.PARTITIONED, node, START_NS + round(at_s * NS), until_ns)
     return event(until_s or at_s, "incident" if until_ns is None else "incident_resolved", body, node)

@@ -1,4 +1,4 @@
-"""The timeline as the user meets it: its three views, following and pausing, filtering, and what it says."""
+"""The timeline panel: its three views, following and pausing, filtering, and its messages."""
 
 import json
 import random
@@ -396,7 +396,7 @@ class Past:
         return source
 
     def wait(self) -> None:
-        """Until all rows are there."""
+        """Wait until all rows are loaded."""
         self._qtbot.waitUntil(lambda: not self.panel.events.feed.is_searching)
 
 
@@ -461,7 +461,7 @@ def test_replay_is_followed_until_the_user_scrolls_away(past: Past) -> None:
     assert table.top_row <= 12
 
 
-def test_end_of_a_recording_leaves_what_memory_has(past: Past) -> None:
+def test_events_in_memory_stay_when_recording_ends(past: Past) -> None:
     source = past.watch([frame(n) for n in range(200)])
     source.history, source.recording = None, None
     past.panel.refresh()
@@ -470,7 +470,7 @@ def test_end_of_a_recording_leaves_what_memory_has(past: Past) -> None:
 
 
 @pytest.mark.parametrize("is_paused", [False, True])
-def test_events_of_a_night_without_a_look_are_complete(past: Past, is_paused: bool) -> None:
+def test_events_that_arrive_while_hidden_are_complete(past: Past, is_paused: bool) -> None:
     source = past.watch([frame(n) for n in range(100)])
     past.timeline.view.pause(is_paused)
     past.panel.hide()

@@ -1,4 +1,4 @@
-"""What repeats folds: any way of filling the rows gives what a plain list would."""
+"""Grouping of repeats: any order of adding and removing events gives the same rows as a plain list."""
 
 import numpy as np
 import pytest
@@ -53,14 +53,14 @@ def test_pages_at_either_end_give_the_runs_of_the_whole(words: list[str], data: 
 
 
 @given(words=WORDS, first=st.integers(-5, 310), end=st.integers(-5, 310))
-def test_what_goes_at_an_end_leaves_the_runs_of_the_rest(words: list[str], first: int, end: int) -> None:
+def test_removing_events_at_either_end_keeps_the_other_runs(words: list[str], first: int, end: int) -> None:
     rows = filled(words).without_before(first).without_from(end)
     kept = [at for at in range(len(words)) if first <= at * 10 < end]
     assert runs(rows) == expected(words, range(kept[0], kept[-1] + 1) if kept else range(0))
 
 
 @given(words=WORDS.filter(bool), data=st.data())
-def test_unfolding_shows_each_and_folding_brings_the_run_back(words: list[str], data: st.DataObject) -> None:
+def test_expanding_shows_each_event_and_collapsing_restores_the_run(words: list[str], data: st.DataObject) -> None:
     rows = filled(words)
     before = runs(rows)
     row = data.draw(st.integers(0, len(rows) - 1))
@@ -87,7 +87,7 @@ def test_an_event_is_found_in_its_run(words: list[str], data: st.DataObject) -> 
     assert rows.row_of(number + 5) is None
 
 
-def test_what_repeats_an_unfolded_run_is_shown_too() -> None:
+def test_new_repeats_of_an_expanded_run_get_their_own_rows() -> None:
     rows = filled(["a", "a"]).expanded(0)
     more = rows.appended(np.array([20, 30]), np.array([True, True]))
     assert runs(more) == [[0], [10], [20], [30]]
