@@ -14,7 +14,7 @@ from helios_desktop.core.cluster.event_log import EventLog
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import Search, SearchPage
 from helios_desktop.core.model.event import summary
-from helios_desktop.core.model.event_filter import EventFilter, TextMatcher, PatternError, phrases
+from helios_desktop.core.model.event_filter import EventFilter, PatternError, TextMatcher, phrases
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.qt.event_rows import EventRowCache, JournalWorker, OpenFile, Priority, at_once
 from helios_desktop.qt.timeline.event_model import TimelineModel

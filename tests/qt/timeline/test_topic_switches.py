@@ -20,6 +20,11 @@ def switches_of(qtbot: QtBot, view: ViewContext) -> TopicSwitches:
     return made
 
 
+def arriving(topics: TopicSwitches) -> set[Topic]:
+    """Return the topics whose switch has a filled dot."""
+    return {topic for topic, switch in topics.switches.items() if switch._symbol == "dot"}
+
+
 def state_of(topics: TopicSwitches, topic: Topic) -> str:
     """What a screen reader says, without the name of the topic."""
     return topics.switches[topic].accessibleName().partition(": ")[2]
@@ -60,8 +65,10 @@ def test_data_that_a_gateway_never_pushes_counts_as_arriving(qtbot: QtBot) -> No
     view.show(cluster.story.monitor)
     topics = switches_of(qtbot, view)
     assert state_of(topics, Topic.LATENCY) == "last 1\xa0s ago"
+    assert arriving(topics) == set(Topic) - {Topic.STATE_CHANGES, Topic.PEER_CHANGES}
     cluster.lose("node-3", Cause.SERVER_CLOSED)
     topics.refresh()
+    assert not arriving(topics)
 
 
 def test_topics_of_a_replay_cannot_be_changed(qtbot: QtBot, live: Story) -> None:
