@@ -87,9 +87,9 @@ def test_rows_of_dropped_events_are_empty_until_removed(model: TimelineModel) ->
     assert model.event_at(0) is None
     assert model.data(model.index(0), DISPLAY) is None
     model.drop_before(log.first)
-    assert model.rows.numbers.tolist() == (2, 3, 4, 5, 6)
+    assert tuple(model.rows.numbers) == (2, 3, 4, 5, 6)
     model.drop_from(4)
-    assert model.rows.numbers.tolist() == (2, 3)
+    assert tuple(model.rows.numbers) == (2, 3)
 
 
 def test_repeats_share_a_row_with_a_count(model: TimelineModel) -> None:
@@ -196,7 +196,7 @@ def test_completed_event_is_painted_again(model: TimelineModel) -> None:
     )
     model.repaint()
     assert painted.count() == 1
-    assert model.rows.numbers.tolist() == (0, 1)
+    assert tuple(model.rows.numbers) == (0, 1)
     assert model.data(model.index(1), DISPLAY) == "node1: peer1 added (localhost:8001)"
     tip = model.data(model.index(1), Qt.ItemDataRole.ToolTipRole)
     assert tip.splitlines()[3:] == [

@@ -205,7 +205,7 @@ def test_filter_by_type_leads_to_the_events(incidents: Incidents) -> None:
     incidents.add(change(12, "a"), incident(13))
     incidents.panel.header.choose(EventFilter(types=frozenset({"leader_lost"})))
     assert incidents.panel.header.tab is Tab.CHANGES
-    assert incidents.panel.model.rows.numbers.tolist() == (0,)
+    assert tuple(incidents.panel.model.rows.numbers) == (0,)
 
 
 def test_time_without_data_is_a_row(incidents: Incidents) -> None:

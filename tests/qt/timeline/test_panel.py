@@ -280,7 +280,7 @@ def test_keys_and_values_of_the_filter_are_completed(timeline: Timeline, qtbot: 
         for key in (Qt.Key.Key_Down, Qt.Key.Key_Return):
             QTest.keyClick(popup, key)
         assert header.search.text() == text
-    qtbot.waitUntil(lambda: timeline.panel.model.rows.numbers.tolist() == (1,))
+    qtbot.waitUntil(lambda: tuple(timeline.panel.model.rows.numbers) == (1,))
 
 
 def test_mistake_in_the_filter_is_explained_and_the_last_filter_stays(timeline: Timeline, qtbot: QtBot) -> None:
@@ -306,7 +306,7 @@ def test_menus_write_the_text_of_the_filter(timeline: Timeline) -> None:
     actions = {action.text(): action for action in panel.event_menu(0).actions() if action.text()}
     actions["Not node1"].trigger()
     assert panel.header.search.text() == "-node:node1"
-    assert panel.model.rows.numbers.tolist() == (1,)
+    assert tuple(panel.model.rows.numbers) == (1,)
     actions["Only node1"].trigger()
     assert panel.header.search.text() == "node:node1"
     assert panel.header.nodes.text() == "node1"
@@ -318,7 +318,7 @@ def test_menus_write_the_text_of_the_filter(timeline: Timeline) -> None:
 def test_opening_a_node_shows_what_concerns_it(timeline: Timeline) -> None:
     timeline.add([event(0, node="node1"), event(1, node="node2")])
     timeline.view.open_node("node2")
-    assert timeline.panel.model.rows.numbers.tolist() == (1,)
+    assert tuple(timeline.panel.model.rows.numbers) == (1,)
     timeline.panel.header.nodes.click()
     assert timeline.view.node is None
     assert timeline.panel.model.rowCount() == 2
@@ -466,7 +466,7 @@ def test_events_in_memory_stay_when_recording_ends(past: Past) -> None:
     source.history, source.recording = None, None
     past.panel.refresh()
     past.wait()
-    assert past.panel.model.rows.numbers.tolist() == tuple(range(161, 201))
+    assert tuple(past.panel.model.rows.numbers) == tuple(range(161, 201))
 
 
 @pytest.mark.parametrize("is_paused", [False, True])
@@ -482,7 +482,7 @@ def test_events_that_arrive_while_hidden_are_complete(past: Past, is_paused: boo
         assert past.panel.model.rows.numbers.tolist()[-1] == 100
         past.timeline.view.pause(False)
     past.wait()
-    assert past.panel.model.rows.numbers.tolist() == tuple(range(1, 501))
+    assert tuple(past.panel.model.rows.numbers) == tuple(range(1, 501))
     assert past.panel.events.table.is_at_end
 
 
