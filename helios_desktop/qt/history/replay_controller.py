@@ -9,8 +9,8 @@ from PySide6.QtCore import QMimeData
 from PySide6.QtWidgets import QDialog, QWidget
 
 from helios_desktop.core.journal.errors import FAILURES
-from helios_desktop.core.journal.paths import RECORDING_SUFFIX, SUFFIX
 from helios_desktop.core.journal.files import unreadable
+from helios_desktop.core.journal.paths import RECORDING_SUFFIX, SUFFIX
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.recordings.replay import Replay, open_replay

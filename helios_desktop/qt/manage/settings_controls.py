@@ -64,7 +64,9 @@ def _control(setting: Setting, value_type: inspect.Type, on_change: OnChange, na
             return _checkboxes([str(value) for value in values], setting.choices, on_change)
         case inspect.DictType(value_type=inner):
             one = split_annotated(inner)[0]
-            table = _NameTable(names, lambda report: _control(setting, one, report, names), initial_value(one), on_change)
+            table = _NameTable(
+                names, lambda report: _control(setting, one, report, names), initial_value(one), on_change
+            )
             return Control(table, table.show_value)
         case _:
             return _text(setting, on_change)
