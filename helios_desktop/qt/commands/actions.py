@@ -14,7 +14,7 @@ class ActionContext:
 
     is_watching:     it shows a cluster, live or recorded
     is_connected:    it shows a live cluster to which this process is connected
-    has_history:     a file belongs to it
+    has_history:     it has a recording history, or shows a recording
     is_replay:       it shows a recording
     has_live:        a cluster is live, shown or behind a replay
     is_demo:         it shows the demo cluster of this program
@@ -30,22 +30,22 @@ class ActionContext:
     compares_data: bool = False
 
 
-Need = Callable[[ActionContext], str]
+Requirement = Callable[[ActionContext], str]
 """Return why an action is unavailable, as a sentence; "" if it is available."""
 
 
-def nothing(_context: ActionContext) -> str:
-    """Can always be done."""
+def always_available(_context: ActionContext) -> str:
+    """Require nothing."""
     return ""
 
 
 def needs_data(context: ActionContext) -> str:
-    """Is about what the panels show."""
+    """Require an open cluster or recording."""
     return "" if context.is_watching else "No data: open a cluster or a recording first."
 
 
 def needs_connection(context: ActionContext) -> str:
-    """Reaches the cluster."""
+    """Require that this process is connected to the cluster."""
     if context.is_connected:
         return ""
     if context.is_replay:
@@ -56,32 +56,32 @@ def needs_connection(context: ActionContext) -> str:
 
 
 def needs_demo(context: ActionContext) -> str:
-    """Injects faults."""
+    """Require the demo cluster."""
     return "" if context.is_demo else "Only the demo cluster has faults to inject."
 
 
 def needs_data_hashes(context: ActionContext) -> str:
-    """Reaches a cluster whose members can compute a hash of their data."""
+    """Require a connection to members that can compute a hash of their data."""
     return needs_connection(context) or ("" if context.compares_data else "Only members of etcd can do that.")
 
 
 def needs_live_cluster(context: ActionContext) -> str:
-    """Available if a cluster is live, shown or behind a replay."""
+    """Require a live cluster, which can be behind a replay."""
     return "" if context.has_live else "No cluster is open."
 
 
 def needs_history(context: ActionContext) -> str:
-    """Is about what is recorded."""
+    """Require a recording history or a recording."""
     return "" if context.has_history else needs_data(context) or "Nothing is recorded for this cluster."
 
 
 def needs_replay(context: ActionContext) -> str:
-    """Moves a replay."""
+    """Require a replay."""
     return "" if context.is_replay else "Works only in a replay: click the history bar to start one."
 
 
 class MenuSection(Enum):
-    """The menu of an action. `menus` has their order, and separators within a menu."""
+    """A group of actions in a menu. `commands.MENUS` defines their order."""
 
     CLUSTERS = auto()
     SAVED = auto()
@@ -105,17 +105,17 @@ class MenuSection(Enum):
 class Action:
     """Something that the user can do.
 
-    id:    unique, like `timeline.find`
-    title: with & before the letter that chooses it in its menu, and … at the end where it asks first
-    run:   does it; nothing else may be expected of its caller
-    place: its menu
-    keys:  as Qt writes them in English: `Ctrl+K`, `Shift+E`, `?`. Where they have no Ctrl, Alt or Meta they belong to
-           the control that has the focus, if it can use them
-    tip:   what it does, where the title does not say it all
-    needs: when it is offered
-    dynamic_title: another title where the context makes it do something else; "" for `title`
-    is_on: of a switch or a choice: whether it is on now. Asked whenever it is seen
-    synonyms: other words that people type to find it, separated by spaces; never shown
+    id:       unique, like `timeline.find`
+    title:    with & before its mnemonic, and … at the end if it opens a dialog
+    run:      performs the action
+    place:    its section in the menus
+    keys:     the shortcut in Qt's notation: `Ctrl+K`, `Shift+E`, `?`. The focused control gets keys without Ctrl, Alt
+              or Meta first, if it uses them
+    tip:      what it does, if the title is not enough
+    needs:    when it is available
+    dynamic_title: returns a title that depends on the context; "" for `title`
+    is_on:    for a checkable action: returns whether it is checked. Called each time it is shown
+    synonyms: other search terms for it, separated by spaces
     """
 
     id: str
@@ -124,12 +124,12 @@ class Action:
     place: MenuSection
     keys: str = ""
     tip: str = ""
-    needs: Need = nothing
+    needs: Requirement = always_available
     dynamic_title: Callable[[ActionContext], str] | None = None
     is_on: Callable[[], bool] | None = None
     synonyms: str = ""
 
 
 def plain_title(title: str) -> str:
-    """The title without the mark of its letter."""
+    """Return the title without the `&` of its mnemonic."""
     return title.replace("&&", "\0").replace("&", "").replace("\0", "&")

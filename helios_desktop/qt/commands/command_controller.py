@@ -1,4 +1,4 @@
-"""The part of the window that is about commands: menus, palette and shortcuts, all from one list of actions."""
+"""Creates the menus, the command palette and the list of shortcuts from one list of actions."""
 
 from collections.abc import Callable, Iterable, Sequence
 from typing import Final
@@ -38,30 +38,29 @@ class CommandController:
         self._theme = theme
         self.palette = Palette(window, theme, (lambda: action_entries(self.commands), *sources), _recent(settings))
         self.palette.used.connect(lambda used: settings.setValue(_RECENT, msgspec.json.encode(used).decode()))
-        self.commands = Commands(window, (*actions, *self._all_actions()))
+        self.commands = Commands(window, (*actions, *self._own_actions()))
         self.menus = Menus(window, self.commands, open_profile)
-        self.sheet: ShortcutsDialog | None = None
+        self.shortcuts: ShortcutsDialog | None = None
 
     def set_theme(self, theme: Theme) -> None:
         """Apply a theme."""
         self._theme = theme
         self.palette.set_theme(theme)
-        if self.sheet is not None:
-            self.sheet.set_theme(theme)
+        if self.shortcuts is not None:
+            self.shortcuts.set_theme(theme)
 
     def show_profiles(self, profiles: tuple[Profile, ...]) -> None:
         """List the saved clusters."""
         self.menus.show_profiles(profiles)
 
-    def _all_actions(self) -> tuple[Action, ...]:
-        find, keys = "Find &anything…", "&Keyboard shortcuts"
+    def _own_actions(self) -> tuple[Action, ...]:
         tip = "Search all actions, nodes, saved clusters and bookmarks"
         return (
-            Action(PALETTE, find, self.palette.open, MenuSection.SEARCH, "Ctrl+K", tip=tip),
+            Action(PALETTE, "Find &anything…", self.palette.open, MenuSection.SEARCH, "Ctrl+K", tip=tip),
             Action(
                 "shortcuts.show",
-                keys,
-                self.show_sheet,
+                "&Keyboard shortcuts",
+                self.show_shortcuts,
                 MenuSection.HELP,
                 "?",
                 tip="Show and search the keyboard shortcuts",
@@ -69,11 +68,11 @@ class CommandController:
             ),
         )
 
-    def show_sheet(self) -> None:
+    def show_shortcuts(self) -> None:
         """Show the list of shortcuts."""
-        if self.sheet is None:
-            self.sheet = ShortcutsDialog(self.commands, self._theme, self._window)
-        bring_up(self.sheet)
+        if self.shortcuts is None:
+            self.shortcuts = ShortcutsDialog(self.commands, self._theme, self._window)
+        bring_up(self.shortcuts)
 
 
 def _recent(settings: QSettings) -> tuple[str, ...]:

@@ -25,9 +25,32 @@ from helios_desktop.qt.commands.actions import Action, ActionContext, MenuSectio
 from helios_desktop.qt.widgets.labels import show_tip
 from helios_desktop.qt.wording.connection_text import gateways_text
 
+MENUS: Final = {
+    "&Cluster": (
+        MenuSection.CLUSTERS,
+        MenuSection.SAVED,
+        MenuSection.RECORDINGS,
+        MenuSection.CONNECTION,
+        MenuSection.CLUSTER,
+        MenuSection.PROGRAM,
+    ),
+    "&View": (
+        MenuSection.HOLDING,
+        MenuSection.GRAPHS,
+        MenuSection.WINDOW,
+        MenuSection.DETAILS,
+        MenuSection.THEME,
+        MenuSection.TIMES,
+    ),
+    "&Go": (MenuSection.SEARCH, MenuSection.EVENTS, MenuSection.NOTES),
+    "&Help": (MenuSection.HELP,),
+}
+"""The sections of each menu, from top to bottom."""
+SUBMENUS: Final = {MenuSection.GRAPHS: "&Graphs", MenuSection.THEME: "&Theme", MenuSection.TIMES: "T&imes"}
+
 
 class Commands(QObject):
-    """A child of its window; shortcuts work in the whole window. Call `set_context` when it shows another source."""
+    """The actions of a window, whose shortcuts work in all of it. Call `set_context` when it shows another source."""
 
     changed = Signal()
     """Titles or the availability of actions changed."""
@@ -36,84 +59,84 @@ class Commands(QObject):
         super().__init__(window)
         self._context = ActionContext()
         self._declared = {action.id: action for action in actions}
-        self._made = {action.id: self._make(action) for action in self._declared.values()}
+        self._qt_actions = {action.id: self._create(action) for action in self._declared.values()}
         self._plain: list[tuple[QAction, str]] = []
         self._explained: list[tuple[QWidget, str]] = []
-        # So that they also hold where the menu bar is hidden.
-        window.addActions(list(self._made.values()))
-        self._write()
+        # This keeps the shortcuts working if the menu bar is hidden.
+        window.addActions(list(self._qt_actions.values()))
+        self._update()
         QApplication.instance().focusChanged.connect(self._focus_moved)  # type: ignore[union-attr]  # there is one
 
     def __getitem__(self, name: str) -> QAction:
-        """Qt's action of that id; raises KeyError."""
-        return self._made[name]
+        """Return the `QAction` with this id. Raises `KeyError` if there is none."""
+        return self._qt_actions[name]
 
     def __iter__(self) -> Iterator[Action]:
-        """All declarations, in their order."""
+        """Iterate over the actions in the order of their declaration."""
         return iter(self._declared.values())
 
     def set_context(self, context: ActionContext) -> None:
-        """Offer each action only while it can do something, and call it what it does then."""
+        """Update the availability and the titles of all actions."""
         self._context = context
-        self._write()
+        self._update()
 
     def title(self, action: Action) -> str:
         """Return the present title without the mnemonic."""
-        return plain_title(self._marked_title(action))
+        return plain_title(self._title_with_mnemonic(action))
 
     def disabled_reason(self, action: Action) -> str:
         """Return why the action is unavailable; "" if it is available."""
         return action.needs(self._context)
 
     def keys(self, action: Action) -> str:
-        """Its keys as people read them on this system; "" for none."""
+        """Return the shortcut in the notation of this system; "" for none."""
         return shown_keys(action.keys)
 
     def update_checks(self) -> None:
         """Update the check marks. Call this before the actions are shown."""
         for action in self._declared.values():
             if action.is_on is not None:
-                self._made[action.id].setChecked(action.is_on())
+                self._qt_actions[action.id].setChecked(action.is_on())
 
     def explain(self, widget: QWidget, name: str) -> None:
         """Show title, shortcut and availability of the action in the widget's tool tip, and keep it up to date."""
         self._explained.append((widget, name))
         self._explain(widget, name)
 
-    def _make(self, action: Action) -> QAction:
-        made = QAction(self)
-        made.setCheckable(action.is_on is not None)
-        made.triggered.connect(partial(self._run, action))
-        return made
+    def _create(self, action: Action) -> QAction:
+        qt_action = QAction(self)
+        qt_action.setCheckable(action.is_on is not None)
+        qt_action.triggered.connect(partial(self._run, action))
+        return qt_action
 
     def _run(self, action: Action) -> None:
         action.run()
         self.update_checks()
 
-    def _write(self) -> None:
+    def _update(self) -> None:
         self._plain.clear()
         for action in self._declared.values():
-            made, disabled_reason, title = (
-                self._made[action.id],
+            qt_action, disabled_reason, title = (
+                self._qt_actions[action.id],
                 self.disabled_reason(action),
-                self._marked_title(action),
+                self._title_with_mnemonic(action),
             )
             keys = action.keys
             if is_plain(keys):
-                # They come and go with the focus, while the menu goes on showing them: what stands behind a tab.
-                self._plain.append((made, keys))
+                # The shortcut depends on the focus. The menu always shows it, as the text after a tab.
+                self._plain.append((qt_action, keys))
                 title = f"{title}\t{shown_keys(keys)}"
             else:
-                made.setShortcut(QKeySequence(keys))
-            made.setText(title)
-            made.setToolTip(disabled_reason or action.tip or self.title(action))
-            made.setEnabled(not disabled_reason)
+                qt_action.setShortcut(QKeySequence(keys))
+            qt_action.setText(title)
+            qt_action.setToolTip(disabled_reason or action.tip or self.title(action))
+            qt_action.setEnabled(not disabled_reason)
         self._focus_moved(None, QApplication.focusWidget())
         for widget, name in self._explained:
             self._explain(widget, name)
         self.changed.emit()
 
-    def _marked_title(self, action: Action) -> str:
+    def _title_with_mnemonic(self, action: Action) -> str:
         return (action.dynamic_title(self._context) if action.dynamic_title is not None else "") or action.title
 
     def _explain(self, widget: QWidget, name: str) -> None:
@@ -125,12 +148,12 @@ class Commands(QObject):
         )
 
     def _focus_moved(self, _before: QWidget | None, now: QWidget | None) -> None:
-        for made, keys in self._plain:
-            made.setShortcut(QKeySequence("" if is_taken(keys, now) else keys))
+        for qt_action, keys in self._plain:
+            qt_action.setShortcut(QKeySequence("" if is_taken(keys, now) else keys))
 
 
 def shown_keys(keys: str) -> str:
-    """Keys as people read them on this system."""
+    """Return a shortcut in the notation of this system."""
     signs = {"Left": "←", "Right": "→", "Up": "↑", "Down": "↓"}
     text = QKeySequence(keys).toString(QKeySequence.SequenceFormat.NativeText)
     *modifiers, last = text.split("+") if not text.endswith("+") else [text]
@@ -156,50 +179,10 @@ def is_taken(keys: str, focused: QWidget | None) -> bool:
         return isinstance(focused, QAbstractButton)
     if len(key) == 1:
         return False
-    # Arrows and the like belong to whatever can be moved by them, which is most of what can have the focus.
-    # The ground of the window is not.
+    # Most controls use the navigation keys, but buttons and the central widget of the window do not.
     return not (
         focused is None or isinstance(focused, QAbstractButton) or isinstance(focused.parentWidget(), QMainWindow)
     )
-
-
-def menu_names() -> dict[str, tuple[MenuSection, ...]]:
-    """The menus with their places, from top to bottom; a line parts them."""
-    return {
-        "&Cluster": (
-            MenuSection.CLUSTERS,
-            MenuSection.SAVED,
-            MenuSection.RECORDINGS,
-            MenuSection.CONNECTION,
-            MenuSection.CLUSTER,
-            MenuSection.PROGRAM,
-        ),
-        "&View": (
-            MenuSection.HOLDING,
-            MenuSection.GRAPHS,
-            MenuSection.WINDOW,
-            MenuSection.DETAILS,
-            MenuSection.THEME,
-            MenuSection.TIMES,
-        ),
-        "&Go": (MenuSection.SEARCH, MenuSection.EVENTS, MenuSection.NOTES),
-        "&Help": (MenuSection.HELP,),
-    }
-
-
-def submenu_names() -> dict[MenuSection, str]:
-    """The places that are menus of their own within another."""
-    return {
-        MenuSection.GRAPHS: "&Graphs",
-        MenuSection.THEME: "&Theme",
-        MenuSection.TIMES: "T&imes",
-    }
-
-
-def group_names() -> dict[MenuSection, str]:
-    """Return the menu of an action, to show beside it in a list."""
-    names = {place: plain_title(name) for name, places in menu_names().items() for place in places}
-    return names | {place: plain_title(name) for place, name in submenu_names().items()}
 
 
 class Menus:
@@ -208,17 +191,13 @@ class Menus:
     def __init__(self, window: QMainWindow, commands: Commands, open_profile: Callable[[Profile], None]) -> None:
         self._commands = commands
         self._open_profile = open_profile
-        self.within: dict[MenuSection, QMenu] = {}
-        """Submenus."""
-        submenus = submenu_names()
-        for name, places in menu_names().items():
+        for name, sections in MENUS.items():
             menu = window.menuBar().addMenu(name)
             menu.setToolTipsVisible(True)
             menu.aboutToShow.connect(commands.update_checks)
-            for place in places:
-                if place in submenus:
-                    self.within[place] = menu.addMenu(submenus[place])
-                    self._fill(self.within[place], place)
+            for place in sections:
+                if place in SUBMENUS:
+                    self._fill(menu.addMenu(SUBMENUS[place]), place)
                     continue
                 if place is MenuSection.SAVED:
                     self.saved = menu.addMenu("&Saved clusters")
@@ -229,7 +208,7 @@ class Menus:
         """List the saved clusters."""
         self.saved.clear()
         for profile in profiles:
-            # What stands behind a tab is drawn at the right end, as keys are.
+            # Qt right-aligns the text after a tab, like a shortcut.
             title = f"{profile.name}\t{gateways_text(profile)}"
             self.saved.addAction(title.replace("&", "&&"), partial(self._open_profile, profile))
         self.saved.setEnabled(not self.saved.isEmpty())

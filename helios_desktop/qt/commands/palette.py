@@ -1,11 +1,11 @@
-"""The command palette: all that one can do or go to, found by a few letters."""
+"""The command palette: finds actions, nodes, clusters and bookmarks by a few letters."""
 
 import re
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from PySide6.QtCore import QAbstractListModel, QEvent, QModelIndex, QObject, QPointF, QRectF, QSize, Qt, Signal
-from PySide6.QtGui import QFocusEvent, QKeyEvent, QPainter, QPaintEvent
+from PySide6.QtGui import QColor, QFocusEvent, QKeyEvent, QPainter, QPaintEvent
 from PySide6.QtWidgets import (
     QApplication,
     QFrame,
@@ -21,7 +21,7 @@ from PySide6.QtWidgets import (
 from shiboken6 import isValid
 
 from helios_desktop.core.model.sentences import plural
-from helios_desktop.qt.commands.palette_entries import PaletteEntry, Source, Titles, fold
+from helios_desktop.qt.commands.palette_entries import WORD_START, PaletteEntry, Source, Titles, fold
 from helios_desktop.qt.style.icons import draw_symbol
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.widgets.dialogs import Index
@@ -35,14 +35,14 @@ _FIELD_PX: Final = 52
 _ROW_PX: Final = 34
 _HEADING_PX: Final = 30
 _PAGE: Final = 10
-_MOST_RECENT: Final = 30
+_MAX_RECENT: Final = 30
 _STAYS_OPEN: Final = frozenset({Qt.FocusReason.ActiveWindowFocusReason, Qt.FocusReason.PopupFocusReason})
 
 
 class PaletteModel(QAbstractListModel):
-    """The entries that match what is typed, below the names of their groups, the group with the best match first.
+    """The entries that match the query, below the names of their groups. The group with the best match is first.
 
-    In a group the best match is first, and what can do nothing now is last.
+    Within a group, the best match is first, and unavailable entries are last.
     """
 
     def __init__(self) -> None:
@@ -54,7 +54,7 @@ class PaletteModel(QAbstractListModel):
         self.show((), ())
 
     def show(self, entries: Sequence[PaletteEntry], recent: Sequence[str]) -> None:
-        """Offer these; `recent` are the ids of what was used lately, latest first."""
+        """Replace the entries. `recent` has the ids of the recently used ones, latest first."""
         self._entries = entries
         self._titles = Titles([(one.title, f"{one.group} {one.label} {one.detail} {one.synonyms}") for one in entries])
         ages = {name: age for age, name in enumerate(recent)}
@@ -64,12 +64,12 @@ class PaletteModel(QAbstractListModel):
         self.search("")
 
     def search(self, query: str) -> None:
-        """Show what fits this."""
+        """Show the entries that match the query."""
         self.beginResetModel()
         self.words = tuple(fold(query).split())
         groups: dict[str, list[tuple[PaletteEntry, frozenset[int]]]] = {}
         found = self._titles.find(query, self._recent)
-        # It is stable: each half stays in its order.
+        # The sort is stable, so both parts keep their ranking.
         found.sort(key=lambda match: bool(self._entries[match.title_index].disabled_reason))
         for match in found:
             entry = self._entries[match.title_index]
@@ -145,14 +145,16 @@ class PaletteDelegate(QStyledItemDelegate):
         if is_current:
             draw_background(painter, room.adjusted(8, 0, -8, 0), theme.dialog_button)
         quiet = theme.text_secondary if is_current else theme.text_tertiary
-        beside = "" if entry.disabled_reason else entry.keys or ("Enter" if is_current else "")
-        right = draw_text_before(painter, QPointF(room.right() - 20, middle), beside, quiet) - 12
+        hint = "" if entry.disabled_reason else entry.keys or ("Enter" if is_current else "")
+        right = draw_text_before(painter, QPointF(room.right() - 20, middle), hint, quiet) - 12
         symbol = "check" if entry.is_on else entry.symbol
         colour = theme.accent if symbol == "star" else theme.text_secondary
         draw_symbol(painter, symbol, QPointF(room.left() + 28, middle), colour)
-        ink = quiet if entry.disabled_reason else theme.text
+        text_colour = quiet if entry.disabled_reason else theme.text
         left = room.left() + 44
-        left = _draw_marked(painter, QPointF(left, middle), entry.title, self._model.letters(index.row()), ink, right)
+        left = _draw_marked(
+            painter, QPointF(left, middle), entry.title, self._model.letters(index.row()), text_colour, right
+        )
         if entry.label:
             left = draw_environment(painter, QPointF(left + 8, middle), entry.label, theme)
         detail = entry.disabled_reason or entry.detail
@@ -164,7 +166,9 @@ class PaletteDelegate(QStyledItemDelegate):
         _draw_marked(painter, QPointF(left + 8, middle), detail, found, theme.text_secondary, right)
 
 
-def _draw_marked(painter: QPainter, at: QPointF, text: str, bold: frozenset[int], ink: Any, right: float) -> float:
+def _draw_marked(
+    painter: QPainter, at: QPointF, text: str, bold: frozenset[int], text_colour: QColor, right: float
+) -> float:
     """Write a line with some bold letters until `right`. Return where it ends."""
     left, begin = at.x(), 0
     for end in range(1, len(text) + 1):
@@ -172,7 +176,9 @@ def _draw_marked(painter: QPainter, at: QPointF, text: str, bold: frozenset[int]
             if left >= right:
                 return left
             weight = SEMIBOLD if begin in bold else SEMIBOLD.Normal
-            left = draw_text(painter, QPointF(left, at.y()), text[begin:end], ink, weight=weight, width=right - left)
+            left = draw_text(
+                painter, QPointF(left, at.y()), text[begin:end], text_colour, weight=weight, width=right - left
+            )
             begin = end
     return left
 
@@ -183,15 +189,15 @@ def _beginnings(text: str, words: Sequence[str]) -> frozenset[int]:
     return frozenset(
         at
         for word in words
-        for match in re.finditer(rf"(?<![^\W_]){re.escape(word)}", folded)
+        for match in re.finditer(WORD_START + re.escape(word), folded)
         for at in range(*match.span())
     )
 
 
 class Palette(QWidget):
-    """Covers `window` and dims it while it is open, and stops nothing beneath. `sources` say what there is.
+    """An overlay that dims `window` without pausing it. `sources` provide the entries.
 
-    `recent` are the ids of what was used lately, latest first.
+    `recent` has the ids of the recently used entries, latest first.
     """
 
     used = Signal(object)
@@ -202,7 +208,7 @@ class Palette(QWidget):
         self._window = window
         self._sources = sources
         self._recent = tuple(recent)
-        self._before: QWidget | None = None
+        self._previous_focus: QWidget | None = None
         self.box = QFrame(self)
         self.field = QLineEdit()
         self.count = make_label(kind="dim")
@@ -218,47 +224,47 @@ class Palette(QWidget):
         self.update()
 
     def open(self) -> None:
-        """Show it with nothing typed; if it is open, close it."""
+        """Open the palette with an empty query, or close it if it is open."""
         if self.isVisible():
             self._leave()
             return
-        self._before = QApplication.focusWidget()
+        self._previous_focus = QApplication.focusWidget()
         self.field.clear()
         self.model.show([entry for source in self._sources for entry in source()], self._recent)
-        self._choose(1)
+        self._select(1)
         self._window.installEventFilter(self)
         self.show()
         self.raise_()
         self.field.setFocus(Qt.FocusReason.ShortcutFocusReason)
 
     def run(self, index: QModelIndex) -> None:
-        """Close it, and do what this row says; nothing if it cannot be done now."""
+        """Close the palette and run the entry of this row, unless it is unavailable."""
         entry = self.model.entry(index.row())
         if entry is None or entry.disabled_reason:
             return
-        self._recent = (entry.id, *(name for name in self._recent if name != entry.id))[:_MOST_RECENT]
+        self._recent = (entry.id, *(name for name in self._recent if name != entry.id))[:_MAX_RECENT]
         self.used.emit(self._recent)
         self._leave()
         entry.run()
 
     def _leave(self) -> None:
         """Return the focus to the window, which closes the palette."""
-        before = self._before
+        before = self._previous_focus
         if before is not None and isValid(before) and before.isVisible():
             before.setFocus(Qt.FocusReason.OtherFocusReason)
         self._close()
 
     def _close(self) -> None:
-        """Free the entries when the palette closes."""
+        """Hide the palette, and free its entries."""
         self.hide()
         self._window.removeEventFilter(self)
         self.model.show((), ())
 
     def _search(self, query: str) -> None:
         self.model.search(query)
-        self._choose(1)
+        self._select(1)
 
-    def _choose(self, row: int, step: int = 1) -> None:
+    def _select(self, row: int, step: int = 1) -> None:
         """Select this row, or the next one in the direction of `step` that is an entry."""
         count = self.model.rowCount()
         row = min(max(row, 0), count - 1)
@@ -270,8 +276,7 @@ class Palette(QWidget):
         self.list.setCurrentIndex(index)
         if row == 1:
             self.list.scrollToTop()
-        results = plural(self.model.count, "result")
-        show_text(self.count, results if self.model.count else "No results")
+        show_text(self.count, plural(self.model.count, "result") if self.model.count else "No results")
         self.field.setAccessibleDescription(str(index.data(Qt.ItemDataRole.AccessibleTextRole) or self.count.text()))
         self._place()
 
@@ -280,13 +285,13 @@ class Palette(QWidget):
         row, last = self.list.currentIndex().row(), self.model.rowCount() - 1
         match event.key():
             case Qt.Key.Key_Down:
-                self._choose(0 if row == last else row + 1)
+                self._select(0 if row == last else row + 1)
             case Qt.Key.Key_Up:
-                self._choose(last if row <= 1 else row - 1, -1)
+                self._select(last if row <= 1 else row - 1, -1)
             case Qt.Key.Key_PageDown:
-                self._choose(row + _PAGE)
+                self._select(row + _PAGE)
             case Qt.Key.Key_PageUp:
-                self._choose(row - _PAGE, -1)
+                self._select(row - _PAGE, -1)
             case Qt.Key.Key_Return | Qt.Key.Key_Enter:
                 self.run(self.list.currentIndex())
             case Qt.Key.Key_Escape:
@@ -296,11 +301,11 @@ class Palette(QWidget):
                 event.accept()
 
     def mousePressEvent(self, _event: object) -> None:
-        """A click beside it closes it."""
+        """Close the palette on a click outside of it."""
         self._leave()
 
     def focusNextPrevChild(self, _is_next: bool) -> bool:
-        """Tab stays here."""
+        """Keep the focus in the palette when Tab is pressed."""
         return True
 
     def eventFilter(self, watched: QObject, event: QEvent) -> bool:

@@ -12,7 +12,8 @@ from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.model.formatting import TimeStyle, date_time_text
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.monitor.fleet import OpenCluster
-from helios_desktop.qt.commands.commands import Commands, group_names, menu_names
+from helios_desktop.qt.commands.actions import plain_title
+from helios_desktop.qt.commands.commands import MENUS, SUBMENUS, Commands
 from helios_desktop.qt.style.icons import ROLE_SYMBOLS
 from helios_desktop.qt.style.theme import role_word
 from helios_desktop.qt.wording.connection_text import gateways_text, is_role_stale
@@ -20,7 +21,7 @@ from helios_desktop.qt.wording.connection_text import gateways_text, is_role_sta
 _MAX_LETTERS: Final = 100
 """The maximum length of a query. The rest is ignored."""
 PALETTE: Final = "palette.open"
-"""The id of the action that opens it."""
+"""The id of the action that opens the palette."""
 
 
 class Match(NamedTuple):
@@ -74,32 +75,32 @@ def fold(text: str) -> str:
     return "".join(unicodedata.normalize("NFD", character.lower())[0] for character in text)
 
 
-_WORD_START: Final = r"(?<![^\W_])"
+WORD_START: Final = r"(?<![^\W_])"
 
 
 def _beginning(word: str) -> re.Pattern[str]:
-    return re.compile(_WORD_START + "".join(f"({re.escape(letter)})" for letter in word))
+    return re.compile(WORD_START + "".join(f"({re.escape(letter)})" for letter in word))
 
 
 def _letters_in_order(word: str) -> re.Pattern[str]:
     """Skip to the next occurrence of each letter, so that no title can make the search backtrack."""
     first, *others = map(re.escape, word)
-    return re.compile(_WORD_START + f"({first})" + "".join(f"[^{letter}]*({letter})" for letter in others))
+    return re.compile(WORD_START + f"({first})" + "".join(f"[^{letter}]*({letter})" for letter in others))
 
 
 @dataclass(frozen=True)
 class PaletteEntry:
     """One line of the palette.
 
-    id:      never changed: by it is kept what was used lately; like `node.node3`
-    group:   the heading below which it stands, searched too
-    run:     called when the palette is closed and the focus is back
-    detail:  what distinguishes it from others of the same title
-    keys:    as people read them; "" for none
-    disabled_reason: why it can do nothing now; "" if it can
-    is_on:   it is in force already
-    synonyms: words that find it too; shown only if they did
-    label:   of an environment, "" for none
+    id:       like `node.node3`; never changed, because the list of recently used entries is stored
+    group:    its heading, which is searched too
+    run:      called after the palette has closed and returned the focus
+    detail:   what distinguishes it from others with the same title
+    keys:     its shortcut, as shown; "" for none
+    disabled_reason: why it is unavailable; "" if it is available
+    is_on:    it has a check mark
+    synonyms: other search terms, which are shown only if they match
+    label:    the environment of a cluster, "" for none
     """
 
     id: str
@@ -116,45 +117,44 @@ class PaletteEntry:
 
 
 Source = Callable[[], Iterable[PaletteEntry]]
-
 """Returns entries each time the palette opens. It must be fast, and not read files."""
 
 
 def action_entries(commands: Commands) -> Iterator[PaletteEntry]:
-    """Every action but the palette itself, with its keys, and why it can do nothing now.
+    """Yield an entry per action, except the one that opens the palette.
 
-    In the order of the menus, but the first comes behind those of daily use: Enter by chance must not lead to another
-    cluster.
+    They are in the order of the menus, but the Cluster menu comes after View and Go, so that an accidental Enter does
+    not switch to another cluster.
     """
     commands.update_checks()
-    groups = group_names()
-    clusters, *daily, about = menu_names().values()
+    menus = {place: name for name, sections in MENUS.items() for place in sections} | SUBMENUS
+    clusters, *daily, about = MENUS.values()
     places = [place for within in (*daily, clusters, about) for place in within]
     for action in sorted(commands, key=lambda action: places.index(action.place)):
         if action.id == PALETTE:
             continue
-        made = commands[action.id]
+        qt_action = commands[action.id]
         yield PaletteEntry(
             action.id,
             commands.title(action),
             "Actions",
-            made.trigger,
-            detail=groups[action.place],
+            qt_action.trigger,
+            detail=plain_title(menus[action.place]),
             keys=commands.keys(action),
             disabled_reason=commands.disabled_reason(action),
-            is_on=made.isChecked(),
+            is_on=qt_action.isChecked(),
             synonyms=action.synonyms,
         )
 
 
 def node_entries(
-    watched: ClusterSource | None, go_to: Callable[[str], None], show_only: Callable[[str], None]
+    source: ClusterSource | None, go_to: Callable[[str], None], show_only: Callable[[str], None]
 ) -> Iterator[PaletteEntry]:
-    """Each member of the cluster: to its tile, and to its events alone."""
-    if watched is None:
+    """Yield two entries per node: one opens it, and one filters the timeline by it."""
+    if source is None:
         return
-    now_ns = watched.now_ns()
-    for name, node in watched.state.nodes.items():
+    now_ns = source.now_ns()
+    for name, node in source.state.nodes.items():
         is_old = is_role_stale(node, now_ns)
         role, symbol = ("", "question") if is_old else (role_word(node.role), ROLE_SYMBOLS[node.role])
         yield PaletteEntry(f"node.{name}", name, "Nodes", partial(go_to, name), role, symbol=symbol)
@@ -169,7 +169,7 @@ def cluster_entries(
     show: Callable[[OpenCluster], None],
     open_: Callable[[Profile], None],
 ) -> Iterator[PaletteEntry]:
-    """Each open cluster, to show it, and each saved one, to connect to it."""
+    """Yield an entry per open cluster, which shows it, and per saved cluster, which connects to it."""
     ids = set()
     for one in opened:
         target = one.target
@@ -192,7 +192,7 @@ def cluster_entries(
 
 
 def note_entries(notes: Iterable[Note], go_to: Callable[[Note], None], style: TimeStyle) -> Iterator[PaletteEntry]:
-    """Each bookmark, by its first line, latest first."""
+    """Yield an entry per bookmark, newest first. Its title is the first line of the note."""
     for note in sorted(notes, key=lambda note: note.at_ns, reverse=True):
         at = date_time_text(note.at_ns, style, with_zone=True)
         title, detail = note.text.partition("\n")[0] or at, at if note.text else ""

@@ -2,14 +2,7 @@
 
 from typing import Any, Final
 
-from PySide6.QtCore import (
-    QAbstractListModel,
-    QModelIndex,
-    QPointF,
-    QRectF,
-    QSize,
-    Qt,
-)
+from PySide6.QtCore import QAbstractListModel, QModelIndex, QPointF, QRectF, QSize, Qt
 from PySide6.QtGui import QPainter
 from PySide6.QtWidgets import (
     QAbstractItemView,
@@ -22,7 +15,7 @@ from PySide6.QtWidgets import (
 )
 
 from helios_desktop.qt.commands.actions import Action, plain_title
-from helios_desktop.qt.commands.commands import Commands, menu_names
+from helios_desktop.qt.commands.commands import MENUS, Commands
 from helios_desktop.qt.commands.palette_entries import Titles
 from helios_desktop.qt.style.style_sheet import GAP
 from helios_desktop.qt.style.theme import Theme
@@ -32,6 +25,8 @@ from helios_desktop.qt.widgets.labels import make_note
 from helios_desktop.qt.widgets.painting import draw_background, draw_text, draw_text_before
 
 _SIZE_PX: Final = (640, 640)
+_ROW_PX: Final = 30
+_HEADING_PX: Final = 14
 
 
 class ShortcutsDialog(ModalDialog):
@@ -43,14 +38,14 @@ class ShortcutsDialog(ModalDialog):
         self.model = ShortcutsModel(commands)
         self.list = QListView()
         self.nothing = make_note("No results.")
-        self._row = ShortcutsDelegate(self.model, theme)
+        self._delegate = ShortcutsDelegate(self.model, theme)
         self._build()
         self.search.textChanged.connect(self._search)
         commands.changed.connect(self.model.refresh)
 
     def set_theme(self, theme: Theme) -> None:
         """Apply a theme."""
-        self._row.theme = theme
+        self._delegate.theme = theme
         self.list.viewport().update()
 
     def _search(self, query: str) -> None:
@@ -61,7 +56,7 @@ class ShortcutsDialog(ModalDialog):
         self.search.setPlaceholderText("Search by name or keys, for example Ctrl+B")
         self.search.setAccessibleName("Search keyboard shortcuts")
         self.list.setModel(self.model)
-        self.list.setItemDelegate(self._row)
+        self.list.setItemDelegate(self._delegate)
         self.list.setAccessibleName("Shortcuts")
         self.list.setVerticalScrollMode(QAbstractItemView.ScrollMode.ScrollPerPixel)
         self.list.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
@@ -89,9 +84,9 @@ class ShortcutsModel(QAbstractListModel):
         self.search("")
 
     def search(self, query: str) -> None:
-        """Show what fits this: titles, menus, and keys."""
+        """Show the actions whose title, menu or shortcut matches the query."""
         rows: list[str | Action] = []
-        for name, places in menu_names().items():
+        for name, places in MENUS.items():
             group = plain_title(name)
             actions = [action for place in places for action in self._commands if action.place is place and action.keys]
             titles = Titles(
@@ -123,7 +118,7 @@ class ShortcutsModel(QAbstractListModel):
         return 0 if parent.isValid() else len(self._rows)
 
     def flags(self, index: Index) -> Qt.ItemFlag:
-        """The names of menus are only read."""
+        """The names of menus cannot be selected."""
         if self.action(index.row()) is None:
             return Qt.ItemFlag.NoItemFlags
         return Qt.ItemFlag.ItemIsEnabled | Qt.ItemFlag.ItemIsSelectable
@@ -143,10 +138,6 @@ class ShortcutsModel(QAbstractListModel):
                 return one.tip or None
             case _:
                 return None
-
-
-_ROW_PX: Final = 30
-_HEADING_PX: Final = 14
 
 
 class ShortcutsDelegate(QStyledItemDelegate):

@@ -36,7 +36,7 @@ _VALUES_PX: Final = 560
 
 
 class ValueTable(NamedTuple):
-    """Rows, oldest first, have a text per column, "" if there is no value at that time."""
+    """Rows with a time and a text per column, oldest first. The text is "" if there is no value at that time."""
 
     columns: tuple[str, ...]
     rows: Sequence[tuple[float, tuple[str, ...]]]
@@ -120,13 +120,13 @@ class GraphActions:
             is_on = partial(self._is_shown, key)
             yield Action(f"graph.{key}", title, partial(self.toggle, key), MenuSection.GRAPHS, is_on=is_on)
         which = "The graph under the pointer, or the first one"
-        offered: tuple[tuple[str, str, Callable[[], None], str, str], ...] = (
+        actions: tuple[tuple[str, str, Callable[[], None], str, str], ...] = (
             ("copy", "Copy a graph as &data", self._copy_data, "", which),
             ("picture", "Copy a graph as &picture", self._copy_picture, "Ctrl+Shift+C", which),
             ("table", "Show the values as a &table", self.show_table, "", ""),
             ("range", "Time range from … to …", self.ask_range, "", ""),
         )
-        for name, title, run, keys, tip in offered:
+        for name, title, run, keys, tip in actions:
             yield Action(f"graphs.{name}", title, run, MenuSection.GRAPHS, keys, tip, needs_data)
         yield from self._panel.range.create_actions()
 
@@ -136,19 +136,19 @@ class GraphActions:
         self.menu(self._panel.graph_at(QPointF(at))).popup(self._panel.mapToGlobal(at))
 
     def menu(self, graph: GraphRow | None) -> QMenu:
-        """Return the menu of the panel, with what can be done with this graph."""
+        """Return the context menu, with the actions for `graph` if one is given."""
         panel = self._panel
         menu = QMenu(panel)
         menu.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
-        self._add_choice(menu)
+        self._add_graph_toggles(menu)
         menu.addSeparator()
         if graph is not None:
-            self._add_graph(menu, graph)
+            self._add_graph_actions(menu, graph)
         menu.addAction("Show the values as a table", self.show_table)
         menu.addAction("Time range from … to …", self.ask_range)
         return menu
 
-    def _add_choice(self, menu: QMenu) -> None:
+    def _add_graph_toggles(self, menu: QMenu) -> None:
         metrics = QMenu("Custom metrics", menu)
         for key, title in self._panel.selection.titles.items():
             action = (metrics if key.startswith(METRIC) else menu).addAction(title.replace("&", "&&"))
@@ -157,7 +157,7 @@ class GraphActions:
             action.triggered.connect(partial(self.toggle, key))
         menu.addMenu(metrics).setEnabled(not metrics.isEmpty())
 
-    def _add_graph(self, menu: QMenu, graph: GraphRow) -> None:
+    def _add_graph_actions(self, menu: QMenu, graph: GraphRow) -> None:
         panel, key = self._panel, graph.definition.key
         shown = self._shown_keys
         if key == LATENCY and panel.view.source is not None:
@@ -206,16 +206,14 @@ class GraphActions:
 
     def _move(self, key: str, by: int) -> None:
         keys = self._shown_keys
-        place = keys.index(key)
-        keys.insert(place + by, keys.pop(place))
+        index = keys.index(key)
+        keys.insert(index + by, keys.pop(index))
         self._show(keys)
 
     def _show(self, keys: list[str]) -> None:
         self._panel.selection.show(keys)
         self._panel.heights_changed.emit()
         self._panel.redraw()
-
-    # Scale
 
     def _set_log(self, graph: GraphRow, is_log: bool) -> None:
         self._panel.selection.set_log(graph.definition.key, is_log)
@@ -234,7 +232,9 @@ class GraphActions:
         cells: list[Cell] = list(self._panel.lanes.rows())
         for graph in self._panel.graphs:
             text = graph.definition.quantity.text
-            cells += [(at_s, _column(graph, name), text(value)) for at_s, name, value in graph.values()]
+            values = list(graph.values())
+            columns = _column_titles(graph.definition.title, {name for _at_s, name, _value in values})
+            cells += [(at_s, columns[name], text(value)) for at_s, name, value in values]
         ValuesDialog(self._panel, cells, self._panel.view.times).show()
 
     @property
@@ -265,10 +265,6 @@ class GraphActions:
 
     def copy_picture(self, graph: GraphRow) -> None:
         """Copy the graph with its time axis, and a caption with the cluster and the time range."""
-        QGuiApplication.clipboard().setPixmap(self.picture(graph))
-
-    def picture(self, graph: GraphRow) -> QPixmap:
-        """Return the graph as a picture."""
         panel, view = self._panel, self._panel.view
         area = panel.area_of(graph)
         whole, axis = QRectF(0, area.top(), panel.width(), area.height()), panel.axis_area
@@ -286,13 +282,13 @@ class GraphActions:
         caption = f"{name}   {first} \N{EN DASH} {last} {zone_label(times, panel.visible_ns()[1])}"
         draw_text(painter, 0, height - _CAPTION_PX / 2, caption, view.theme.text_secondary, BODY)
         painter.end()
-        return picture
+        QGuiApplication.clipboard().setPixmap(picture)
 
 
-def _column(graph: GraphRow, line: str) -> str:
-    title, lines = graph.definition.title, {name for _at_s, name, _value in graph.values()}
+def _column_titles(title: str, lines: set[str]) -> dict[str, str]:
+    """Return the column title for each line of a graph."""
     if len(lines) < 2:
-        return title
+        return dict.fromkeys(lines, title)
     # The title may name the line that matters most, as in "p99 latency".
     rest = " ".join(word for word in title.split() if word not in lines)
-    return f"{title} {line}" if rest == title else f"{line} {rest}"
+    return {line: f"{title} {line}" if rest == title else f"{line} {rest}" for line in lines}

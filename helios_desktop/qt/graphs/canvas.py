@@ -32,13 +32,13 @@ from helios_desktop.qt.graphs.definitions import (
     standard_graphs,
 )
 from helios_desktop.qt.graphs.graph import GraphRow, Marker, VisibleData
-from helios_desktop.qt.graphs.history import History, IncidentMark, Outage, outages_of, start_of
+from helios_desktop.qt.graphs.history import History, IncidentMark, Outage, Period, outages_of, start_of
 from helios_desktop.qt.graphs.lanes import Lane, Lanes, blind_since_ns
 from helios_desktop.qt.graphs.painting import draw_marker, draw_text, text_width
 from helios_desktop.qt.graphs.samples import Span
 from helios_desktop.qt.graphs.time_axis import TimeScale, tick_text, time_ticks
 from helios_desktop.qt.graphs.time_range import VisibleRange
-from helios_desktop.qt.style.measures import measures_for
+from helios_desktop.qt.style.measures import WIDE_PX, Measures, measures_for
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.view import ViewContext
 
@@ -51,13 +51,12 @@ _LANES_GAP_PX: Final = 10
 _NODE_LANES_WIDTH: Final = 1_440
 """From this width of the window on, each node has a lane."""
 _MAX_NODE_LANES: Final = 7
-_WIDE: Final = 2_560
 _REDRAW_NS: Final = 900_000_000
 """Values come once per second, so drawing more often would only cost time."""
 _CALM_REDRAW_NS: Final = 4_900_000_000
 """The time between two statuses of a node."""
-_CALM_PARTS: Final = 60
-"""While the cluster is calm, the graphs move by steps of such a part, if that is less."""
+_CALM_STEPS: Final = 60
+"""While the cluster is calm, the graphs are still drawn at least this many times per visible range."""
 _LESS_SEVERE: Final = PROBLEMS | {IncidentCause.FLAPPING, IncidentCause.DUPLICATE_ID}
 
 
@@ -89,7 +88,7 @@ class GraphSelection:
         return {key: graph.definition.title for key, graph in self.graphs.items() if key not in self._missing}
 
     def shown(self, default_count: int) -> list[GraphRow]:
-        """Return the selected graphs in their order; so many of the standard ones if the user selected none."""
+        """Return the selected graphs in their order, or `default_count` default graphs if none is selected."""
         known = [key for key in self._choice.shown if key in self.titles]
         default = (self.latency, *_DEFAULT)[:default_count]
         return [self.graphs[key] for key in known or default]
@@ -131,9 +130,9 @@ class GraphSelection:
 
 
 class GraphCanvas(QWidget):
-    """Shows what the view shows, in `range`.
+    """Shows the cluster of the view in the time range `range`.
 
-    `set_heights` says how many graphs there is room for; `heights_changed` asks for another share.
+    The parent assigns space with `set_heights`. The canvas emits `heights_changed` when it needs a different amount.
     """
 
     heights_changed = Signal()
@@ -152,7 +151,7 @@ class GraphCanvas(QWidget):
         self.pointed_ns: int | None = None
         self._history = History(self.redraw)
         self._outages: Sequence[Outage] = ()
-        self._room, self._graph_px = 2, 100
+        self._max_graphs, self._graph_px = 2, 100
         self._lane_count = 1
         self._drawn_ns = 0
         self._follower: str | None = None
@@ -165,6 +164,10 @@ class GraphCanvas(QWidget):
     # Layout
 
     @property
+    def _measures(self) -> Measures:
+        return measures_for(self.window().width())
+
+    @property
     def wanted_graphs(self) -> int:
         """How many graphs the user wants to see."""
         return len(self._wanted)
@@ -172,25 +175,25 @@ class GraphCanvas(QWidget):
     @property
     def lanes_px(self) -> int:
         """The height of the lanes."""
-        return measures_for(self.window().width()).lane * self._lane_count
+        return self._measures.lane * self._lane_count
 
     def set_heights(self, graphs: int, graph_px: int) -> None:
-        """Show so many graphs of this height."""
-        self._room, self._graph_px = graphs, graph_px
+        """Show at most this many graphs of this height."""
+        self._max_graphs, self._graph_px = graphs, graph_px
         self.setFixedHeight(self.lanes_px + _LANES_GAP_PX + graphs * (graph_px + GAP_PX) + AXIS_PX)
         self.redraw()
 
     @property
     def graphs(self) -> list[GraphRow]:
         """The graphs that are shown, from top to bottom."""
-        return self._wanted[: self._room]
+        return self._wanted[: self._max_graphs]
 
     @property
     def _wanted(self) -> list[GraphRow]:
         if self._follower is not None:
             latency = self.selection.latency
             return [self.selection.graphs[key] for key in (LAG, PEER_LATENCY if latency == LATENCY else latency)]
-        return self.selection.shown(4 if self.window().width() >= _WIDE else 2)
+        return self.selection.shown(4 if self.window().width() >= WIDE_PX else 2)
 
     def area_of(self, graph: GraphRow) -> QRectF:
         """Return where the plot of a graph is; the gutter is at its left."""
@@ -206,7 +209,7 @@ class GraphCanvas(QWidget):
     @property
     def gutter(self) -> int:
         """The width of the gutter."""
-        return measures_for(self.window().width()).gutter
+        return self._measures.gutter
 
     @property
     def _has_node_lanes(self) -> bool:
@@ -236,7 +239,7 @@ class GraphCanvas(QWidget):
             return
         period_ns = _REDRAW_NS
         if view.is_calm:
-            period_ns = max(period_ns, min(_CALM_REDRAW_NS, self.scale.span_ns // _CALM_PARTS))
+            period_ns = max(period_ns, min(_CALM_REDRAW_NS, self.scale.span_ns // _CALM_STEPS))
         if abs(view.now_ns - self._drawn_ns) >= period_ns:
             self._update(view.source)
 
@@ -277,28 +280,27 @@ class GraphCanvas(QWidget):
         width = max(1, self.width() - self.gutter)
         start_s, end_s = self.range.visible(now_ns, self._first_s(), width, is_replay=view.is_replay)
         self.scale = TimeScale(round(start_s * NS), round(end_s * NS), width)
-        self._periods = self._history.known(view, source, self.scale)
-        keys: set[SeriesKey] = {key for period in self._periods for key in period.series.keys()}  # noqa: SIM118 - no mapping
+        periods = self._history.known(view, source, self.scale)
+        keys: set[SeriesKey] = {key for period in periods for key in period.series.keys()}  # noqa: SIM118 - no mapping
         self.selection.update_source(keys)
         # The leader reports about its followers. If it has no data about the node, the cluster's graphs say more.
         has_graphs = any(key.kind in ("lag", "peer") and key.name == view.node for key in keys)
         self._follower = view.node if has_graphs and view.node != view.health.leader else None
         self.latency.update(source.series, now_ns / NS)
         self.selection.graphs[LATENCY].title = self.latency.title(keys)
-        self.lanes.update(self._periods, view.health, self.scale)
+        self.lanes.update(periods, view.health, self.scale)
         if len(self.lane_rows) != self._lane_count:
             self._lane_count = len(self.lane_rows)
             self.heights_changed.emit()
-        self._outages = [outage for period in self._periods for outage in outages_of(period)]
-        self.marks = list(self._find_markers(view.theme))
-        is_selected = self.range.selected is not None
+        self._outages = [outage for period in periods for outage in outages_of(period)]
+        self.marks = list(self._find_markers(periods, view.theme))
         data = VisibleData(
-            self._periods,
+            periods,
             self.scale,
             now_ns,
             view.state,
             view.health.has_leader,
-            is_selected,
+            self.range.selected is not None,
             self.pointed_ns,
             self._follower,
             blind_since_ns(view.state),
@@ -315,10 +317,10 @@ class GraphCanvas(QWidget):
         self._draw_lines()
         self.update()
 
-    def _find_markers(self, theme: Theme) -> Iterator[tuple[IncidentMark, Marker]]:
+    def _find_markers(self, periods: Sequence[Period], theme: Theme) -> Iterator[tuple[IncidentMark, Marker]]:
         """Yield the visible incidents. One that is over is grey."""
-        now_ns = self._drawn_ns  # the clock of a live view has moved on since `self._periods` was made
-        for period in self._periods:
+        now_ns = self._drawn_ns  # the clock of a live view has moved on since the periods were read
+        for period in periods:
             for mark in period.incidents:
                 incident = mark.incident
                 if self.scale.since_ns <= incident.since_ns < self.scale.until_ns:
@@ -354,7 +356,7 @@ class GraphCanvas(QWidget):
     def paintEvent(self, event: QPaintEvent) -> None:
         """Draw everything but the lines of the graphs."""
         painter = QPainter(self)
-        theme, measures = self.view.theme, measures_for(self.window().width())
+        theme, measures = self.view.theme, self._measures
         painter.fillRect(self.rect(), theme.background)
         if self.view.source is None:
             return
@@ -374,7 +376,7 @@ class GraphCanvas(QWidget):
             QTimer.singleShot(0, self, self._load_pyqtgraph)
 
     def _paint_lanes(self, painter: QPainter) -> None:
-        theme, measures = self.view.theme, measures_for(self.window().width())
+        theme, measures = self.view.theme, self._measures
         is_past = blind_since_ns(self.view.state) is not None and not self.view.is_replay
         for number, lane in enumerate(self.lane_rows):
             middle = (number + 0.5) * measures.lane
@@ -389,7 +391,7 @@ class GraphCanvas(QWidget):
                 self.lanes.paint_leader(painter, theme, measures, is_past=is_past)
             else:
                 self.lanes.paint_node(
-                    painter, theme, measures, lane, is_past=is_past, has_words=self.view.node is not None
+                    painter, theme, measures, lane, is_past=is_past, has_captions=self.view.node is not None
                 )
             painter.restore()
         if self.view.is_replay:
@@ -406,7 +408,7 @@ class GraphCanvas(QWidget):
         return self.lanes.lanes if self._has_node_lanes and self.lanes.lanes else (None,)
 
     def _paint_axis(self, painter: QPainter) -> None:
-        view, theme, px = self.view, self.view.theme, measures_for(self.window().width()).axis
+        view, theme, px = self.view, self.view.theme, self._measures.axis
         area, scale, now_s = self.axis_area, self.scale, self.view.now_ns / NS
         middle, left = area.center().y(), float(self.gutter)
         draw_text(painter, 0, middle, zone_label(view.times, scale.until_ns), theme.text_tertiary, px)
@@ -418,7 +420,7 @@ class GraphCanvas(QWidget):
             covered.append(self._paint_flag(painter, self.pointed_ns, theme.surface, theme.text))
         labels: list[tuple[float, str, QColor]] = []
         if self.range.selected is None and not view.is_replay:
-            now = self._clock(view.now_ns) if view.is_paused else "now"
+            now = time_text(view.now_ns, view.times) if view.is_paused else "now"
             labels.append((area.right() - text_width(now, px), now, theme.text))
         ticks = time_ticks(scale.since_ns / NS, scale.until_ns / NS, scale.width_px, view.times, now_s)
         for at_s in ticks.at_s:
@@ -433,16 +435,13 @@ class GraphCanvas(QWidget):
 
     def _paint_flag(self, painter: QPainter, at_ns: int, fill: QColor, colour: QColor) -> QRectF:
         """Write a time on the axis, and return the area that it covers."""
-        px, area, text = measures_for(self.window().width()).axis, self.axis_area, self._clock(at_ns)
+        px, area, text = self._measures.axis, self.axis_area, time_text(at_ns, self.view.times)
         width = text_width(text, px) + GAP_PX
         left = min(max(float(self.gutter), self.gutter + self.scale.clip(at_ns) - width / 2), area.right() - width)
         flag = QRectF(left, area.top() + 1, width, area.height() - 2)
         painter.fillRect(flag, fill)
         draw_text(painter, flag.left() + GAP_PX / 2, area.center().y(), text, colour, px)
         return flag
-
-    def _clock(self, at_ns: int) -> str:
-        return time_text(at_ns, self.view.times)
 
     def resizeEvent(self, event: QResizeEvent) -> None:
         """Draw for the new size."""

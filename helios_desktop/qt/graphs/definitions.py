@@ -1,7 +1,7 @@
 """Which graphs there are: their lines, units, and why one is empty."""
 
 import math
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import Final, NamedTuple
@@ -9,14 +9,7 @@ from typing import Final, NamedTuple
 from msgspec import Struct
 
 from helios_desktop.core.cluster.problems import IN_FLIGHT_LAG, NEARLY_FULL
-from helios_desktop.core.cluster.series import (
-    Sampled,
-    SeriesKey,
-    SeriesKind,
-    SeriesStore,
-    Stat,
-    catch_up_s,
-)
+from helios_desktop.core.cluster.series import Sampled, SeriesKey, SeriesKind, SeriesStore, Stat, catch_up_s
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.formatting import (
     age_text,
@@ -27,7 +20,6 @@ from helios_desktop.core.model.formatting import (
     short_count_text,
 )
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.qt.graphs.samples import FRESH_S, value_at
 from helios_desktop.qt.wording.absences import (
     commit_absence,
@@ -36,7 +28,7 @@ from helios_desktop.qt.wording.absences import (
     metric_absence,
     status_absence,
 )
-from helios_desktop.qt.wording.connection_text import teller
+from helios_desktop.qt.wording.connection_text import node_name_of
 
 LATENCY: Final = "latency"
 COMMIT_RATE: Final = "commit_rate"
@@ -45,7 +37,6 @@ TERM: Final = "term"
 PEER_LATENCY: Final = "peer_latency"
 METRIC: Final = "metric:"
 """The keys of custom metrics begin with this."""
-_LATENCY: Final = "p99"
 DISK: Final = "disk:"
 """The keys of the graphs of a member's disk begin with this."""
 _SLOW_WRITES_MS: Final = 100.0
@@ -73,19 +64,9 @@ class Quantity:
 
 
 LATENCIES: Final = Quantity("ms", latency_text, latency_text)
-
-
 RATES: Final = Quantity("/s", rate_text, rate_text)
-
-
 COUNTS: Final = Quantity("", amount_text, short_count_text)
-
-
 SHARES: Final = Quantity("%", share_text, share_text)
-
-
-def _no_note(_samples: Sampled, _at_s: float) -> str:
-    return ""
 
 
 @dataclass(frozen=True)
@@ -93,8 +74,8 @@ class GraphDefinition:
     """A graph.
 
     key:        never changed, because settings contain it
-    lines:      of the known series, the most important one first
-    absence:    why there is no data, at a time in epoch nanoseconds
+    lines:      selects the lines from the known series, the most important one first
+    absence:    explains why there is no data, at a time in epoch nanoseconds
     is_ranked:  the highest line is the most important one at any time
     note:       an addition to the value of a line
     is_stepped: a value is valid until the next one
@@ -105,10 +86,10 @@ class GraphDefinition:
     title: str
     quantity: Quantity
     lines: Callable[[Collection[SeriesKey], ClusterState], Sequence[GraphLine]]
-    absence: Callable[[ClusterState | None, int], str]
+    absence: Callable[[ClusterState, int], str]
     explanation: str = ""
     is_ranked: bool = True
-    note: Callable[[Sampled, float], str] = _no_note
+    note: Callable[[Sampled, float], str] = lambda _samples, _at_s: ""
     is_stepped: bool = False
     can_be_log: bool = False
     high: float = math.inf
@@ -146,13 +127,8 @@ def latency_sources(keys: Iterable[SeriesKey]) -> list[LatencySource]:
     return sorted(found, key=lambda one: (one.observer, one.kind != "rpc", bool(one.rpc), one.name, one.rpc))
 
 
-def fresh_sources(book: SeriesStore, now_s: float) -> list[LatencySource]:
-    """Return the sources with a current value."""
-    return [one for one in latency_sources(book.keys()) if now_s - _last_s(book, one.key("p99")) <= FRESH_S]
-
-
-def _last_s(book: SeriesStore, key: SeriesKey) -> float:
-    series = book.get(key)
+def _last_s(store: SeriesStore, key: SeriesKey) -> float:
+    series = store.get(key)
     return -math.inf if series is None else series.last_s
 
 
@@ -163,10 +139,11 @@ class LatencySelection:
         self.selected: LatencySource | None = None
         self._shown: LatencySource | None = None
 
-    def update(self, book: SeriesStore, now_s: float) -> None:
-        """Follow the leader: another one measures the latency to other peers."""
-        fresh = fresh_sources(book, now_s)
-        if any(not one.observer for one in latency_sources(book.keys())):
+    def update(self, store: SeriesStore, now_s: float) -> None:
+        """Choose another source if the current one has no fresh values, for example after a leader change."""
+        known = latency_sources(store.keys())
+        fresh = [one for one in known if now_s - _last_s(store, one.key("p99")) <= FRESH_S]
+        if any(not one.observer for one in known):
             # Without a leader, the other nodes repeat what they measured when they were leader.
             fresh = [one for one in fresh if not one.observer]
         if fresh and self._shown not in fresh:
@@ -200,62 +177,49 @@ def latency(source: Callable[[Collection[SeriesKey]], LatencySource | None]) -> 
     return GraphDefinition(LATENCY, "p99 latency", LATENCIES, lines, latency_absence, is_ranked=False, can_be_log=True)
 
 
-def _peer_latency() -> GraphDefinition:
-    def lines(keys: Collection[SeriesKey], _state: ClusterState) -> list[GraphLine]:
-        found = [key for key in _keys(keys, "peer") if key.stat == "p99" and not key.rpc]
-        return [GraphLine(key.name, key) for key in found if key.observer == found[0].observer]
-
-    explanation = "p99 latency of the RPCs to each node, measured by the leader."
-    return GraphDefinition(
-        PEER_LATENCY, "Node latency", LATENCIES, lines, latency_absence, explanation, can_be_log=True
-    )
-
-
 # --- Other graphs -----------------------------------------------------------------------------------------------------
 
 
-def _commit_rate() -> GraphDefinition:
-    def lines(keys: Collection[SeriesKey], _state: ClusterState) -> list[GraphLine]:
-        return [GraphLine("entries", key) for key in _keys(keys, "commit_rate")[:1]]
-
-    return GraphDefinition(COMMIT_RATE, "Commits", RATES, lines, commit_absence)
-
-
-def _lag() -> GraphDefinition:
-    def lines(keys: Collection[SeriesKey], _state: ClusterState) -> list[GraphLine]:
-        return [GraphLine(key.name, key) for key in _keys(keys, "lag")]
-
-    explanation = (
+def standard_graphs() -> list[GraphDefinition]:
+    """Return the graphs that every cluster has, except latency, which depends on a selection."""
+    lag = (
         "Entries that the leader has committed and the follower has not. "
         "≈ estimates when the follower will have caught up, from how fast the lag shrank "
         "in the last 30\N{NO-BREAK SPACE}s."
     )
-    return GraphDefinition(LAG, "Entries behind", COUNTS, lines, lag_absence, explanation, note=_catch_up_text)
+    term = "Highest reported term. Each step is the start of an election."
+    peers = "p99 latency of the RPCs to each node, measured by the leader."
+    messages = "Status messages per second from each gateway, averaged over 10 seconds."
+    return [
+        GraphDefinition(COMMIT_RATE, "Commits", RATES, _commit_lines, commit_absence),
+        GraphDefinition(LAG, "Entries behind", COUNTS, _lag_lines, lag_absence, lag, note=_catch_up_text),
+        GraphDefinition(TERM, "Term", COUNTS, _term_lines, status_absence, term, is_stepped=True),
+        GraphDefinition(PEER_LATENCY, "Node latency", LATENCIES, _peer_lines, latency_absence, peers, can_be_log=True),
+        GraphDefinition("messages", "Messages", RATES, partial(_by_gateway, "messages", ""), status_absence, messages),
+    ]
+
+
+def _commit_lines(keys: Collection[SeriesKey], _state: ClusterState) -> list[GraphLine]:
+    return [GraphLine("entries", key) for key in _keys(keys, "commit_rate")[:1]]
+
+
+def _lag_lines(keys: Collection[SeriesKey], _state: ClusterState) -> list[GraphLine]:
+    return [GraphLine(key.name, key) for key in _keys(keys, "lag")]
+
+
+def _term_lines(_keys: Collection[SeriesKey], _state: ClusterState) -> list[GraphLine]:
+    return [GraphLine("term", SeriesKey("term", "", "value"))]
+
+
+def _peer_lines(keys: Collection[SeriesKey], _state: ClusterState) -> list[GraphLine]:
+    found = [key for key in _keys(keys, "peer") if key.stat == "p99" and not key.rpc]
+    return [GraphLine(key.name, key) for key in found if key.observer == found[0].observer]
 
 
 def _catch_up_text(lag: Sampled, at_s: float) -> str:
     found = value_at(lag, at_s, 0)
     left_s = None if found is None or found[1] <= IN_FLIGHT_LAG else catch_up_s(lag, at_s)
     return "" if left_s is None else "≈ " + age_text(math.ceil(left_s) * NS)
-
-
-def _term() -> GraphDefinition:
-    def lines(_keys: Collection[SeriesKey], _state: ClusterState) -> list[GraphLine]:
-        return [GraphLine("term", SeriesKey("term", "", "value"))]
-
-    explanation = "Highest reported term. Each step is the start of an election."
-    return GraphDefinition(TERM, "Term", COUNTS, lines, status_absence, explanation, is_stepped=True)
-
-
-def _messages() -> GraphDefinition:
-    explanation = "Status messages per second from each gateway, averaged over 10 seconds."
-    lines = partial(_by_gateway, "messages", "")
-    return GraphDefinition("messages", "Messages", RATES, lines, status_absence, explanation)
-
-
-def standard_graphs() -> list[GraphDefinition]:
-    """Return the graphs that every cluster has, except latency, which depends on a selection."""
-    return [_commit_rate(), _lag(), _term(), _peer_latency(), _messages()]
 
 
 def disk_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
@@ -291,39 +255,13 @@ def _metric(key: str, kind: SeriesKind, name: str) -> GraphDefinition:
     lines = partial(_by_gateway, kind, name)
     if kind == "gauge":
         return GraphDefinition(key, name, COUNTS, lines, metric_absence)
-    explanation = "Counter: shown as its increase per second."
-    return GraphDefinition(key, name, RATES, lines, metric_absence, explanation)
+    return GraphDefinition(key, name, RATES, lines, metric_absence, "Counter: shown as its increase per second.")
 
 
 def _by_gateway(kind: SeriesKind, name: str, keys: Collection[SeriesKey], state: ClusterState) -> list[GraphLine]:
-    return [GraphLine(teller(key.observer, state), key) for key in _keys(keys, kind) if key.name == name]
+    return [GraphLine(node_name_of(key.observer, state), key) for key in _keys(keys, kind) if key.name == name]
 
 
 def _keys(keys: Iterable[SeriesKey], *kinds: SeriesKind) -> list[SeriesKey]:
     """Return the keys of these kinds in order: first the whole cluster, then single gateways."""
     return sorted((key for key in keys if key.kind in kinds), key=lambda key: (key.observer, key))
-
-
-def _lines(source: ClusterSource, key: str, now_s: float) -> Iterator[tuple[GraphDefinition, GraphLine]]:
-    keys = source.series.keys()
-    if key == LATENCY:
-        for one in _latency_sources(source, now_s):
-            graph = latency(partial(_given, one))
-            line = next(line for line in graph.lines(keys, source.state) if line.name == _LATENCY)
-            yield graph, line._replace(name=one.title)
-        return
-    for graph in (*standard_graphs(), *disk_graphs(keys), *metric_graphs(keys)):
-        if graph.key == key:
-            yield from ((graph, line) for line in graph.lines(keys, source.state))
-
-
-def _latency_sources(source: ClusterSource, now_s: float) -> list[LatencySource]:
-    """Return the heartbeats to all peers. If only single peers are known, return each of them."""
-    fresh = fresh_sources(source.series, now_s)
-    if not fresh or fresh[0].kind == "rpc":
-        return fresh[:1]
-    return [one for one in fresh if (one.observer, one.rpc) == (fresh[0].observer, fresh[0].rpc)]
-
-
-def _given(source: LatencySource, _keys: object) -> LatencySource:
-    return source

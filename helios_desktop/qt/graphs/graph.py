@@ -1,4 +1,4 @@
-"""One graph: its lines in the visible time range, its axis, and what the gutter beside it says."""
+"""One graph: its lines in the visible time range, its axis, and the current value in the gutter beside it."""
 
 import math
 from collections.abc import Iterator, Sequence
@@ -14,13 +14,7 @@ from helios_desktop.core.model.formatting import age_text, duration_range_text, 
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.qt.graphs.definitions import COMMIT_RATE, GraphDefinition, GraphLine
 from helios_desktop.qt.graphs.history import Outage, Period
-from helios_desktop.qt.graphs.painting import (
-    draw_hatch,
-    draw_horizontal_line,
-    draw_marker,
-    draw_text,
-    text_width,
-)
+from helios_desktop.qt.graphs.painting import draw_hatch, draw_horizontal_line, draw_marker, draw_text, text_width
 from helios_desktop.qt.graphs.samples import (
     FRESH_S,
     Array,
@@ -72,7 +66,7 @@ class VisibleData(NamedTuple):
 
 
 class Reading(NamedTuple):
-    """What the gutter says: the value of `line`, and a detail.
+    """The text in the gutter: the value of `line`, and a detail.
 
     An old value is dimmed; a `high` one is drawn like a warning.
     """
@@ -93,7 +87,7 @@ class Marker(NamedTuple):
 
 
 class GraphRow:
-    """Call `update` when the data or the time range changed, then `paint` and `draw_lines`."""
+    """One graph. Call `update` when the data or the time range changed, then `paint` and `draw_lines`."""
 
     def __init__(self, definition: GraphDefinition) -> None:
         self.definition = definition
@@ -103,11 +97,11 @@ class GraphRow:
         self.reading = Reading()
         self.axis = AxisRange(0.0, 1.0)
         self.absence = ""
-        self._data: VisibleData | None = None
+        self._data = VisibleData((), TimeScale(0, NS, 1), 0, ClusterState())
         self._lines: list[tuple[GraphLine, Sampled, Polyline]] = []
 
     def update(self, data: VisibleData) -> None:
-        """Take the samples in the time range."""
+        """Compute the lines, the axis and the reading for the time range."""
         self._data, scale = data, data.scale
         keys = {key for period in data.periods for key in period.series.keys()}  # noqa: SIM118 - not always a mapping
         start_s, end_s = scale.since_ns / NS, scale.until_ns / NS
@@ -127,8 +121,6 @@ class GraphRow:
 
     def read(self, pointed_ns: int | None) -> None:
         """Read the values at this time, or the latest ones."""
-        if self._data is None:
-            return
         text = self.definition.quantity.text
         now_s = min(self._data.now_ns, self._data.scale.until_ns) / NS
         at_s = now_s if pointed_ns is None else min(pointed_ns / NS, self._data.now_ns / NS)
@@ -172,8 +164,6 @@ class GraphRow:
 
     def values(self) -> Iterator[tuple[float, str, float]]:
         """Yield all visible samples: seconds since the epoch, line, value."""
-        if self._data is None:
-            return
         scale = self._data.scale
         for line, samples, _points in self._lines:
             part = part_of(samples, scale.since_ns / NS, scale.until_ns / NS)
@@ -183,14 +173,15 @@ class GraphRow:
     # Drawing
 
     def draw_lines(self, theme: Theme) -> None:
-        """Give the lines to the plot."""
-        if self.plot is None or self._data is None:
+        """Pass the lines to the plot. The one whose value is in the gutter is emphasized."""
+        if self.plot is None:
             return
         from helios_desktop.qt.graphs.plot import ColouredLine  # noqa: PLC0415 - imports pyqtgraph
 
         now_x = self._data.scale.x_of(self._data.now_ns)
         drawn: list[ColouredLine] = []
-        for number, points in enumerate(self._ranked_lines()):
+        ranked = sorted(self._lines, key=lambda one: one[0].name != self.reading.line)
+        for number, (_line, _samples, points) in enumerate(ranked):
             colour = theme.text if number == 0 else theme.text_tertiary
             if number == 0 and self.reading.is_high:
                 colour = theme.warning
@@ -202,14 +193,7 @@ class GraphRow:
             drawn.append(ColouredLine(colour, pixels))
         self.plot.show_lines(drawn)
 
-    def _ranked_lines(self) -> list[Polyline]:
-        """Return the line that the gutter is about, then the others."""
-        found = sorted(self._lines, key=lambda one: one[0].name != self.reading.line)
-        return [points for _line, _samples, points in found]
-
     def _to_pixels(self, points: Polyline, width: int, height: int) -> Polyline:
-        if self._data is None:
-            return points
         scale = self._data.scale
         x = (points.x - scale.since_ns / NS) * (width / (scale.span_ns / NS))
         # In the middle of a pixel, a flat line is sharp.
@@ -232,33 +216,23 @@ class GraphRow:
         markers: Sequence[Marker],
     ) -> None:
         """Draw everything but the lines. `area` is the plot; the gutter is at its left."""
-        if self._data is None:
-            return
         scale = self._data.scale
         for left, right in self._gaps(outages):
             draw_hatch(painter, QRectF(area.left() + left, area.top(), right - left, area.height()), theme.mark)
         self._paint_outages(painter, theme, measures, area, outages, markers)
         for share in (0.0, 0.5, 1.0):
-            draw_horizontal_line(
-                painter, area.left(), area.bottom() - 0.5 - share * (area.height() - 1), area.width(), theme.hairline
-            )
+            y = area.bottom() - 0.5 - share * (area.height() - 1)
+            draw_horizontal_line(painter, area.left(), y, area.width(), theme.hairline)
         for marker in markers:
             draw_marker(painter, area.left() + scale.x_of(marker.at_ns), area.top(), area.height(), marker.colour)
         if self.absence:
-            draw_text(
-                painter,
-                area.left(),
-                area.top() + area.height() / 4,
-                self.absence,
-                theme.text_tertiary,
-                measures.body,
-                room=area.width(),
-            )
+            y = area.top() + area.height() / 4
+            draw_text(painter, area.left(), y, self.absence, theme.text_tertiary, measures.body, max_width=area.width())
         self._paint_gutter(painter, theme, measures, area)
 
     def _gaps(self, outages: Sequence[Outage]) -> Iterator[Span]:
         """Yield the times without data in pixels, except those that an outage explains."""
-        if self._data is None or not self._lines:
+        if not self._lines:
             return
         scale = self._data.scale
         since_s, now_s = scale.since_ns / NS, min(scale.until_ns, self._data.now_ns) / NS
@@ -284,7 +258,7 @@ class GraphRow:
             for text, y in ((top, area.top() + 5), (middle, area.center().y()), (bottom, area.bottom() - 3)):
                 draw_text(painter, right, y, text, theme.text_tertiary, measures.axis, is_right=True)
             room -= math.ceil(text_width(top, measures.axis)) + 4
-        draw_text(painter, 0, area.top() + 9, self.title, theme.text_secondary, measures.body, room=room)
+        draw_text(painter, 0, area.top() + 9, self.title, theme.text_secondary, measures.body, max_width=room)
         reading = self.reading
         y = area.top() + 9 + measures.title + 4
         if reading.value:
@@ -297,7 +271,7 @@ class GraphRow:
             width = draw_text(painter, 0, y, number, strong, measures.title, weight=QFont.Weight.Medium)
             draw_text(painter, width + 4, y, unit, weak, measures.title)
             y += measures.title + 4
-        draw_text(painter, 0, y, reading.detail, theme.text_tertiary, measures.body, room=measures.gutter - 8)
+        draw_text(painter, 0, y, reading.detail, theme.text_tertiary, measures.body, max_width=measures.gutter - 8)
 
     def _paint_outages(
         self,
@@ -308,19 +282,19 @@ class GraphRow:
         outages: Sequence[Outage],
         markers: Sequence[Marker],
     ) -> None:
-        if self._data is None:
-            return
-        scale, is_cause = self._data.scale, self.definition.key == COMMIT_RATE
+        scale, is_commit_rate = self._data.scale, self.definition.key == COMMIT_RATE
         outages = [one for one in outages if scale.clip(one.until_ns) - scale.clip(one.since_ns) >= _MIN_BAND_PX]
         free = 0.0
         for outage, following in zip(outages, [*outages[1:], None], strict=False):
             left, first, last, right = (scale.clip(at_ns) for at_ns in outage)
-            fill, core = (theme.no_leader, theme.no_leader_certain) if is_cause else (theme.surface, theme.surface)
+            fill, core = (
+                (theme.no_leader, theme.no_leader_certain) if is_commit_rate else (theme.surface, theme.surface)
+            )
             painter.fillRect(QRectF(area.left() + left, area.top(), right - left, area.height()), fill)
             painter.fillRect(QRectF(area.left() + first, area.top(), last - first, area.height()), core)
             text = f"no leader for {_length_text(outage)}"
             width = text_width(text, measures.axis) + 16
-            if not is_cause:
+            if not is_commit_rate:
                 continue
             # A marker must not cross the text.
             inside = max(x for x in (left, *(scale.x_of(one.at_ns) for one in markers)) if x < right)
@@ -328,8 +302,8 @@ class GraphRow:
             x = right - width if is_inside else left - width if left - width >= free else right
             end = area.width() if following is None else scale.clip(following.since_ns)
             if x + width <= end and x >= free:
-                y, ink = area.bottom() - 12, theme.text if is_inside else theme.critical_text
-                draw_text(painter, area.left() + x + 8, y, text, ink, measures.axis)
+                y, colour = area.bottom() - 12, theme.text if is_inside else theme.critical_text
+                draw_text(painter, area.left() + x + 8, y, text, colour, measures.axis)
                 free = max(right, x + width)
 
     def _fit_axis(self, start_s: float, end_s: float, now_s: float) -> AxisRange:
@@ -360,7 +334,7 @@ def _samples_of(data: VisibleData, line: GraphLine) -> Sampled:
 
 
 def _value_before(samples: Sampled, at_s: float, reach_s: float) -> tuple[float, float] | None:
-    """Return time and value of the last sample until `at_s`, or of the next one if that is nearer."""
+    """Return time and value of the nearest sample within `reach_s`; if that is infinite, the last one until `at_s`."""
     if math.isfinite(reach_s):
         return value_at(samples, at_s, reach_s)
     last = int(np.searchsorted(samples.times_s, at_s, side="right")) - 1

@@ -6,7 +6,6 @@ from functools import partial
 from pathlib import Path
 from typing import Final, NamedTuple, Protocol
 
-from helios_desktop.core.cluster.event_log import EventLog
 from helios_desktop.core.cluster.series import CAPACITY, Sampled, SeriesKey, SeriesStore
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.reader import JournalReader
@@ -26,7 +25,7 @@ COLUMNS: Final = 4_000
 _MAX_ZOOM: Final = 8
 """If the user zooms in further, the range is read again with a higher resolution."""
 _PARTS: Final = 50
-"""The end of a file that grows is read again when this part of the time range is missing."""
+"""A growing file is read again when one of this many parts of the time range is missing at its end."""
 _NO_END: Final = 2**62
 _MAX_INCIDENTS: Final = 500
 _INCIDENTS: Final = EventFilter(types=frozenset({"incident", "outage", "incident_resolved"}))
@@ -80,8 +79,10 @@ def outages_of(period: Period) -> Iterator[Outage]:
         last_ns = min(max(last_ns, span.since_ns), until_ns)
         # The leader may have been lost right after its last report. The incident knows when that was.
         takeovers = (one.incident.takeover_ns for one in period.incidents)
-        lengths_ns = (longest - least for least, longest in filter(None, takeovers) if least == last_ns - span.since_ns)
-        yield Outage(span.since_ns - next(lengths_ns, 0), span.since_ns, last_ns, until_ns)
+        margins_ns = (
+            longest - shortest for shortest, longest in filter(None, takeovers) if shortest == last_ns - span.since_ns
+        )
+        yield Outage(span.since_ns - next(margins_ns, 0), span.since_ns, last_ns, until_ns)
 
 
 def incidents_of(events: Iterable[tuple[int, Event]]) -> tuple[IncidentMark, ...]:
@@ -94,35 +95,30 @@ def incidents_of(events: Iterable[tuple[int, Event]]) -> tuple[IncidentMark, ...
     return tuple(found.values())
 
 
-def incidents_in(log: EventLog) -> tuple[IncidentMark, ...]:
-    """Return the incidents in the event log."""
-    return incidents_of((number, log[number]) for number in log.select(_INCIDENTS, log.first))
-
-
-def start_of(series: SeriesStore, otherwise_ns: int) -> int:
+def start_of(series: SeriesStore, default_ns: int) -> int:
     """Return since when these series are complete. They keep only their latest samples."""
     found = [one for _key, one in series.items() if len(one)]
     full = [float(one.times_s[0]) for one in found if len(one) >= CAPACITY]
     first_s = max(full) if full else min((float(one.times_s[0]) for one in found), default=math.inf)
     # A float of this size is up to 0.1 µs off. The observation of the first sample must not count as an earlier one.
-    return otherwise_ns if math.isinf(first_s) else int(math.nextafter(first_s, 0) * NS)
+    return default_ns if math.isinf(first_s) else int(math.nextafter(first_s, 0) * NS)
 
 
 class History:
-    """The periods of one recording that were asked for, oldest first. `changed` is called when there are more.
+    """Loads periods from one recording on demand, and calls `changed` when one has arrived.
 
-    Use it in the window's thread, and `close` it. If the file cannot be read there is nothing: the timeline says why.
+    Use it in the window's thread, and `close` it. If the file cannot be read, it stays empty; the timeline shows why.
     """
 
     def __init__(self, changed: Callable[[], None]) -> None:
         self._changed = changed
-        self._searcher: JournalWorker | None = None
+        self._worker: JournalWorker | None = None
         self._path: Path | None = None
         self._range = (0, 0)
         self._loading: list[Period] = []
         self.periods: tuple[Period, ...] = ()
         self.is_loading = False
-        self._is_asking = False
+        self._is_reading_span = False
         self.first_ns: int | None = None
         """When the recording begins, as soon as that is known."""
 
@@ -132,43 +128,43 @@ class History:
             self.close()
             self._path = path
             if path is not None:
-                self._searcher = JournalWorker(path, self._fail)
-                self._ask_span()
+                self._worker = JournalWorker(path, self._fail)
+                self._read_span()
 
     def close(self) -> None:
         """Close the file, and forget what was read."""
-        searcher, self._searcher, self._path = self._searcher, None, None
+        worker, self._worker, self._path = self._worker, None, None
         self._range, self.periods, self.first_ns = (0, 0), (), None
-        self.is_loading = self._is_asking = False
-        if searcher is not None:
-            searcher.close()
+        self.is_loading = self._is_reading_span = False
+        if worker is not None:
+            worker.close()
 
     def known(self, view: ViewContext, source: ClusterSource, scale: TimeScale) -> Sequence[Period]:
         """Return what is known about the visible range, oldest first. What is missing is being loaded."""
         now_ns = view.now_ns
         since_ns = start_of(source.series, now_ns)
-        state = view.state
+        state, log = view.state, source.log
         if self.first_ns is None:
             begun = [spans[0].since_ns for spans in state.role_spans.values() if spans]
             since_ns = min((since_ns, *begun))
-        # The state has the latest form of an incident that lasts.
+        # The state has the latest version of each open incident.
         latest = {(one.subject, one.since_ns): one for one in state.open_incidents.incidents}
         incidents = tuple(
             mark._replace(incident=latest.get((mark.incident.subject, mark.incident.since_ns), mark.incident))
-            for mark in incidents_in(source.log)
+            for mark in incidents_of((number, log[number]) for number in log.select(_INCIDENTS, log.first))
         )
         current = Period(since_ns, max(now_ns, since_ns + 1), state, source.series, incidents)
         live = view.live
         end_ns = _NO_END if live is None or live.history != self._path else live.now_ns()
         if view.is_replay:
             # The recording also has what came after the time that is shown.
-            self.want(scale.since_ns, scale.until_ns, end_ns)
+            self._load(scale.since_ns, scale.until_ns, end_ns)
             periods = self.periods
             is_complete = any(period.since_ns <= now_ns < period.until_ns for period in periods)
             return periods if is_complete else (current,)
         if scale.since_ns >= since_ns:
             return (current,)
-        self.want(scale.since_ns, since_ns, end_ns)
+        self._load(scale.since_ns, since_ns, end_ns)
         # Until the visible range is loaded, the time after an older one is not known to be without data.
         earlier = (
             period
@@ -177,7 +173,7 @@ class History:
         )
         return (*(period._replace(until_ns=min(period.until_ns, since_ns)) for period in earlier), current)
 
-    def want(self, since_ns: int, until_ns: int, end_ns: int = _NO_END) -> None:
+    def _load(self, since_ns: int, until_ns: int, end_ns: int) -> None:
         """Load this time range, unless it is known or being loaded.
 
         end_ns: the present, if the file still grows. What is recorded later cannot be loaded yet
@@ -186,30 +182,27 @@ class History:
         length_ns = until_ns - since_ns
         known_since_ns, known_until_ns = self._range
         # While the file grows, a little at its end is always missing. The clock has moved on since `until_ns` was read.
-        most_missing_ns = length_ns // _PARTS if end_ns - until_ns < NS else 0
-        is_known = known_since_ns <= since_ns and until_ns - known_until_ns <= most_missing_ns
-        if self.first_ns is None and not self._is_asking:
-            self._ask_span()  # the file of a new cluster was still empty
+        max_missing_ns = length_ns // _PARTS if end_ns - until_ns < NS else 0
+        is_known = known_since_ns <= since_ns and until_ns - known_until_ns <= max_missing_ns
+        if self.first_ns is None and not self._is_reading_span:
+            self._read_span()  # the file of a new cluster was still empty
         if self.first_ns is None or length_ns <= 0 or until_ns <= self.first_ns:
             return
         if is_known and known_until_ns - known_since_ns <= _MAX_ZOOM * length_ns:
             return
         self._range = since_ns - length_ns // 2, min(until_ns + length_ns // 2, end_ns)
-        if self._searcher is not None and self.is_loading:
-            self._searcher.forget()
+        if self._worker is not None and self.is_loading:
+            self._worker.forget()
         self._loading, self.is_loading = [], True
         self._load_before(self._range[1])
 
     def _load_before(self, until_ns: int) -> None:
-        if self._searcher is not None:
-            question = partial(_read_period, since_ns=self._range[0], until_ns=until_ns, length_ns=self._length_ns)
-            self._searcher.ask(Priority.COUNTS, question, partial(self._take, until_ns))
+        if self._worker is not None:
+            since_ns, end_ns = self._range
+            query = partial(_read_period, since_ns=since_ns, until_ns=until_ns, length_ns=end_ns - since_ns)
+            self._worker.ask(Priority.COUNTS, query, partial(self._add_period, until_ns))
 
-    @property
-    def _length_ns(self) -> int:
-        return self._range[1] - self._range[0]
-
-    def _take(self, until_ns: int, period: Period | None) -> None:
+    def _add_period(self, until_ns: int, period: Period | None) -> None:
         if period is not None:
             self._loading.insert(0, period)
         self.is_loading = period is not None and self._range[0] < period.since_ns < until_ns
@@ -219,13 +212,13 @@ class History:
             self._load_before(period.since_ns)
         self._changed()
 
-    def _ask_span(self) -> None:
-        if self._searcher is not None:
-            self._is_asking = True
-            self._searcher.ask(Priority.ROWS, JournalReader.span_ns, self._take_span)
+    def _read_span(self) -> None:
+        if self._worker is not None:
+            self._is_reading_span = True
+            self._worker.ask(Priority.ROWS, JournalReader.span_ns, self._set_span)
 
-    def _take_span(self, span_ns: tuple[int, int] | None) -> None:
-        self._is_asking = False
+    def _set_span(self, span_ns: tuple[int, int] | None) -> None:
+        self._is_reading_span = False
         if span_ns is not None:
             self.first_ns = span_ns[0]
             self._changed()
@@ -235,19 +228,19 @@ class History:
 
 
 def _read_period(reader: JournalReader, since_ns: int, until_ns: int, length_ns: int) -> Period | None:
-    """Return the last period before `until_ns`: of one run, and as long as its series go back."""
+    """Return the last period before `until_ns`. It is within one run, and begins where its series do."""
     seq = reader.seq_at(until_ns - 1)
     if not seq:
         return None
     position = position_at(reader, seq)
-    state, book = position.projection.state, position.projection.series
-    first_ns = max(position.run.started_ns, start_of(book, position.run.started_ns))
+    state, store = position.projection.state, position.projection.series
+    first_ns = max(position.run.started_ns, start_of(store, position.run.started_ns))
     end_ns = min(until_ns, state.now_ns + 1)
     if end_ns <= since_ns:
         return None
     series: dict[SeriesKey, Sampled] = {}
     columns = max(1, COLUMNS * (end_ns - max(first_ns, since_ns)) // length_ns)
-    for key, one in book.items():
+    for key, one in store.items():
         line = polyline(one, max(first_ns, since_ns) / NS, end_ns / NS, columns)
         if len(line.x):
             series[key] = Samples(line.x, line.y, line.x[1:][~line.joins[:-1]])

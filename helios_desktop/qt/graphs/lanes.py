@@ -30,13 +30,13 @@ from helios_desktop.qt.style.measures import Measures
 from helios_desktop.qt.style.theme import Theme, role_word
 from helios_desktop.qt.wording.leaders import leadership_text
 
-_SEVEREST: Final = (Role.UNREACHABLE, Role.CANDIDATE, Role.LEADER, Role.UNKNOWN, Role.LEARNER, Role.FOLLOWER)
+_BY_SEVERITY: Final = (Role.UNREACHABLE, Role.CANDIDATE, Role.LEADER, Role.UNKNOWN, Role.LEARNER, Role.FOLLOWER)
 """If several roles share one pixel, the first one in this order is drawn."""
-_ORDER: Final = (Role.LEADER, Role.CANDIDATE, Role.FOLLOWER, Role.UNKNOWN, Role.LEARNER, Role.UNREACHABLE)
+_LANE_ORDER: Final = (Role.LEADER, Role.CANDIDATE, Role.FOLLOWER, Role.UNKNOWN, Role.LEARNER, Role.UNREACHABLE)
 _MIN_LOST_PX: Final = 3.0
 _GAP_PX: Final = 8.0
 _LABELLED_LANE_PX: Final = 28
-"""Lanes of this height have words in them."""
+"""Lanes of at least this height have captions."""
 
 
 class Lane(NamedTuple):
@@ -53,7 +53,7 @@ class Box(NamedTuple):
 
     left: float
     right: float
-    stretch: RoleInterval
+    interval: RoleInterval
 
 
 class Lanes:
@@ -67,7 +67,7 @@ class Lanes:
         self._missing_periods: Sequence[tuple[float, float]] = ()
 
     def update(self, periods: Sequence[Period], health: ClusterHealth, scale: TimeScale) -> None:
-        """Take what is known about this time range."""
+        """Compute the lanes for this time range."""
         self._scale = scale
         self._gaps = [
             (scale.clip(before.until_ns), scale.clip(after.since_ns))
@@ -84,7 +84,7 @@ class Lanes:
         names = {name for period in periods for name in _nodes_of(period, scale)}
         lanes = [_lane(name, periods, health) for name in names]
         self.lanes = sorted(
-            lanes, key=lambda lane: (lane.role is not Role.UNREACHABLE, _ORDER.index(lane.role), lane.node)
+            lanes, key=lambda lane: (lane.role is not Role.UNREACHABLE, _LANE_ORDER.index(lane.role), lane.node)
         )
 
     def paint_leader(self, painter: QPainter, theme: Theme, measures: Measures, *, is_past: bool) -> None:
@@ -117,20 +117,20 @@ class Lanes:
             named, end = lead.leader if has_room or lead.leader == named else None, right
 
     def paint_node(
-        self, painter: QPainter, theme: Theme, measures: Measures, lane: Lane, *, is_past: bool, has_words: bool
+        self, painter: QPainter, theme: Theme, measures: Measures, lane: Lane, *, is_past: bool, has_captions: bool
     ) -> None:
         """Draw the lane of one node. The origin is at its left end, in its middle.
 
-        has_words: write the roles into the lane even if it is low
+        has_captions: write the roles into the lane, regardless of its height
         """
         self._paint_gaps(painter, theme, measures.lane / 2)
-        has_words = has_words or measures.lane >= _LABELLED_LANE_PX
+        has_captions = has_captions or measures.lane >= _LABELLED_LANE_PX
         for box in boxes(lane.roles, self._scale):
             left, width = box.left, box.right - box.left
-            match box.stretch.role:
+            match box.interval.role:
                 case Role.LEADER:
-                    words = _with_term("leader", box.stretch.term) if has_words else ""
-                    left = _write(painter, theme, measures, words, left, width)
+                    words = _with_term("leader", box.interval.term) if has_captions else ""
+                    left = _draw_caption(painter, theme, measures, words, left, width)
                     line = theme.text_tertiary if is_past else theme.accent
                     draw_horizontal_line(painter, left, 0, box.right - left, line, 3)
                 case Role.CANDIDATE:
@@ -166,29 +166,23 @@ class Lanes:
         colour = theme.text_tertiary if is_past else theme.role_colour(lane.role)
         draw_symbol(painter, ROLE_SYMBOLS[lane.role], QPointF(8, middle), colour)
         room = measures.gutter - 24 - _GAP_PX
-        draw_text(painter, 24, middle, lane.node, theme.text_secondary, measures.body, room=room)
+        draw_text(painter, 24, middle, lane.node, theme.text_secondary, measures.body, max_width=room)
 
     def tip(self, node: str | None, at_ns: int, times: TimeStyle) -> str:
-        """Return what a node was at a time, or who was leader if `node` is None."""
+        """Return the role of a node at a time, or the leader at that time if `node` is None."""
         if node is None:
-            lead = next((one for one in self.leads if one.since_ns <= at_ns < one.until_ns), None)
-            return (
-                ""
-                if lead is None
-                else "\n".join((leadership_text(lead), _range_text(lead.since_ns, lead.until_ns, times)))
-            )
-        stretch = self._stretch_at(node, at_ns)
-        if stretch is None:
+            lead = self._lead_at(at_ns)
+            return "" if lead is None else f"{leadership_text(lead)}\n{_range_text(lead, times)}"
+        interval = self._role_at(node, at_ns)
+        if interval is None:
             return ""
-        role = _with_term(role_word(stretch.role), stretch.term)
-        return f"{node}: {role}\n{_range_text(stretch.since_ns, stretch.until_ns, times)}"
+        role = _with_term(role_word(interval.role), interval.term)
+        return f"{node}: {role}\n{_range_text(interval, times)}"
 
     def start_ns(self, node: str | None, at_ns: int) -> int | None:
         """Return when the role or the leadership at that time began."""
-        if node is None:
-            return next((one.since_ns for one in self.leads if one.since_ns <= at_ns < one.until_ns), None)
-        stretch = self._stretch_at(node, at_ns)
-        return None if stretch is None else stretch.since_ns
+        found = self._lead_at(at_ns) if node is None else self._role_at(node, at_ns)
+        return None if found is None else found.since_ns
 
     def rows(self) -> Iterator[tuple[float, str, str]]:
         """Yield the roles in the time range as a table: seconds since the epoch, node, role."""
@@ -197,7 +191,10 @@ class Lanes:
                 if one.since_ns < self._scale.until_ns and one.until_ns > self._scale.since_ns:
                     yield one.since_ns / 1e9, lane.node, _with_term(role_word(one.role), one.term)
 
-    def _stretch_at(self, node: str, at_ns: int) -> RoleInterval | None:
+    def _lead_at(self, at_ns: int) -> LeadershipInterval | None:
+        return next((one for one in self.leads if one.since_ns <= at_ns < one.until_ns), None)
+
+    def _role_at(self, node: str, at_ns: int) -> RoleInterval | None:
         lane = next((lane for lane in self.lanes if lane.node == node), None)
         known = () if lane is None else (*lane.lost, *lane.roles)
         return next((one for one in known if one.since_ns <= at_ns < one.until_ns), None)
@@ -210,10 +207,9 @@ def blind_since_ns(state: ClusterState) -> int | None:
 
 
 def event_at(log: EventLog, at_ns: int, node: str | None) -> int | None:
-    """Return the event with which something began at that time; None if it is not in memory.
+    """Return the number of the event at exactly this time; None if it is not in memory.
 
-    If there are several, it is the most severe one; if these are several, the first: the change before its
-    consequences.
+    Of several events, return the most severe one, and then the earliest, because a change precedes its consequences.
     """
     times, _codes = log.columns(log.first)
     numbers = (np.flatnonzero(times == at_ns) + log.first).tolist()
@@ -237,8 +233,8 @@ def boxes(roles: Sequence[RoleInterval], scale: TimeScale) -> list[Box]:
             left = max(left, end)
             end = max(right, left + 1)
             found.append(Box(left, end, one))
-        elif found and _SEVEREST.index(one.role) < _SEVEREST.index(found[-1].stretch.role):
-            found[-1] = found[-1]._replace(stretch=one)
+        elif found and _BY_SEVERITY.index(one.role) < _BY_SEVERITY.index(found[-1].interval.role):
+            found[-1] = found[-1]._replace(interval=one)
     return found
 
 
@@ -283,15 +279,12 @@ def _with_term(text: str, term: int | None) -> str:
     return text if term is None else f"{text}, term {count_text(term)}"
 
 
-def _range_text(since_ns: int, until_ns: int, times: TimeStyle) -> str:
-    since, until = (
-        date_time_text(since_ns, times, digits=9, with_zone=True),
-        date_time_text(until_ns, times, digits=9, with_zone=True),
-    )
-    return f"{since} to {until}, {duration_text(until_ns - since_ns)}"
+def _range_text(span: LeadershipInterval | RoleInterval, times: TimeStyle) -> str:
+    since, until = (date_time_text(at_ns, times, digits=9, with_zone=True) for at_ns in (span.since_ns, span.until_ns))
+    return f"{since} to {until}, {duration_text(span.until_ns - span.since_ns)}"
 
 
-def _write(painter: QPainter, theme: Theme, measures: Measures, text: str, left: float, width: float) -> float:
+def _draw_caption(painter: QPainter, theme: Theme, measures: Measures, text: str, left: float, width: float) -> float:
     """Write text at the beginning of a line if there is room for it. Return where the line begins."""
     needed = text_width(text, measures.body) + 3 * _GAP_PX
     if not text or needed > width:

@@ -57,14 +57,14 @@ def draw_text(
     px: int,
     *,
     weight: QFont.Weight = QFont.Weight.Normal,
-    room: float = math.inf,
+    max_width: float = math.inf,
     is_right: bool = False,
 ) -> float:
-    """Write text from `x` on, or up to `x` if `is_right`, and return its width. It is shortened to fit into `room`."""
+    """Draw text from `x` on, or up to `x` if `is_right`, shortened to `max_width`. Return its width."""
     font, metrics = _font(px, weight)
     width = metrics.horizontalAdvance(text)
-    if width > room:
-        text = metrics.elidedText(text, Qt.TextElideMode.ElideRight, room)
+    if width > max_width:
+        text = metrics.elidedText(text, Qt.TextElideMode.ElideRight, max_width)
         width = metrics.horizontalAdvance(text)
     painter.setFont(font)
     painter.setPen(colour)

@@ -4,16 +4,7 @@ import math
 from typing import Final
 
 from PySide6.QtCore import QEvent, QPoint, QPointF, QRect, QSettings, Qt, QTimer, Signal
-from PySide6.QtGui import (
-    QColor,
-    QHideEvent,
-    QKeyEvent,
-    QMouseEvent,
-    QPainter,
-    QPaintEvent,
-    QResizeEvent,
-    QWheelEvent,
-)
+from PySide6.QtGui import QColor, QHideEvent, QKeyEvent, QMouseEvent, QPainter, QPaintEvent, QResizeEvent, QWheelEvent
 from PySide6.QtWidgets import QWidget
 
 from helios_desktop.core.model.timestamps import NS
@@ -90,7 +81,7 @@ class GraphsPanel(GraphCanvas):
             self.range_selected.emit(None if selected is None else tuple(round(at_s * NS) for at_s in selected))
 
     def resizeEvent(self, event: QResizeEvent) -> None:
-        """Cover the graphs with the pointer."""
+        """Resize the overlay too."""
         super().resizeEvent(event)
         self._overlay.setGeometry(self.rect())
 
@@ -102,13 +93,13 @@ class GraphsPanel(GraphCanvas):
     # Mouse and keyboard
 
     def graph_at(self, at: QPointF) -> GraphRow | None:
-        """Return the graph at this place, or None."""
+        """Return the graph at this position, or None."""
         return next(
             (one for one in self.graphs if self.area_of(one).top() <= at.y() < self.area_of(one).bottom()), None
         )
 
     def time_at(self, x: float) -> int:
-        """Return the time at this place."""
+        """Return the time at this position."""
         return self.scale.at(x - self.gutter)
 
     def mousePressEvent(self, event: QMouseEvent) -> None:
@@ -176,7 +167,7 @@ class GraphsPanel(GraphCanvas):
             super().keyPressEvent(event)
 
     def tip_at(self, at: QPointF) -> str:
-        """Return the tool tip of this place: a role, an incident, or what a graph shows."""
+        """Return the tool tip for this position: a role, an incident, or what a graph shows."""
         is_lane, node = self._lane_at(at)
         if is_lane:
             return self.lanes.tip(node, self.time_at(at.x()), self.view.times) if at.x() >= self.gutter else node or ""
@@ -184,11 +175,9 @@ class GraphsPanel(GraphCanvas):
         graph = self.graph_at(at)
         if mark is not None:
             return mark.incident.text()
-        return (
-            ""
-            if graph is None or at.x() >= self.gutter
-            else f"{graph.definition.title}\n{graph.definition.explanation}".strip()
-        )
+        if graph is None or at.x() >= self.gutter:
+            return ""
+        return f"{graph.definition.title}\n{graph.definition.explanation}".strip()
 
     def _event_at(self, at: QPointF) -> int | None:
         source = self.view.source
@@ -200,7 +189,7 @@ class GraphsPanel(GraphCanvas):
         return None if mark is None else mark.number
 
     def _lane_at(self, at: QPointF) -> tuple[bool, str | None]:
-        """Return whether this is a lane, and whose; None for the cluster's."""
+        """Return whether there is a lane at this position, and its node; None for the lane of the cluster."""
         row = math.floor(at.y() / (self.lanes_px / len(self.lane_rows)))
         if not 0 <= row < len(self.lane_rows):
             return False, None
@@ -228,8 +217,9 @@ class _Overlay(QWidget):
     @property
     def _pointer(self) -> int | None:
         at_ns, scale = self._panel.pointed_ns, self._panel.scale
-        is_visible = at_ns is not None and scale.since_ns <= at_ns <= scale.until_ns
-        return self._panel.gutter + round(scale.x_of(at_ns)) if is_visible and at_ns is not None else None
+        if at_ns is None or not scale.since_ns <= at_ns <= scale.until_ns:
+            return None
+        return self._panel.gutter + round(scale.x_of(at_ns))
 
     def move_pointer(self) -> None:
         """Repaint where the pointer is. Call it before and after a move."""
@@ -238,7 +228,7 @@ class _Overlay(QWidget):
             self.update(x - 1, 0, 3, top)
 
     def show_selection(self, start: float, end: float) -> None:
-        """Draw a selection between these places."""
+        """Draw a selection between these positions."""
         before = self._selection
         self._selection = QRect(QPoint(round(min(start, end)), 0), QPoint(round(max(start, end)), self.height()))
         if start == end:
@@ -246,7 +236,7 @@ class _Overlay(QWidget):
         self.update(before.united(self._selection))
 
     def paintEvent(self, _event: QPaintEvent) -> None:
-        """Draw both."""
+        """Draw the selection and the pointer."""
         painter, theme = QPainter(self), self._panel.view.theme
         bottom = self._panel.axis_area.top()
         if not self._selection.isEmpty():

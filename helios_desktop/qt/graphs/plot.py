@@ -19,7 +19,7 @@ class ColouredLine(NamedTuple):
 
 
 class Plot(pg.GraphicsView):
-    """A transparent area. Its parent draws everything else, and gets the mouse."""
+    """A transparent area for the lines. Its parent draws everything else, and handles the mouse."""
 
     def __init__(self, parent: QWidget) -> None:
         super().__init__(parent, background=None)  # type: ignore[no-untyped-call]

@@ -1,4 +1,4 @@
-"""The samples of a graph: joined, thinned to the pixels of the screen, and where there are none. Without Qt."""
+"""Computations on the samples of a graph, without Qt: joining, downsampling, and finding gaps."""
 
 from collections.abc import Sequence
 from itertools import pairwise
@@ -9,12 +9,11 @@ import numpy.typing as npt
 
 from helios_desktop.core.cluster.series import Sampled
 
-NS: Final = 1_000_000_000
 FRESH_S: Final = 20.0
 """A value is current for this long: the slowest source reports one every 15 s."""
 
 Array = npt.NDArray[np.float64]
-Places = npt.NDArray[np.intp]
+Indices = npt.NDArray[np.intp]
 Span = tuple[float, float]
 
 
@@ -49,29 +48,29 @@ def polyline(samples: Sampled, start_s: float, end_s: float, columns: int) -> Po
     if last <= first:
         return EMPTY
     x, y = times[first:last], samples.values[first:last]
-    holes = np.searchsorted(x, samples.breaks_s)
-    holes = holes[(holes > 0) & (holes < len(x))]
+    gaps = np.searchsorted(x, samples.breaks_s)
+    gaps = gaps[(gaps > 0) & (gaps < len(x))]
     if len(x) > 2 * columns > 0 and end_s > start_s:
         column_s = (end_s - start_s) / columns
         # The columns do not move with the view, so that the line does not flicker.
         edges_s = np.arange(np.floor(start_s / column_s), np.ceil(end_s / column_s) + 1) * column_s
-        return _thinned(x, y, holes, np.searchsorted(x, edges_s), column_s)
+        return _downsampled(x, y, gaps, np.searchsorted(x, edges_s), column_s)
     joins = np.ones(len(x), dtype=np.bool_)
-    joins[holes - 1] = joins[-1] = False
+    joins[gaps - 1] = joins[-1] = False
     return Polyline(x.copy(), y.copy(), joins)
 
 
-def _thinned(x: Array, y: Array, holes: Places, columns: Places, column_s: float) -> Polyline:
-    """Return the lowest and the highest sample per column. A new column begins at each of `columns` and `holes`."""
+def _downsampled(x: Array, y: Array, gaps: Indices, columns: Indices, column_s: float) -> Polyline:
+    """Return the lowest and the highest sample per column. A new column begins at each of `columns` and `gaps`."""
     is_begin = np.zeros(len(x) + 1, dtype=np.bool_)
-    is_begin[columns] = is_begin[holes] = is_begin[0] = True
+    is_begin[columns] = is_begin[gaps] = is_begin[0] = True
     begins = np.flatnonzero(is_begin[:-1])
     ends = np.column_stack((np.minimum.reduceat(y, begins), np.maximum.reduceat(y, begins)))
-    # Up in one column and down in the next, because long strokes take time and high to high is a short one.
+    # Up in one column and down in the next, because short strokes between columns are faster to draw.
     is_down = np.floor(x[begins] / column_s) % 2 == 1
     ends[is_down] = ends[is_down, ::-1]
     joins = np.ones(2 * len(begins), dtype=np.bool_)
-    joins[2 * np.searchsorted(begins, holes) - 1] = joins[-1] = False
+    joins[2 * np.searchsorted(begins, gaps) - 1] = joins[-1] = False
     return Polyline(np.repeat(x[begins], 2), ends.ravel(), joins)
 
 
@@ -89,11 +88,11 @@ def stepped(line: Polyline) -> Polyline:
 def growth(counter: Sampled) -> Samples:
     """Return the increase of a counter per second. A counter that fell was restarted."""
     times, values = counter.times_s, counter.values
-    passed_s, grown = np.diff(times), np.diff(values)
-    is_whole = (passed_s > 0) & (grown >= 0) & ~np.isin(times[1:], counter.breaks_s)
-    at = np.flatnonzero(is_whole)
+    elapsed_s, increase = np.diff(times), np.diff(values)
+    is_valid = (elapsed_s > 0) & (increase >= 0) & ~np.isin(times[1:], counter.breaks_s)
+    at = np.flatnonzero(is_valid)
     is_broken = np.diff(at, prepend=-1) > 1
-    return Samples(times[1:][at], grown[at] / passed_s[at], times[1:][at[is_broken]])
+    return Samples(times[1:][at], increase[at] / elapsed_s[at], times[1:][at[is_broken]])
 
 
 def value_at(samples: Sampled, at_s: float, reach_s: float) -> tuple[float, float] | None:
@@ -134,9 +133,9 @@ def part_of(samples: Sampled, since_s: float, until_s: float) -> Samples:
 def times_without_data(lines: Sequence[Polyline], start_s: float, end_s: float, columns: int) -> list[Span]:
     """Return the parts of [start_s, end_s] after the first sample in which no line has any, oldest first."""
     times = np.sort(np.concatenate([line.x for line in lines]))
-    # Samples that were thinned are two columns apart.
-    least_s = max(FRESH_S, 3 * (end_s - start_s) / columns)
+    # Downsampled points are two columns apart.
+    min_gap_s = max(FRESH_S, 3 * (end_s - start_s) / columns)
     edges = np.append(times, max(end_s, times[-1]))
-    at = np.flatnonzero(np.diff(edges) > least_s)
+    at = np.flatnonzero(np.diff(edges) > min_gap_s)
     found = zip(edges[at].tolist(), edges[at + 1].tolist(), strict=True)
     return [(max(start_s, first), min(end_s, last)) for first, last in found if last > start_s and first < end_s]

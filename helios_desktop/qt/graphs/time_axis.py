@@ -1,4 +1,4 @@
-"""The time axis: which times are in view, where they are, and its labels."""
+"""The axes of a graph: the visible times and values, their positions, and their labels."""
 
 import math
 from collections.abc import Callable
@@ -25,9 +25,9 @@ _STEPS_S: Final = (
     *(1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 10_800, 21_600, 43_200, 86_400, 172_800, 604_800),
 )
 _LABEL_WIDTH_PX: Final = 150
-_MOST_TICKS: Final = 200
-_EXACT: Final = 2.0**52
-"""From here on, a float has no exact neighbours."""
+_MAX_TICKS: Final = 200
+_MAX_EXACT_FLOAT: Final = 2.0**52
+"""Above this, a float cannot represent fractions."""
 Floats = npt.NDArray[np.float64]
 
 
@@ -56,21 +56,21 @@ class TimeScale(NamedTuple):
         at_ns = self.since_ns + round(x / max(1, self.width_px) * self.span_ns)
         return min(max(at_ns, self.since_ns), self.until_ns)
 
-    def zoomed(self, factor: float, at_ns: int, whole: tuple[int, int]) -> "TimeScale":
-        """Return the scale zoomed by `factor`. `at_ns` keeps its position; the range stays within `whole`."""
-        first_ns, last_ns = whole
+    def zoomed(self, factor: float, at_ns: int, bounds: tuple[int, int]) -> "TimeScale":
+        """Return the scale zoomed by `factor`. `at_ns` keeps its position; the range stays within `bounds`."""
+        first_ns, last_ns = bounds
         span_ns = round(self.span_ns / factor)
         span_ns = min(max(span_ns, MIN_SPAN_NS), max(MIN_SPAN_NS, last_ns - first_ns))
         before = (at_ns - self.since_ns) / self.span_ns
-        return self._replace(since_ns=at_ns - round(span_ns * before)).within(span_ns, whole)
+        return self._replace(since_ns=at_ns - round(span_ns * before)).within(span_ns, bounds)
 
-    def moved(self, by_ns: int, whole: tuple[int, int]) -> "TimeScale":
-        """Return the scale moved by a duration, but not beyond `whole`."""
-        return self._replace(since_ns=self.since_ns + by_ns).within(self.span_ns, whole)
+    def moved(self, by_ns: int, bounds: tuple[int, int]) -> "TimeScale":
+        """Return the scale moved by a duration, but not beyond `bounds`."""
+        return self._replace(since_ns=self.since_ns + by_ns).within(self.span_ns, bounds)
 
-    def within(self, span_ns: int, whole: tuple[int, int]) -> "TimeScale":
-        """Return a scale of this length with the same start, or an earlier one if it would exceed `whole`."""
-        since_ns = max(whole[0], min(self.since_ns, whole[1] - span_ns))
+    def within(self, span_ns: int, bounds: tuple[int, int]) -> "TimeScale":
+        """Return a scale of this length with the same start, or an earlier one if it would exceed `bounds`."""
+        since_ns = max(bounds[0], min(self.since_ns, bounds[1] - span_ns))
         return self._replace(since_ns=since_ns, until_ns=since_ns + span_ns)
 
 
@@ -82,7 +82,7 @@ class TimeTicks(NamedTuple):
 
 
 def time_ticks(start_s: float, end_s: float, width_px: float, style: TimeStyle, now_s: float) -> TimeTicks:
-    """Round instants of the axis' own zone in [start_s, end_s], far enough apart for their labels.
+    """Return round times in [start_s, end_s], in the zone of `style`, far enough apart for their labels.
 
     Relative ticks are counted back from `now_s`.
     """
@@ -98,13 +98,11 @@ def time_ticks(start_s: float, end_s: float, width_px: float, style: TimeStyle, 
         origin_s = -offset.total_seconds() if offset else 0.0
     first = math.ceil((start_s - origin_s) / step_s)
     last = math.floor((end_s - origin_s) / step_s)
-    return TimeTicks(
-        step_s, [origin_s + step_s * number for number in range(first, min(last, first + _MOST_TICKS) + 1)]
-    )
+    return TimeTicks(step_s, [origin_s + step_s * number for number in range(first, min(last, first + _MAX_TICKS) + 1)])
 
 
 def tick_text(at_s: float, step_s: float, style: TimeStyle, now_s: float) -> str:
-    """The label of one tick: as many parts as its step needs."""
+    """Return the label of a tick, as precise as the step requires."""
     if style is TimeStyle.RELATIVE:
         return signed_text(age_text, round((at_s - now_s) * NS))
     return tick_time_text(round(at_s * 1000) * 1_000_000, step_s, style)
@@ -152,7 +150,7 @@ def axis_range(lowest: float, highest: float, *, is_log: bool, is_whole: bool, i
     if is_log and lowest > 0:
         low, top = 10.0 ** math.floor(math.log10(lowest)), 10.0 ** math.ceil(math.log10(highest))
         return AxisRange(low, top if top > low else 10 * low, is_log=True)
-    has_floor = is_level and lowest > highest - lowest and 2 < lowest < _EXACT
+    has_floor = is_level and lowest > highest - lowest and 2 < lowest < _MAX_EXACT_FLOAT
     floor = float(math.floor(lowest) - 1) if has_floor else 0.0
     wanted = (highest - floor) * 1.15
     magnitude = 10.0 ** math.floor(math.log10(wanted))

@@ -2,6 +2,8 @@
 
 import math
 from collections.abc import Callable, Iterator
+from contextlib import suppress
+from datetime import datetime
 from functools import partial
 from typing import Final
 
@@ -13,7 +15,6 @@ from helios_desktop.core.model.formatting import (
     age_text,
     clock_style,
     date_time_text,
-    moment,
     time_text,
     zone_label,
     zone_of,
@@ -38,7 +39,7 @@ _WIDTH_PX: Final = 440
 class VisibleRange(QObject):
     """Follows the present with a fixed length until the user selects a range.
 
-    length_s: how far back it reaches while it follows; `EVERYTHING` for all data
+    length_s: the length while it follows the present; `EVERYTHING` for all data
     selected: the selected range in seconds since the epoch, None while it follows
     """
 
@@ -70,7 +71,7 @@ class VisibleRange(QObject):
             self.changed.emit()
 
     def visible(self, now_ns: int, first_s: float, columns: int, *, is_replay: bool = False) -> Span:
-        """Return what to show on that many pixels, if the first data is from `first_s`.
+        """Return the range to show in a graph that is `columns` pixels wide, if the first data is from `first_s`.
 
         The range moves by whole pixels. A replay also shows what came next.
         """
@@ -204,9 +205,9 @@ class RangeDialog(ModalDialog):
     def _parse(self, text: str) -> int:
         text = text.strip()
         first_ns, last_ns = (round(at_s * NS) for at_s in self._known)
-        date, _space, clock = text.partition(" ")
-        if clock:
-            # Without a zone, it is the one of the window.
-            offset = moment(last_ns, self._times).strftime("%z")
-            text = f"{date}T{clock}{offset[:3]}:{offset[3:5]}"
+        if " " in text:
+            # A date and a time are in the window's zone, with the UTC offset of that date.
+            with suppress(ValueError, OverflowError):  # `parse_instant` reports what is wrong
+                typed, zone = datetime.fromisoformat(text), zone_of(self._times)
+                text = typed.replace(tzinfo=typed.tzinfo or zone).astimezone(zone).isoformat()
         return resolve(parse_instant(text), first_ns, last_ns, zone_of(self._times))

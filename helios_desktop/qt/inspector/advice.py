@@ -17,7 +17,7 @@ from helios_desktop.qt.inspector.details_page import short_time
 
 MAX_STEPS: Final = 5
 Step = tuple[str, str]
-"""A step, and its reason or place."""
+"""What to do, and why or where."""
 
 
 def cluster_steps(state: ClusterState, health: ClusterHealth, times: TimeStyle) -> list[Step]:
@@ -32,11 +32,8 @@ def cluster_steps(state: ClusterState, health: ClusterHealth, times: TimeStyle) 
     quorum = len(voters) // 2 + 1
     missing = quorum - (len(voters) - len(lost))
     if 0 < missing < len(lost):
-        text = f"A leader needs {quorum} of {len(voters)} votes."
-        which = f"Bring back {' or '.join(lost)}."
-        if missing > 1:
-            which = f"Bring back {missing} of {', '.join(lost)}."
-        steps.append((which, text))
+        which = " or ".join(lost) if missing == 1 else f"{missing} of {', '.join(lost)}"
+        steps.append((f"Bring back {which}.", f"A leader needs {quorum} of {len(voters)} votes."))
     # A process that stopped is the easiest to bring back.
     incidents = sorted(state.open_incidents.incidents, key=lambda one: one.cause is not IncidentCause.STOPPED)
     for incident in incidents:
@@ -102,8 +99,7 @@ def incident_steps(incident: Incident, state: ClusterState, times: TimeStyle) ->
     match incident.cause:
         case IncidentCause.STOPPED:
             yield f"Start {node}.", _stopped_text(own)
-            log = f"Check the last lines of its log before {at},"
-            yield log, "and the system log for an out-of-memory kill."
+            yield f"Check the last lines of its log before {at},", "and the system log for an out-of-memory kill."
         case IncidentCause.FROZEN:
             yield f"Check whether {host} responds,", "and whether its disk is full or very slow."
             yield f"If only the process hangs, restart {node}.", "Its data is on disk."
@@ -111,19 +107,19 @@ def incident_steps(incident: Incident, state: ClusterState, times: TimeStyle) ->
             others = state.open_incidents.incidents
             side = {node, *(one.node for one in others if one.cause is IncidentCause.PARTITIONED)}
             rest = sorted(state.nodes.keys() - side - {one.node for one in others})
-            network = "Check the network from {side} to {rest},".format(
-                side=names_text([hosts.get(one, one) for one in sorted(side)]),
-                rest=side_text([hosts.get(one, one) for one in rest]) if rest else "the other members",
+            source = names_text([hosts.get(one, one) for one in sorted(side)])
+            target = side_text([hosts.get(one, one) for one in rest]) if rest else "the other members"
+            yield (
+                f"Check the network from {source} to {target},",
+                "in both directions: firewall rules, routes, a switch.",
             )
-            yield network, "in both directions: firewall rules, routes, a switch."
             yield "", f"Do not restart {node}. Its process runs, and it catches up by itself."
         case IncidentCause.UNREACHABLE:
             machine = "its machine" if host == node else host
             yield f"Check that {node} and {machine} run.", ""
             yield "If they do, check the network to the leader,", "in both directions."
         case IncidentCause.SLOW:
-            who = host or "the cluster"
-            yield f"Check the disk and the network of {who}.", "Heartbeats came too late."
+            yield f"Check the disk and the network of {host or 'the cluster'}.", "Heartbeats came too late."
             yield "", "Its latency shows whether it is still slow."
         case IncidentCause.NO_LEADER:
             yield "Check that the nodes reach each other.", "A leader needs the votes of a majority."
@@ -137,10 +133,7 @@ def incident_steps(incident: Incident, state: ClusterState, times: TimeStyle) ->
             yield "Compare the member lists.", "Two clusters may share the names of their nodes."
         case IncidentCause.DUPLICATE_ID:
             yield f"Find out which processes use the id {node}.", ""
-            yield (
-                "Give one of them another id.",
-                f"Until then, reports about {node} are uncertain.",
-            )
+            yield ("Give one of them another id.", f"Until then, reports about {node} are uncertain.")
         case IncidentCause.DATA_LOST:
             yield "", explanation("data_lost", node, at)
 

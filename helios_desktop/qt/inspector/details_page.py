@@ -25,10 +25,10 @@ from PySide6.QtGui import (
 from PySide6.QtWidgets import QFrame, QHBoxLayout, QTextBrowser, QVBoxLayout, QWidget
 
 from helios_desktop.core.cluster.health import Health
-from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.formatting import TimeStyle, age_text, plain_numbers, row_time_text
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.qt.style.measures import MARGIN, measures_for
+from helios_desktop.qt.style.style_sheet import BODY
 from helios_desktop.qt.style.theme import Theme, page_style, ui_font
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import FlatButton
@@ -116,7 +116,7 @@ class DetailsPage(QWidget):
     def add_button(self, text: str, run: Callable[[], object]) -> FlatButton:
         """Add a button below the text."""
         button = FlatButton(text)
-        button.set_font_size(13, QFont.Weight.Medium)
+        button.set_font_size(BODY, QFont.Weight.Medium)
         button.clicked.connect(lambda _is_checked: run())
         self._buttons.insertWidget(self._buttons.count() - 1, button)
         self._colour_buttons()
@@ -191,16 +191,16 @@ class DetailsText(QTextBrowser):
         is_same_page = subject == self._shown[1]
         if (body, subject) == self._shown or (is_same_page and self.textCursor().hasSelection()):
             return
-        place = self.verticalScrollBar().value() if is_same_page else 0
+        scroll = self.verticalScrollBar().value() if is_same_page else 0
         self._shown = body, subject
         self.setFont(ui_font(measures_for(self.window().width()).body))
         self.setHtml(body)
         self._close_gaps()
         self._set_margins()
-        self.verticalScrollBar().setValue(place)
+        self.verticalScrollBar().setValue(scroll)
 
     def _set_margins(self) -> None:
-        """Keep to the margins of the panel. The scroll bar is in the right one, so that it moves nothing."""
+        """Set the margins. The scroll bar lies within the right one, so that the text does not move when it appears."""
         bar_px = self.verticalScrollBar().sizeHint().width() if self.document().size().height() > self.height() else 0
         frame = self.document().rootFrame().frameFormat()
         frame.setMargin(MARGIN)
@@ -211,7 +211,7 @@ class DetailsText(QTextBrowser):
             self.document().rootFrame().setFrameFormat(frame)
 
     def _close_gaps(self) -> None:
-        """Make the empty lines flat that Qt adds after each table."""
+        """Collapse the empty lines that Qt adds after each table."""
         flat = QTextBlockFormat()
         flat.setLineHeight(1, QTextBlockFormat.LineHeightTypes.FixedHeight.value)
         block = self.document().begin()
@@ -283,11 +283,11 @@ def table(head: Sequence[str], rows: Iterable[Sequence[str]], old: Sequence[int]
             for column, value in enumerate(values, 1)
         )
         body.append(f"<tr><td>{html.escape(name)}</td>{cells}</tr>")
-    return _table("".join(body), "close")
+    return _table("".join(body))
 
 
-def _table(rows: str, kind: str = "") -> str:
-    return f'<table class="{kind}" width="100%" cellspacing="0" cellpadding="0">{rows}</table>'
+def _table(rows: str) -> str:
+    return f'<table width="100%" cellspacing="0" cellpadding="0">{rows}</table>'
 
 
 def _emphasized(strong: str, text: str) -> str:
@@ -298,8 +298,8 @@ def _emphasized(strong: str, text: str) -> str:
 def message_html(text: str, copy: str, theme: Theme) -> str:
     """Return a raw message with a link that copies it."""
     shown = _JSON_KEY.sub(rf'<span style="color:{theme.text_secondary.name()}">\1</span>', html.escape(pretty(text)))
-    shown = shown or html.escape("No message: nothing was received in this second.")
-    link = f'<a href="{copy}">{html.escape("Copy message")}</a>' if text else ""
+    shown = shown or "No message: nothing was received in this second."
+    link = f'<a href="{copy}">Copy message</a>' if text else ""
     return (
         f'<table width="100%" cellspacing="0" cellpadding="10" bgcolor="{theme.background.name()}"><tr><td>'
         f'<pre>{shown}</pre><p class="copy">{link}</p></td></tr></table>'
@@ -316,13 +316,7 @@ def pretty(text: str) -> str:
                 shown = msgspec.json.format(text, indent=2)
     if len(shown) <= MAX_CHARACTERS:
         return shown
-    return shown[:MAX_CHARACTERS] + "\n" + "… cut. “Copy message” copies all of it."
-
-
-def reporter(observer: str, state: ClusterState) -> str:
-    """Return the node whose gateway this is, or the name of the gateway if the node is unknown."""
-    found = state.observers.get(observer)
-    return observer if found is None or found.node is None else found.node
+    return shown[:MAX_CHARACTERS] + "\n… cut. “Copy message” copies all of it."
 
 
 def short_time(at_ns: int | None, now_ns: int, times: TimeStyle, *, tenths: bool = False) -> str:

@@ -35,14 +35,13 @@ from helios_desktop.qt.inspector.details_page import (
     DetailsPage,
     lines,
     paragraph,
-    reporter,
     section,
     steps,
     table,
 )
 from helios_desktop.qt.timeline.event_model import sentence_of
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.wording.connection_text import title_of
+from helios_desktop.qt.wording.connection_text import node_name_of, title_of
 from helios_desktop.qt.wording.event_text import evidence_text, happened_text, origin_text, severity_name
 
 MAX_CHANGES: Final = 8
@@ -51,9 +50,17 @@ MAX_EVIDENCE: Final = 12
 _ATTEMPTS: Final = 20
 _RETRY_S: Final = 0.3
 """A live journal has an event within a quarter of a second."""
-_OWN: Final = "message"
+_OWN_MESSAGE: Final = "message"
 _EVENT: Final = "event:"
 _CHANGES: Final = "changes"
+_RELATIONS: Final = {
+    Relation.BASIS: "(cause)",
+    Relation.CONSEQUENCE: "(consequence)",
+    Relation.TOGETHER: "(same message)",
+    Relation.BEGINNING: "(start)",
+    Relation.END: "(end)",
+    Relation.AROUND: "",
+}
 
 
 class EventDetails(DetailsPage):
@@ -96,9 +103,9 @@ class EventDetails(DetailsPage):
         """Show the event of this number; nothing if it is None or unknown."""
         if self._loading is not None:
             self._loading.cancel()
-        self._number, self._context, self._loading, self.opened = number, None, None, _OWN
+        self._number, self._context, self._loading, self.opened = number, None, None, _OWN_MESSAGE
         self.subject = f"{number}"
-        self._event = self._kept()
+        self._event = self._from_memory()
         if self._event is None and number is not None:
             self._event = self._find_older(number)
         source = self._view.source
@@ -116,7 +123,7 @@ class EventDetails(DetailsPage):
         self._loading = None
         self.redraw()
 
-    def _kept(self) -> Event | None:
+    def _from_memory(self) -> Event | None:
         source = self._view.source
         if self._number is None or source is None:
             return None
@@ -127,7 +134,7 @@ class EventDetails(DetailsPage):
 
     def make_body(self) -> str:
         """Return the sections."""
-        event = self._event = self._kept() or self._event  # a later report can complete it
+        event = self._event = self._from_memory() or self._event  # a later report can complete it
         if event is None:
             self.title = "Event"
             return paragraph("", "Select an event in the timeline or a marker on a graph to see its details.")
@@ -135,18 +142,12 @@ class EventDetails(DetailsPage):
         strong, rest = sentence_of(row_of(0, event), {})
         self.title = strong.rstrip(",.:;")
         name = next((one for one in view.state.members if rest.startswith(one)), "")
+        at = time_text(event.at_ns, view.times, digits=3, with_zone=True)
+        meaning = explanation(event.type, event.node, time_text(event.at_ns, view.times, with_zone=True))
         return "".join(
             (
-                paragraph(
-                    as_sentence(rest, name) if rest else "",
-                    time_text(event.at_ns, view.times, digits=3, with_zone=True),
-                ),
-                section(
-                    "What it means",
-                    paragraph(
-                        "", explanation(event.type, event.node, time_text(event.at_ns, view.times, with_zone=True))
-                    ),
-                ),
+                paragraph(as_sentence(rest, name) if rest else "", at),
+                section("What it means", paragraph("", meaning)),
                 section("What to do", steps(self._advice(event))),
                 section("Before and after", self._changes(event)),
                 section("Related events", self._related(event)),
@@ -156,19 +157,19 @@ class EventDetails(DetailsPage):
         )
 
     def _advice(self, event: Event) -> list[Step]:
-        """Return what to do about an incident that still lasts."""
+        """Return what to do about an incident that is still open."""
         view, incident = self._view, event.body
         if view.is_replay or not isinstance(incident, Incident):
             return []
-        lasting = [one for one in view.state.open_incidents.incidents if one.subject == incident.subject]
-        return [step for one in lasting for step in incident_steps(one, view.state, view.times)]
+        still_open = [one for one in view.state.open_incidents.incidents if one.subject == incident.subject]
+        return [step for one in still_open for step in incident_steps(one, view.state, view.times)]
 
     def _changes(self, event: Event) -> str:
         source, context = self._view.source, self._context
         if context is None:
-            is_loading = self._loading is not None
-            text = "" if is_loading else "Unknown: the state before this event is not recorded."
-            return paragraph("", text or "Loading…")
+            return paragraph(
+                "", "Loading…" if self._loading else "Unknown: the state before this event is not recorded."
+            )
         rows = []
         for row in change_rows(context.changed)[:MAX_CHANGES]:
             subject = "" if row.subject == event.node else row.subject
@@ -181,7 +182,12 @@ class EventDetails(DetailsPage):
         found: Sequence[RelatedEvent] = () if self._context is None else self._context.neighbours
         source = self._view.source
         is_recent = source is not None and source.now_ns() - event.at_ns <= AROUND_NS
-        if self._number is not None and self._kept() is not None and source is not None and not self._view.is_replay:
+        if (
+            self._number is not None
+            and self._from_memory() is not None
+            and source is not None
+            and not self._view.is_replay
+        ):
             found = related_events(source.log, self._number) if is_recent or not found else found
         if not found:
             return paragraph("", "No other notable events within 10\N{NO-BREAK SPACE}s.")
@@ -191,21 +197,20 @@ class EventDetails(DetailsPage):
         view = self._view
         sentences = " ".join(filter(None, (origin_text(event), happened_text(event, view.times))))
         found = []
-        messages = {_OWN: event.observation}
+        messages = {_OWN_MESSAGE: event.observation}
         messages |= {f"{number}": one for number, one in enumerate(event.evidence[-MAX_EVIDENCE:])}
         for key, observation in messages.items():
-            if key != _OWN and observation is event.observation:
+            if key != _OWN_MESSAGE and observation is event.observation:
                 continue
             link, below = self.message(key, observation.text)
-            who = reporter(observation.observer, view.state)
+            who = node_name_of(observation.observer, view.state)
             at = time_text(observation.received_ns, view.times)
-            found.append(DetailLine(who, evidence_text(observation, ""), "", at, link, below))
+            found.append(DetailLine(who, evidence_text(observation), "", at, link, below))
         link, below = self.message("json", msgspec.json.encode(event_record(event)).decode())
         found.append(DetailLine("JSON", "The event as in exports", "", "", link, below))
         return [paragraph("", sentences) if sentences else "", lines(found, 80)]
 
     def _facts(self, event: Event) -> str:
-        observer = title_of(event.observer, self._view.state)
         facts = (
             ("Type", event.type),
             ("Severity", severity_name(event.severity)),
@@ -213,9 +218,9 @@ class EventDetails(DetailsPage):
             ("Local time", time_text(event.at_ns, TimeStyle.LOCAL, digits=9, with_zone=True)),
             ("Server time", event.timestamp),
             ("Node", event.node),
-            ("Source", observer),
+            ("Source", title_of(event.observer, self._view.state)),
         )
-        return lines([DetailLine(name, "", value or UNKNOWN) for name, value in facts], 96)
+        return lines([DetailLine(name, "", value or UNKNOWN) for name, value in facts])
 
     def _follow_link(self, link: str) -> None:
         if link == _CHANGES:
@@ -237,15 +242,5 @@ def _related_line(event: Event, one: RelatedEvent) -> DetailLine:
     other = one.event
     offset_ns = other.at_ns - event.at_ns
     strong, text = sentence_of(row_of(one.number, other), {})
-    text = " ".join(filter(None, (text, RELATIONS[one.relation])))
+    text = " ".join(filter(None, (text, _RELATIONS[one.relation])))
     return DetailLine(signed_text(duration_text, offset_ns), strong, text, link=f"{_EVENT}{one.number}")
-
-
-RELATIONS: Final = {
-    Relation.BASIS: "(cause)",
-    Relation.CONSEQUENCE: "(consequence)",
-    Relation.TOGETHER: "(same message)",
-    Relation.BEGINNING: "(start)",
-    Relation.END: "(end)",
-    Relation.AROUND: "",
-}

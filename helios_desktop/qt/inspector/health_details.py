@@ -32,7 +32,6 @@ from helios_desktop.qt.inspector.details_page import (
     DetailsPage,
     lines,
     paragraph,
-    reporter,
     section,
     short_time,
     steps,
@@ -42,18 +41,18 @@ from helios_desktop.qt.style.icons import ICON_PX, ROLE_SYMBOLS, draw_symbol
 from helios_desktop.qt.style.measures import MARGIN
 from helios_desktop.qt.style.theme import Theme, ui_font
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.wording.connection_text import node_name_of
 
 MAX_NODES: Final = 7
 """With more nodes, the lines would cross the names."""
 _GAP: Final = 10
 _LINE_PX: Final = 32
-_FONT_PX: Final = 13
 MAX_REASONS: Final = 16
-"""The most severe reasons come first, so those of a large cluster that are left out show that it is healthy."""
+"""The most severe reasons come first, so a large cluster loses only the least important ones."""
 _BEFORE_NS: Final = 2 * NS
 """The state before an incident is from this time before it began."""
 _FIRST_EVENTS_NS: Final = 15 * NS
-"""Events of an incident can come so long before its beginning is known."""
+"""The first events of an incident can precede its known beginning by this much."""
 
 
 def find_pairs(state: ClusterState) -> Mapping[tuple[str, str], Link]:
@@ -85,18 +84,18 @@ def draw_connectivity(
     pairs = find_pairs(state)
     if not pairs or not 2 <= len(nodes) <= MAX_NODES:
         return None
-    places = _places(nodes, width)
-    size = QSize(width, round(max(place.y() for place in places.values())) + _LINE_PX // 2)
+    positions = _positions(nodes, width)
+    size = QSize(width, round(max(place.y() for place in positions.values())) + _LINE_PX // 2)
     image = QImage(size * ratio, QImage.Format.Format_ARGB32_Premultiplied)
     image.setDevicePixelRatio(ratio)
     image.fill(theme.surface)
     painter = QPainter(image)
     painter.setRenderHint(QPainter.RenderHint.Antialiasing)
-    painter.setFont(ui_font(_FONT_PX))
+    painter.setFont(ui_font())
     for (first, second), link in pairs.items():
-        if first in places and second in places:
-            _draw_link(painter, link, places[first], places[second], theme)
-    for node, place in places.items():
+        if first in positions and second in positions:
+            _draw_link(painter, link, positions[first], positions[second], theme)
+    for node, place in positions.items():
         _draw_node(painter, node, _role(node, state, health), place, theme)
     painter.end()
     return image
@@ -112,16 +111,15 @@ def _role(node: str, state: ClusterState, health: ClusterHealth) -> Role:
     return health.members[node].role if node in health.members else state.nodes[node].role
 
 
-def _places(nodes: list[str], width: int) -> dict[str, QPointF]:
+def _positions(nodes: list[str], width: int) -> dict[str, QPointF]:
     """Place the first node at the top and the others around, clockwise."""
     count = len(nodes)
     if count == 2:
         return {node: QPointF(width * (0.2 + 0.6 * number), _LINE_PX / 2) for number, node in enumerate(nodes)}
     radius_px = 52 if count == 3 else 26 + 16 * count
     angles = [2 * pi * number / count for number in range(count)]
-    highest = -radius_px
     return {
-        node: QPointF(width * (0.5 + 0.36 * sin(angle)), -radius_px * cos(angle) - highest + _LINE_PX / 2)
+        node: QPointF(width * (0.5 + 0.36 * sin(angle)), radius_px - radius_px * cos(angle) + _LINE_PX / 2)
         for node, angle in zip(nodes, angles, strict=True)
     }
 
@@ -147,11 +145,11 @@ def _draw_node(painter: QPainter, node: str, role: Role, place: QPointF, theme: 
     draw_symbol(painter, ROLE_SYMBOLS[role], QPointF(left + ICON_PX / 2, place.y()), theme.role_colour(role))
 
 
-def _draw_text(painter: QPainter, text: str, middle: QPointF, colour: QColor, ground: QColor) -> None:
-    """Draw a text on the line, which ends at both sides of it."""
+def _draw_text(painter: QPainter, text: str, middle: QPointF, colour: QColor, background: QColor) -> None:
+    """Draw a text on a background that hides the line behind it."""
     width = QFontMetricsF(painter.font()).horizontalAdvance(text) + 2 * _GAP
     box = QRectF(middle.x() - width / 2, middle.y() - 10, width, 20)
-    painter.fillRect(box, ground)
+    painter.fillRect(box, background)
     painter.setPen(colour)
     painter.drawText(box, Qt.AlignmentFlag.AlignCenter, text)
 
@@ -231,7 +229,7 @@ class HealthDetails(DetailsPage):
             link = below = who = ""
             if reason.evidence:
                 observation = reason.evidence[0]
-                who = reporter(observation.observer, view.state)
+                who = node_name_of(observation.observer, view.state)
                 link, below = self.message(f"{number}", observation.text)
             at = short_time(reason.at_ns, now_ns, view.times)
             texts = ("", reason.text) if reason.level is Health.HEALTHY else (reason.text, "")

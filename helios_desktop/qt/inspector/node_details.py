@@ -1,4 +1,4 @@
-"""All about one node: its state, what to do, who reports what about it, and how it compares with the leader."""
+"""The details of one node: its state, what to do, who reports what about it, and how it compares with the leader."""
 
 import asyncio
 from collections.abc import Callable, Iterator
@@ -95,11 +95,14 @@ class NodeDetails(DetailsPage):
         sentence = role_word(node.role) if member.reason is None else member.reason.text
         if cause := loss_cause(member, state):
             sentence += f" Cause: {cause}."
+        last_response = ""
+        if member.lost_ns is not None:
+            last_response = f"Last response to the leader: {age_text(now_ns - member.lost_ns)} ago."
         conflicts = [paragraph("", disagreement_text(one)) for one in state.disagreements if _is_about(one, node.id)]
         advice = [] if view.is_replay else node_steps(node.id, state, view.times)
         return "".join(
             (
-                paragraph(sentence, "" if member.lost_ns is None else _since(member.lost_ns, now_ns)),
+                paragraph(sentence, last_response),
                 section("What to do", steps(advice)),
                 section("Connection test", lines([_test_line(result) for result in self._results], 120)),
                 section("Conflicting reports", *conflicts),
@@ -208,15 +211,15 @@ class NodeDetails(DetailsPage):
             nodes.append(leader)
         rows = [(name, *(value(one) for one in nodes)) for name, value in self._values()]
         if any(own.is_member for own in state.observers.values()):
-            # Such a source reports some of them for no member.
+            # etcd does not report all of these values.
             rows = [row for row in rows if set(row[1:]) != {UNKNOWN}]
         old = [column for column, one in enumerate(nodes, 1) if one.is_own_report_stale]
-        heads = [one.id + self._age(one) * one.is_own_report_stale for one in nodes]
+        heads = [one.id + self._stale_age(one) for one in nodes]
         title = "Compared with the leader" if len(nodes) == 2 else "Values"
         return section(title, table(heads, rows, old))
 
-    def _age(self, node: NodeState) -> str:
-        if node.own_report_ns is None:
+    def _stale_age(self, node: NodeState) -> str:
+        if node.own_report_ns is None or not node.is_own_report_stale:
             return ""
         return f"  {age_text(self._view.now_ns - node.own_report_ns)} ago"
 
@@ -290,10 +293,6 @@ def _is_about(conflict: Disagreement, node: str) -> bool:
     return conflict.subject == node or any(claim.node == node for claim in conflict.claims)
 
 
-def _since(lost_ns: int, now_ns: int) -> str:
-    return f"Last response to the leader: {age_text(now_ns - lost_ns)} ago."
-
-
 def _own_report(gateway: ObserverState) -> tuple[str, str]:
     """Return what a node reports about itself."""
     report = gateway.report
@@ -325,8 +324,10 @@ def _history(node: NodeState, times: TimeStyle) -> Iterator[DetailLine]:
     if history is None:
         return
     if history.stats is not None:
-        crashes, restarts = history.stats.total_crashes, history.stats.total_restarts
-        yield DetailLine("In total", f"{amount_text(restarts)} restarts, {amount_text(crashes)} crashes")
+        stats = history.stats
+        restarts = "1 restart" if stats.total_restarts == 1 else f"{amount_text(stats.total_restarts)} restarts"
+        crashes = "1 crash" if stats.total_crashes == 1 else f"{amount_text(stats.total_crashes)} crashes"
+        yield DetailLine("In total", f"{restarts}, {crashes}")
     for event in reversed(history.events[-MAX_HISTORY:]):
         at = UNKNOWN if event.at_ns is None else date_time_text(event.at_ns, times, with_zone=True)
         term = f"term {event.term}" if event.term else ""

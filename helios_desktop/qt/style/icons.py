@@ -1,7 +1,6 @@
 """Symbols on a grid of 16 pixels, drawn in any colour and size."""
 
 from functools import lru_cache
-from importlib.resources import files
 from typing import Final
 
 from PySide6.QtCore import QByteArray, QPointF, QRectF, Qt
@@ -68,10 +67,7 @@ LEVEL_SYMBOLS: Final = {
 
 @lru_cache(maxsize=512)
 def _pixmap(name: str, colour: str, size_px: float, ratio: float) -> QPixmap:
-    if name in SHAPES:
-        drawing = f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 16 16">{SHAPES[name]}</svg>'
-    else:
-        drawing = (files("helios_resources") / "icons" / f"{name}.svg").read_text(encoding="utf-8")
+    drawing = f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 16 16">{SHAPES[name]}</svg>'
     renderer = QSvgRenderer(QByteArray(drawing.replace("currentColor", colour).encode()))
     pixmap = QPixmap(round(size_px * ratio), round(size_px * ratio))
     pixmap.fill(Qt.GlobalColor.transparent)
@@ -83,14 +79,14 @@ def _pixmap(name: str, colour: str, size_px: float, ratio: float) -> QPixmap:
 
 
 def draw_symbol(painter: QPainter, name: str, centre: QPointF, colour: QColor, size_px: float = ICON_PX) -> None:
-    """Draw a symbol around this point. Raises `FileNotFoundError` if there is none of this name."""
+    """Draw a symbol around this point. Raises `KeyError` if there is none of this name."""
     ratio = painter.device().devicePixelRatioF()
     left, top = (round((place - size_px / 2) * ratio) / ratio for place in (centre.x(), centre.y()))
     painter.drawPixmap(QPointF(left, top), _pixmap(name, colour.name(), size_px, ratio))
 
 
 def line_icon(name: str, colour: QColor) -> QIcon:
-    """Return a symbol as an icon for buttons and menus. Raises `FileNotFoundError` if there is none of this name."""
+    """Return a symbol as an icon for buttons and menus. Raises `KeyError` if there is none of this name."""
     icon = QIcon()
     for ratio in _RATIOS:
         icon.addPixmap(_pixmap(name, colour.name(), ICON_PX, ratio))

@@ -5,7 +5,7 @@ from typing import Final, NamedTuple
 MARGIN: Final = 24
 """From the edge of the window to its text."""
 OUTDENT: Final = 16
-"""How much further out the filled areas of tiles and rows reach."""
+"""How far the backgrounds of tiles and rows extend into the margin."""
 WIDE_PX: Final = 2_560
 """From this width on, the timeline is beside the graphs."""
 HISTORY: Final = 54
@@ -13,10 +13,10 @@ HISTORY: Final = 54
 
 
 class Measures(NamedTuple):
-    """Sizes of type, heights and widths.
+    """Font sizes, heights and widths.
 
-    axis, body, title, headline: sizes of type
-    header:    all that is filled with the state, with the top bar in it
+    axis, body, title, headline: font sizes
+    header:    the area in the colour of the cluster's health, including the top bar
     node:      a tile with two lines; node_line: one with a single line
     gutter:    left of graphs, lanes and the list, for names, values and times
     """

@@ -15,15 +15,12 @@ PAD: Final = 3 * SPACE
 RADIUS: Final = 6
 
 SMALL: Final = 11
-"""Type sizes, in pixels: for axes and badges,"""
+"""The font size of axes and badges, in pixels."""
 BODY: Final = 13
-"""for nearly all,"""
 TITLE: Final = 17
-"""for names of nodes, current values and the title of a dialog,"""
-DISPLAY: Final = 28
-"""and for the headline, which is read from across the room."""
+"""The font size of node names, current values and dialog titles."""
 MONO: Final = 12
-"""The monospaced face looks larger."""
+"""Smaller than `BODY`, because the monospaced font looks larger."""
 
 _SHEET: Final = Template("""
 QMainWindow, QSplitter, QSplitter::handle { background: ${background}; }
@@ -56,8 +53,6 @@ QPushButton[kind="quiet"], QToolButton[kind="quiet"] {
     background: transparent; color: ${text_secondary};
 }
 QPushButton[kind="quiet"]:hover, QToolButton[kind="quiet"]:hover { background: ${dialog_button}; color: ${text}; }
-QToolButton[kind="title"] { background: transparent; padding: 0; min-height: 14px; }
-QToolButton[kind="title"]:hover { background: ${dialog_button}; }
 QPushButton[kind="back"] {
     background: transparent; color: ${text}; padding: 0; min-height: 14px; text-decoration: underline;
 }
@@ -73,14 +68,15 @@ QToolButton::menu-indicator {
 QComboBox QAbstractItemView {
     background: ${dialog}; border: 1px solid ${mark}; selection-background-color: ${dialog_button};
 }
-QLineEdit, QSpinBox, QDoubleSpinBox, QPlainTextEdit[kind="field"], QTextEdit[kind="field"] {
+QLineEdit, QSpinBox, QDoubleSpinBox, QPlainTextEdit[kind="field"] {
     background: ${field}; color: ${text}; border: 1px solid ${field_line}; border-radius: ${radius}px;
     padding: 0 ${gap}px; min-height: 28px; selection-background-color: ${accent_fill}; selection-color: ${on_accent};
 }
-QLineEdit:focus, QSpinBox:focus, QDoubleSpinBox:focus, QPlainTextEdit[kind="field"]:focus,
-QTextEdit[kind="field"]:focus { border: 2px solid ${accent}; padding: 0 7px; min-height: 26px; }
-QPlainTextEdit[kind="field"], QTextEdit[kind="field"] { padding: 5px 7px; min-height: 0; }
-QPlainTextEdit[kind="field"]:focus, QTextEdit[kind="field"]:focus { padding: 4px 6px; min-height: 0; }
+QLineEdit:focus, QSpinBox:focus, QDoubleSpinBox:focus, QPlainTextEdit[kind="field"]:focus {
+    border: 2px solid ${accent}; padding: 0 7px; min-height: 26px;
+}
+QPlainTextEdit[kind="field"] { padding: 5px 7px; min-height: 0; }
+QPlainTextEdit[kind="field"]:focus { padding: 4px 6px; min-height: 0; }
 QAbstractSpinBox QLineEdit, QAbstractSpinBox QLineEdit:focus {
     background: transparent; border: none; padding: 0; min-height: 0;
 }

@@ -1,7 +1,7 @@
-"""One set of named colours, fonts and measures. Every widget is drawn from it, and none has colours of its own.
+"""The colours and fonts of both themes. No widget has colours of its own.
 
-Amber and red are for trouble only, the accent for the leader and the focus. A state never shows by colour alone: its
-symbol and its word stand beside it.
+Amber and red are only for problems, and the accent is for the leader and the focus. A state is never shown by colour
+alone: it also has a symbol and a name.
 """
 
 from dataclasses import dataclass
@@ -31,12 +31,11 @@ BADGES: Final = {
     "violet": ("#5b4bb7", "#8f80ea"),
     "grey": ("#4a5a6e", "#8799af"),
 }
-"""Grounds of words such as PROD, in the light and in the dark theme. None of them is a colour of state."""
+"""Backgrounds of labels such as PROD, in the light and in the dark theme. They differ from the colours of states."""
 TILE: Final = QColor("#16202c")
-"""The ground of the program's icon: it stands out from a light panel, and the colours of the dark theme on it."""
-_DARK_INK: Final = QColor("#000000")
-_LIGHT_INK: Final = QColor("#ffffff")
-_INK_BOUND: Final = 0.179
+"""The background of the program's icon. It contrasts with a light panel, and with the colours of the dark theme."""
+_EQUAL_CONTRAST: Final = 0.179
+"""The luminance on which black and white have the same contrast, by the formula of WCAG."""
 
 _FONT_FILES: Final = ("Inter-Regular.ttf", "Inter-Medium.ttf", "Inter-SemiBold.ttf", "JetBrainsMono-Regular.ttf")
 """TrueType, because Qt draws OpenType outlines much bolder on a dark background."""
@@ -105,7 +104,7 @@ class Theme:
 
     @property
     def mono(self) -> QFont:
-        """The monospaced face, for what is compared column by column."""
+        """The monospaced font, for text that is aligned in columns."""
         font = QFont([MONO_FAMILY, UI_FAMILY])
         font.setStyleHint(QFont.StyleHint.Monospace)
         font.setPixelSize(MONO)
@@ -233,34 +232,23 @@ def theme_of(widget: QWidget) -> Theme:
     return DARK if widget.palette().color(QPalette.ColorRole.WindowText).lightnessF() > 0.5 else LIGHT
 
 
-def text_colour_on(ground: QColor) -> QColor:
+def text_colour_on(background: QColor) -> QColor:
     """Return black or white, whichever has more contrast. It is at least 4.5 : 1 on any colour."""
-    # Rec. 709 weights; the bound is where both inks have the same contrast, by WCAG's formula.
-    red, green, blue = ((part + 0.055) ** 2.4 / 1.055**2.4 for part in (ground.redF(), ground.greenF(), ground.blueF()))
-    luminance = 0.2126 * red + 0.7152 * green + 0.0722 * blue
-    return _DARK_INK if luminance > _INK_BOUND else _LIGHT_INK
+    red, green, blue = (
+        (part + 0.055) ** 2.4 / 1.055**2.4 for part in (background.redF(), background.greenF(), background.blueF())
+    )
+    luminance = 0.2126 * red + 0.7152 * green + 0.0722 * blue  # Rec. 709
+    return QColor("#000000" if luminance > _EQUAL_CONTRAST else "#ffffff")
 
 
 def role_word(role: Role) -> str:
     """Return the name of a role."""
-    match role:
-        case Role.LEADER:
-            return "Leader"
-        case Role.FOLLOWER:
-            return "Follower"
-        case Role.CANDIDATE:
-            return "Candidate"
-        case Role.LEARNER:
-            return "Learner"
-        case Role.UNREACHABLE:
-            return "Unreachable"
-        case Role.UNKNOWN:
-            return "Unknown"
+    return role.value.capitalize()
 
 
 def ui_font(px: int = BODY, weight: QFont.Weight = QFont.Weight.Normal) -> QFont:
-    """The proportional face with tabular digits, so that changing numbers do not jitter."""
-    # Inter lacks ✕ and ◌, which the monospaced face has.
+    """Return the proportional font with tabular digits, so that changing numbers do not jitter."""
+    # Inter lacks ✕ and ◌, which the monospaced font has.
     font = QFont([UI_FAMILY, MONO_FAMILY])
     font.setPixelSize(px)
     font.setHintingPreference(QFont.HintingPreference.PreferNoHinting)
@@ -311,7 +299,7 @@ def apply_style_sheet(window: QWidget, theme: Theme) -> None:
 
 def palette(theme: Theme) -> QPalette:
     """Return the theme as a `QPalette`."""
-    made = QPalette()
+    result = QPalette()
     role = QPalette.ColorRole
     for name, colour in (
         (role.Window, theme.background),
@@ -336,10 +324,10 @@ def palette(theme: Theme) -> QPalette:
         (role.Dark, theme.hairline),
         (role.Shadow, theme.background),
     ):
-        made.setColor(name, colour)
+        result.setColor(name, colour)
     for name in (role.WindowText, role.Text, role.ButtonText, role.HighlightedText):
-        made.setColor(QPalette.ColorGroup.Disabled, name, theme.text_tertiary)
-    return made
+        result.setColor(QPalette.ColorGroup.Disabled, name, theme.text_tertiary)
+    return result
 
 
 def page_style(theme: Theme, px: int) -> str:

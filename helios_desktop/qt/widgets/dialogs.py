@@ -39,7 +39,7 @@ _OUTSIDE: Final = 24
 _FRAME: Final = QSize(16, 48)
 """Room for the borders and the title bar, whose size is unknown until the window is shown."""
 _MEASURED_ROWS: Final = 100
-ROW_PX: Final = 22
+_ROW_PX: Final = 22
 Index = QModelIndex | QPersistentModelIndex
 """The index in calls from Qt to a model."""
 
@@ -74,33 +74,33 @@ async def show_dialog(dialog: QDialog) -> int:
     """
     finished: asyncio.Future[int] = asyncio.get_running_loop().create_future()
 
-    def settle(result: int) -> None:
+    def finish(result: int) -> None:
         if not finished.done():
             finished.set_result(result)
 
-    dialog.finished.connect(settle)
+    dialog.finished.connect(finish)
     dialog.open()
     try:
         return await finished
     finally:
-        dialog.finished.disconnect(settle)
+        dialog.finished.disconnect(finish)
         if dialog.isVisible():
             dialog.close()
 
 
 class FramedDialog(QDialog):
-    """A dialog beside the window, which remains usable. Its header and footer stay while `body` scrolls.
+    """A non-modal dialog with a fixed header and footer, and a `body` that scrolls.
 
-    It has no title bar of the desktop, so it is moved by its header.
+    It has no system title bar, so the user drags it by its header.
 
-    height: of a dialog whose body scrolls by itself; 0 if it is as high as what is in it
-    header: after the title, before the button that closes it
+    height: for a body that scrolls by itself; 0 to fit the dialog to its content
+    header: the layout between the title and the close button
     """
 
     def __init__(self, title: str, parent: QWidget | None, width: int = WIDTH, height: int = 0) -> None:
         super().__init__(parent, Qt.WindowType.Dialog | Qt.WindowType.FramelessWindowHint)
-        self._wanted_width, self._wanted_height = width, height
-        self._head, self._ground = QWidget(), QWidget()
+        self._preferred_width, self._fixed_height = width, height
+        self._head, self._content = QWidget(), QWidget()
         self._close = FlatButton("", "close")
         self.header, self.body, self.footer = QHBoxLayout(), QVBoxLayout(), QHBoxLayout()
         self.title = make_label(title, font=ui_font(TITLE, QFont.Weight.DemiBold))
@@ -110,17 +110,17 @@ class FramedDialog(QDialog):
         self._build_frame()
 
     def fit(self) -> None:
-        """Be as high as the body needs, within the window, and in its middle unless the user has moved it."""
+        """Resize the dialog to its content, within the window, and centre it unless the user has moved it."""
         parent = self.parentWidget()
         window = self if parent is None else parent.window()
         room = (window.size() if window is not self else self.screen().availableSize()) - QSize(_OUTSIDE, _OUTSIDE)
-        width = min(self._wanted_width, max(room.width(), 320))
+        width = min(self._preferred_width, max(room.width(), 320))
         self.body.activate()
         wraps = self.body.hasHeightForWidth()
         needed = self.body.totalHeightForWidth(width - 2) if wraps else self.body.totalSizeHint().height()
-        if not self._wanted_height:
-            self._ground.setMinimumHeight(needed)  # else wrapped text would be cut off instead of scrolling
-        wanted = self._wanted_height or _HEADER + _FOOTER + 4 + needed
+        if not self._fixed_height:
+            self._content.setMinimumHeight(needed)  # else wrapped text would be cut off instead of scrolling
+        wanted = self._fixed_height or _HEADER + _FOOTER + 4 + needed
         self.resize(width, min(wanted, max(room.height(), 240)))
         if not self._was_moved:
             self.move(window.mapToGlobal(window.rect().center()) - self.rect().center())
@@ -142,7 +142,7 @@ class FramedDialog(QDialog):
         buttons[-1].setDefault(takes_enter)
 
     def showEvent(self, event: QShowEvent) -> None:
-        """Place it, and give the focus to what one needs first."""
+        """Position the dialog, and focus its first field."""
         super().showEvent(event)
         if not event.spontaneous():
             self.fit()
@@ -161,9 +161,9 @@ class FramedDialog(QDialog):
             self._was_moved = handle.startSystemMove()
 
     def _build_frame(self) -> None:
-        frame, scroll, ground = QFrame(), QScrollArea(self), self._ground
+        frame, scroll, content = QFrame(), QScrollArea(self), self._content
         frame.setProperty("kind", "dialog")
-        ground.setProperty("kind", "ground")
+        content.setProperty("kind", "ground")
         head, foot, close = self._head, QFrame(), self._close
         head.setFixedHeight(_HEADER)
         foot.setFixedHeight(_FOOTER)
@@ -176,7 +176,7 @@ class FramedDialog(QDialog):
         row.addWidget(self.title)
         row.addLayout(self.header, 1)
         row.addWidget(close)
-        ground.setLayout(self.body)
+        content.setLayout(self.body)
         self.body.setContentsMargins(PADDING, 0, PADDING, PADDING)
         foot.setLayout(self.footer)
         self.footer.setContentsMargins(PADDING, 0, PADDING, 0)
@@ -184,15 +184,15 @@ class FramedDialog(QDialog):
         scroll.setWidgetResizable(True)
         scroll.setFocusPolicy(Qt.FocusPolicy.NoFocus)
         scroll.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
-        if not self._wanted_height:
-            scroll.setWidget(ground)
+        if not self._fixed_height:
+            scroll.setWidget(content)
         column, outer = QVBoxLayout(frame), QVBoxLayout(self)
         for layout in (column, outer):
             layout.setContentsMargins(0, 0, 0, 0)
             layout.setSpacing(0)
         column.setContentsMargins(1, 1, 1, 1)
         column.addWidget(head)
-        column.addWidget(ground if self._wanted_height else scroll, 1)
+        column.addWidget(content if self._fixed_height else scroll, 1)
         column.addWidget(foot)
         outer.addWidget(frame)
 
@@ -218,7 +218,7 @@ class ModalDialog(FramedDialog):
             window.installEventFilter(self)
 
     def hideEvent(self, event: QHideEvent) -> None:
-        """Show the window as it was."""
+        """Stop dimming the window."""
         super().hideEvent(event)
         if self._scrim is not None:
             self._scrim.window().removeEventFilter(self)
@@ -258,7 +258,7 @@ def add_row(form: QFormLayout, text: str, field: QWidget, layout: QLayout | None
 
 
 def stacked(*parts: QWidget | QLayout, spacing: int = SPACE) -> QVBoxLayout:
-    """Put them below each other. There is no widget around them: it would cut off wrapped text."""
+    """Return a vertical layout of the parts. A container widget would cut off wrapped text."""
     column = QVBoxLayout()
     column.setContentsMargins(0, 0, 0, 0)
     column.setSpacing(spacing)
@@ -271,9 +271,9 @@ def stacked(*parts: QWidget | QLayout, spacing: int = SPACE) -> QVBoxLayout:
 
 
 class DialogTable(QTableView):
-    """Shows `model`; screen readers call it `name`. How wide its columns are is for its dialog to say."""
+    """A table of `model`, with `name` for screen readers. The dialog sets the widths of the columns."""
 
-    def __init__(self, model: QAbstractItemModel, name: str, row_px: int = ROW_PX) -> None:
+    def __init__(self, model: QAbstractItemModel, name: str) -> None:
         super().__init__()
         self.setModel(model)
         self.setAccessibleName(name)
@@ -291,8 +291,8 @@ class DialogTable(QTableView):
         self.horizontalHeader().setResizeContentsPrecision(_MEASURED_ROWS)
         rows = self.verticalHeader()
         rows.hide()
-        rows.setMinimumSectionSize(row_px)
-        rows.setDefaultSectionSize(row_px)
+        rows.setMinimumSectionSize(_ROW_PX)
+        rows.setDefaultSectionSize(_ROW_PX)
         model.modelReset.connect(self._select_first)
 
     def _select_first(self) -> None:

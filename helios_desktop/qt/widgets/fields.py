@@ -26,10 +26,12 @@ from helios_desktop.qt.style.theme import BADGES, theme_of, ui_font
 from helios_desktop.qt.widgets.labels import show_tip
 
 _TRACK: Final = QSize(32, 20)
+_SWATCH_PX: Final = 12
+_COLOURS: Final = {"Default colour": ""} | {name.capitalize(): light for name, (light, _dark) in BADGES.items()}
 
 
 class Segments(QFrame):
-    """One of up to five choices. `titles` are what the values are called."""
+    """A segmented control for up to five choices. `titles` maps each value to its title."""
 
     chosen = Signal(str)
     """The user chose this value."""
@@ -52,7 +54,7 @@ class Segments(QFrame):
         return next((value for value, button in self.buttons.items() if button.isChecked()), "")
 
     def show_value(self, value: str) -> None:
-        """Choose this value; one that is not among the choices becomes another one."""
+        """Select this value. An unknown value is added as another segment."""
         if value not in self.buttons:
             self._add(value, value)
         self.buttons[value].setChecked(True)
@@ -62,7 +64,7 @@ class Segments(QFrame):
         button.setProperty("kind", "segment")
         button.setCheckable(True)
         button.setAutoDefault(False)
-        # The chosen one is bolder, and must not be cut.
+        # The selected segment is bold, and must still fit.
         width = QFontMetricsF(ui_font(weight=QFont.Weight.DemiBold)).horizontalAdvance(title)
         button.setFixedWidth(round(width) + 30)
         button.clicked.connect(lambda: self.chosen.emit(value))
@@ -99,60 +101,37 @@ class Switch(QCheckBox):
             painter.drawRoundedRect(QRectF(self.rect()).adjusted(1, 1, -1, -1), 9, 9)
 
 
-_SWATCH_PX: Final = 12
-
-
 class ColourButton(QToolButton):
-    """`colour` is `#rrggbb`, or "" for the usual one."""
+    """A button with a menu of colours. `colour` is `#rrggbb`, or "" for the default."""
 
     changed = Signal()
 
     def __init__(self) -> None:
         super().__init__()
-        self._colour = ""
+        self.colour = ""
         self.setPopupMode(QToolButton.ToolButtonPopupMode.InstantPopup)
         self.setToolButtonStyle(Qt.ToolButtonStyle.ToolButtonTextBesideIcon)
         menu = QMenu(self)
-        for name, colour in colour_names().items():
+        for name, colour in _COLOURS.items():
             menu.addAction(_swatch(colour), name, partial(self.show_colour, colour))
         menu.addAction("Other…", self._ask)
         self.setMenu(menu)
         self.show_colour("")
 
-    @property
-    def colour(self) -> str:
-        """The selected value."""
-        return self._colour
-
     def show_colour(self, colour: str) -> None:
-        """Choose this one."""
-        self._colour = colour
-        name = next((name for name, known in colour_names().items() if known == colour.lower()), colour)
+        """Select this colour."""
+        self.colour = colour
+        name = next((name for name, known in _COLOURS.items() if known == colour.lower()), colour)
         self.setText(name)
         self.setIcon(_swatch(colour))
         self.setAccessibleName(f"Colour of the environment label: {name}")
         self.changed.emit()
 
     def _ask(self) -> None:
-        dialog = QColorDialog(QColor(self._colour or BADGES["grey"][0]), self.window())
+        dialog = QColorDialog(QColor(self.colour or BADGES["grey"][0]), self.window())
         dialog.colorSelected.connect(lambda colour: self.show_colour(colour.name()))
         dialog.finished.connect(dialog.deleteLater)
         dialog.open()
-
-
-def colour_names() -> dict[str, str]:
-    """Suitable colours behind a word, by name."""
-    return {
-        "Default colour": "",
-        "Crimson": BADGES["crimson"][0],
-        "Orange": BADGES["orange"][0],
-        "Yellow": BADGES["yellow"][0],
-        "Green": BADGES["green"][0],
-        "Teal": BADGES["teal"][0],
-        "Blue": BADGES["blue"][0],
-        "Violet": BADGES["violet"][0],
-        "Grey": BADGES["grey"][0],
-    }
 
 
 def _swatch(colour: str) -> QIcon:
@@ -164,31 +143,28 @@ def _swatch(colour: str) -> QIcon:
 
 
 class ClearableField(QLineEdit):
-    """A field with both symbols in the colours of the theme."""
+    """A search field with a magnifying glass and a clear button, in the colours of the theme."""
 
     def __init__(self) -> None:
         super().__init__()
-        self._glass = self.addAction(
-            line_icon("search", theme_of(self).text_secondary), self.ActionPosition.LeadingPosition
-        )
-        self._cross = self.addAction(
-            line_icon("close", theme_of(self).text_secondary), self.ActionPosition.TrailingPosition
-        )
-        self._cross.triggered.connect(self.clear)
-        self._cross.setVisible(False)
-        self.textChanged.connect(lambda text: self._cross.setVisible(bool(text)))
+        colour = theme_of(self).text_secondary
+        self._search_icon = self.addAction(line_icon("search", colour), self.ActionPosition.LeadingPosition)
+        self._clear_icon = self.addAction(line_icon("close", colour), self.ActionPosition.TrailingPosition)
+        self._clear_icon.triggered.connect(self.clear)
+        self._clear_icon.setVisible(False)
+        self.textChanged.connect(lambda text: self._clear_icon.setVisible(bool(text)))
 
     def changeEvent(self, event: QEvent) -> None:
         """Follow the theme."""
         super().changeEvent(event)
         if event.type() is QEvent.Type.PaletteChange:
             colour = theme_of(self).text_secondary
-            self._glass.setIcon(line_icon("search", colour))
-            self._cross.setIcon(line_icon("close", colour))
+            self._search_icon.setIcon(line_icon("search", colour))
+            self._clear_icon.setIcon(line_icon("close", colour))
 
 
 class SearchField(QLineEdit):
-    """Escape clears it, then leaves it; Down and Enter leave it."""
+    """A search field above a list. Escape clears it, or leaves it if it is empty. Down and Enter leave it."""
 
     left = Signal()
     """The user pressed a key that leads to the list."""
@@ -211,7 +187,7 @@ class Choice(NamedTuple):
 
 
 class InstantField(QComboBox):
-    """Offers the choices given by `offer`; a text that is none of them is read as the command line reads times."""
+    """A field for a point in time: one of the choices from `offer`, or a time as on the command line."""
 
     chosen = Signal()
     """A point in time was selected or typed. It may be invalid."""
@@ -222,17 +198,17 @@ class InstantField(QComboBox):
         self._line = QLineEdit()
         self.setLineEdit(self._line)
         self.setInsertPolicy(QComboBox.InsertPolicy.NoInsert)
-        self.setCompleter(None)  # type: ignore[arg-type]  # Qt takes none
+        self.setCompleter(None)  # type: ignore[arg-type]  # Qt accepts None
         self.setAccessibleName(name)
         self.setSizeAdjustPolicy(QComboBox.SizeAdjustPolicy.AdjustToMinimumContentsLengthWithIcon)
         self.setMinimumContentsLength(18)
         show_tip(self, "Or enter a time: 10:30, 10:30:15, 2024-01-15T10:30:00Z or -30m")
         self.activated.connect(lambda _row: self.chosen.emit())
         self._line.editingFinished.connect(self._finish)
-        self._said = ""
+        self._last_text = ""
 
     def offer(self, choices: Iterable[Choice]) -> None:
-        """Offer these. A selected or typed value is kept, even if its name has changed."""
+        """Replace the choices. A selected or typed value is kept, even if its name has changed."""
         text, offered = self.currentText(), tuple(choices)
         chosen = next((choice for choice in self._choices if choice.text == text), None)
         if chosen is not None:
@@ -249,8 +225,8 @@ class InstantField(QComboBox):
         self._show(text)
 
     def choose(self, text: str) -> None:
-        """Choose the one of that name."""
-        self._said = text
+        """Select the choice with this name."""
+        self._last_text = text
         self._show(text)
 
     def _show(self, text: str) -> None:
@@ -269,6 +245,6 @@ class InstantField(QComboBox):
         return parse_instant(text)
 
     def _finish(self) -> None:
-        if self.currentText() != self._said:
-            self._said = self.currentText()
+        if self.currentText() != self._last_text:
+            self._last_text = self.currentText()
             self.chosen.emit()

@@ -1,4 +1,4 @@
-"""Buttons without a frame: a symbol and text on a ground that it is given, and a whole row that can be pressed."""
+"""Buttons without a frame: one with a symbol and text, and a whole row that can be pressed."""
 
 from math import ceil
 from typing import Final
@@ -8,9 +8,9 @@ from PySide6.QtGui import QColor, QFont, QFontMetricsF, QKeyEvent, QPainter, QPa
 from PySide6.QtWidgets import QAbstractButton, QSizePolicy
 
 from helios_desktop.qt.style.icons import ICON_PX, draw_symbol
-from helios_desktop.qt.style.measures import measures_for
 from helios_desktop.qt.style.style_sheet import BODY, RADIUS
 from helios_desktop.qt.style.theme import theme_of, ui_font
+from helios_desktop.qt.widgets.painting import draw_background, scale_of
 
 PADDING: Final = 8
 _FILLED_PADDING: Final = 14
@@ -21,9 +21,11 @@ _ENTER: Final = (Qt.Key.Key_Return, Qt.Key.Key_Enter)
 
 
 class FlatButton(QAbstractButton):
-    """Paint it by `set_colours`, or leave it in those of the theme; without a fill, its text stands on its parent.
+    """A button in the colours of the theme, or in those given to `set_colours`.
 
-    symbol: before the text, "" for none; quiet: a second text in a weaker colour; opens: it has a menu
+    symbol: drawn before the text, "" for none
+    quiet:  a second text in a weaker colour
+    opens:  the button has a menu, and shows an arrow
     """
 
     def __init__(self, text: str = "", symbol: str = "", quiet: str = "", *, opens: bool = False) -> None:
@@ -31,25 +33,26 @@ class FlatButton(QAbstractButton):
         self._symbol, self._quiet, self._opens = symbol, quiet, opens
         self._end_symbol = "chevron_down"
         self._px, self._weight = BODY, QFont.Weight.Normal
-        self._ink = self._quiet_ink = self._focus = QColor()
+        self._colour = self._quiet_colour = self._focus = QColor()
         self._fill: QColor | None = None
-        self._has_theme = False
+        self._follows_theme = False
         self.setSizePolicy(QSizePolicy.Policy.Fixed, QSizePolicy.Policy.Fixed)
         self.setFocusPolicy(Qt.FocusPolicy.TabFocus)
+        self.setAttribute(Qt.WidgetAttribute.WA_Hover)
         self.setText(text)
 
     def set_font_size(self, px: int, weight: QFont.Weight = QFont.Weight.Normal) -> None:
-        """Write in this size and weight."""
+        """Set the font size in pixels, and the weight."""
         if (px, weight) != (self._px, self._weight):
             self._px, self._weight = px, weight
             self.updateGeometry()
             self.update()
 
-    def set_colours(self, ink: QColor, quiet: QColor, focus: QColor, fill: QColor | None = None) -> None:
-        """Write in these colours, on `fill` or on the parent."""
-        if (ink, quiet, focus, fill) != (self._ink, self._quiet_ink, self._focus, self._fill):
+    def set_colours(self, colour: QColor, quiet: QColor, focus: QColor, fill: QColor | None = None) -> None:
+        """Set the colours of both texts, the focus ring and the background. Without `fill`, it is transparent."""
+        if (colour, quiet, focus, fill) != (self._colour, self._quiet_colour, self._focus, self._fill):
             has_other_width = (fill is None) is not (self._fill is None)
-            self._ink, self._quiet_ink, self._focus, self._fill = ink, quiet, focus, fill
+            self._colour, self._quiet_colour, self._focus, self._fill = colour, quiet, focus, fill
             if has_other_width:
                 self.updateGeometry()
             self.update()
@@ -61,7 +64,7 @@ class FlatButton(QAbstractButton):
             self.update()
 
     def show_parts(self, text: str, symbol: str, quiet: str = "") -> None:
-        """Show this."""
+        """Set the text, the symbol and the second text."""
         if (text, symbol, quiet) != (self.text(), self._symbol, self._quiet):
             self._symbol, self._quiet = symbol, quiet
             self.setText(text)
@@ -86,40 +89,36 @@ class FlatButton(QAbstractButton):
         return self.sizeHint()
 
     def paintEvent(self, _event: QPaintEvent) -> None:
-        """Draw the ground, the symbol and both texts."""
+        """Draw the background, the symbol and both texts."""
         painter = QPainter(self)
         painter.setRenderHint(QPainter.RenderHint.Antialiasing)
         if not self._focus.isValid():
             theme = theme_of(self)
-            self._ink, self._quiet_ink, self._focus = theme.text_secondary, theme.text_tertiary, theme.accent
-            self._has_theme = True
+            self._colour, self._quiet_colour, self._focus = theme.text_secondary, theme.text_tertiary, theme.accent
+            self._follows_theme = True
         fill = self._fill
         if fill is not None:
-            painter.setPen(Qt.PenStyle.NoPen)
-            painter.setBrush(fill)
-            painter.drawRoundedRect(self.rect(), RADIUS, RADIUS)
+            draw_background(painter, QRectF(self.rect()), fill)
         symbol, text, _quiet = self._parts()
         left = float(PADDING if fill is None else _FILLED_PADDING)
         middle = self.height() / 2
-        ink = self._ink if self.isEnabled() else self._quiet_ink
+        colour = self._colour if self.isEnabled() else self._quiet_colour
         if self.isEnabled() and self.underMouse():
-            ground = QColor(ink)
-            ground.setAlphaF(_HOVER_ALPHA)
-            painter.setPen(Qt.PenStyle.NoPen)
-            painter.setBrush(ground)
-            painter.drawRoundedRect(self.rect(), RADIUS, RADIUS)
+            hover = QColor(colour)
+            hover.setAlphaF(_HOVER_ALPHA)
+            draw_background(painter, QRectF(self.rect()), hover)
         if self._symbol:
-            draw_symbol(painter, self._symbol, QPointF(left + ICON_PX / 2, middle), ink)
+            draw_symbol(painter, self._symbol, QPointF(left + ICON_PX / 2, middle), colour)
         painter.setFont(ui_font(self._px, self._weight))
-        painter.setPen(ink)
+        painter.setPen(colour)
         line = QRectF(left + symbol, 0, self.width(), self.height())
         painter.drawText(line, Qt.AlignmentFlag.AlignVCenter, self.text())
         if self._quiet:
             painter.setFont(ui_font(self._px))
-            painter.setPen(self._quiet_ink)
+            painter.setPen(self._quiet_colour)
             painter.drawText(line.translated(text + _SYMBOL_GAP, 0), Qt.AlignmentFlag.AlignVCenter, self._quiet)
         if self._opens:
-            draw_symbol(painter, self._end_symbol, QPointF(self.width() - PADDING - ICON_PX / 2 + 3, middle), ink)
+            draw_symbol(painter, self._end_symbol, QPointF(self.width() - PADDING - ICON_PX / 2 + 3, middle), colour)
         if self.hasFocus() and self.window().testAttribute(Qt.WidgetAttribute.WA_KeyboardFocusChange):
             painter.setPen(QPen(self._focus, _FOCUS_PX))
             painter.setBrush(Qt.BrushStyle.NoBrush)
@@ -127,31 +126,24 @@ class FlatButton(QAbstractButton):
 
     def changeEvent(self, event: QEvent) -> None:
         """Take the colours of another theme, unless it was given its own."""
-        if event.type() is QEvent.Type.PaletteChange and self._has_theme:
+        if event.type() is QEvent.Type.PaletteChange and self._follows_theme:
             self._focus = QColor()
         super().changeEvent(event)
 
-    def enterEvent(self, event: object) -> None:
-        """Show that it can be pressed."""
-        self.update()
-
-    def leaveEvent(self, event: object) -> None:
-        """Show that the pointer left."""
-        self.update()
-
 
 class RowButton(QAbstractButton):
-    """A whole row that can be pressed, also by Enter. `height` is that in a small window."""
+    """A row that can be pressed, also with Enter. `height` is for a small window, and grows with the font size."""
 
     def __init__(self, height: int) -> None:
         super().__init__()
         self._height = height
+        self.setAttribute(Qt.WidgetAttribute.WA_Hover)
         self.setCursor(Qt.CursorShape.PointingHandCursor)
         self.setSizePolicy(QSizePolicy.Policy.Expanding, QSizePolicy.Policy.Fixed)
 
     def sizeHint(self) -> QSize:
         """Return the height of all lines."""
-        return QSize(320, round(self._height * measures_for(self.window().width()).body / BODY))
+        return QSize(320, round(self._height * scale_of(self)))
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
         """Enter presses it, as Space does."""
@@ -159,14 +151,6 @@ class RowButton(QAbstractButton):
             self.click()
         else:
             super().keyPressEvent(event)
-
-    def enterEvent(self, event: object) -> None:
-        """Show that it can be pressed."""
-        self.update()
-
-    def leaveEvent(self, event: object) -> None:
-        """Show that the pointer left."""
-        self.update()
 
     def focusInEvent(self, event: object) -> None:
         """Show which row is selected."""

@@ -8,9 +8,9 @@ from PySide6.QtWidgets import QFrame, QLabel, QSizePolicy, QWidget
 
 
 def make_label(text: str = "", *, kind: str = "", font: QFont | None = None) -> QLabel:
-    """A label for plain text. `kind` is a look of the style sheet: heading, dim, faint, problem."""
+    """Return a label for plain text. `kind` selects a rule of the style sheet: heading, dim, faint or problem."""
     label = QLabel(text)
-    # What a server says must never be taken for markup.
+    # Text from a server must never be interpreted as markup.
     label.setTextFormat(Qt.TextFormat.PlainText)
     if kind:
         label.setProperty("kind", kind)
@@ -44,7 +44,7 @@ class ElidedLabel(QLabel):
     def show_line(self, line: str) -> None:
         """Show this line."""
         if line != self.text():
-            _write(self, line)
+            _set_text(self, line)
             self.setAccessibleName(line)
             self._tip = _show_whole_line(self, self._tip, line if self.is_cut else "")
 
@@ -66,7 +66,7 @@ class ElidedLabel(QLabel):
 
 
 def make_note(text: str = "", *, kind: str = "dim") -> QLabel:
-    """A label of whole sentences, wrapped, that can be selected and copied."""
+    """Return a label for whole sentences, which wrap and can be selected."""
     label = make_label(text, kind=kind)
     label.setWordWrap(True)
     label.setTextInteractionFlags(Qt.TextInteractionFlag.TextSelectableByMouse)
@@ -74,7 +74,7 @@ def make_note(text: str = "", *, kind: str = "dim") -> QLabel:
 
 
 def make_rule() -> QFrame:
-    """A thin line across."""
+    """Return a thin horizontal line."""
     rule = QFrame()
     rule.setProperty("kind", "rule")
     return rule
@@ -83,10 +83,10 @@ def make_rule() -> QFrame:
 def show_text(label: QLabel, text: str) -> None:
     """Set the text if it changed."""
     if label.text() != text:
-        _write(label, text)
+        _set_text(label, text)
 
 
-def _write(label: QLabel, text: str) -> None:
+def _set_text(label: QLabel, text: str) -> None:
     """Set the text, and update the layout only if its size changed.
 
     `QLabel.setText` always requests a layout, which goes up through all parents to the window and paints half of it
@@ -95,19 +95,19 @@ def _write(label: QLabel, text: str) -> None:
     if label.wordWrap() or label.isHidden():
         label.setText(text)
         return
-    before = _room(label)
+    before = _layout_size(label)
     label.setAttribute(Qt.WidgetAttribute.WA_WState_Hidden, on=True)
     label.setText(text)
     label.setAttribute(Qt.WidgetAttribute.WA_WState_Hidden, on=False)
-    if _room(label) != before:
+    if _layout_size(label) != before:
         label.updateGeometry()
 
 
-def _room(label: QLabel) -> tuple[int, int, int]:
+def _layout_size(label: QLabel) -> tuple[int, int, int]:
     """Return everything that affects the layout."""
-    hint, least = label.sizeHint(), label.minimumSizeHint()
+    hint, minimum = label.sizeHint(), label.minimumSizeHint()
     is_any_width = label.sizePolicy().horizontalPolicy() is QSizePolicy.Policy.Ignored
-    return 0 if is_any_width else hint.width(), hint.height(), least.width()
+    return 0 if is_any_width else hint.width(), hint.height(), minimum.width()
 
 
 def show_kind(label: QLabel, kind: str) -> None:
@@ -138,15 +138,6 @@ def tint(label: QWidget, colour: QColor) -> None:
     if palette.color(QPalette.ColorRole.WindowText) != colour:
         palette.setColor(QPalette.ColorRole.WindowText, colour)
         label.setPalette(palette)
-
-
-def fill(widget: QWidget, colour: QColor) -> None:
-    """Set the background colour if it changed."""
-    palette = widget.palette()
-    if palette.color(QPalette.ColorRole.Window) != colour or not widget.autoFillBackground():
-        palette.setColor(QPalette.ColorRole.Window, colour)
-        widget.setPalette(palette)
-        widget.setAutoFillBackground(True)
 
 
 def plain_tip(text: str) -> str:

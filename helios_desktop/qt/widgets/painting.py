@@ -16,13 +16,14 @@ MEDIUM: Final = QFont.Weight.Medium
 _ANY_WIDTH: Final = 100_000.0
 _LABEL_PX: Final = 18
 _LABEL_RADIUS: Final = 3
-_GROUNDS: Final = (
+_PRODUCTION: Final = ("PROD", "PRD", "LIVE")
+_ENVIRONMENT_COLOURS: Final = (
     (("PREPROD", "PRE-PROD", "STAG", "UAT"), "violet"),
-    (("PROD", "PRD", "LIVE"), "crimson"),
+    (_PRODUCTION, "crimson"),
     (("DEV", "TEST", "LOCAL"), "teal"),
     (("DEMO",), "grey"),
 )
-"""Beginnings of words, and their colour."""
+"""Prefixes of environment names, and their default colour."""
 
 
 def draw_text(
@@ -58,9 +59,9 @@ def draw_text_before(painter: QPainter, at: QPointF, text: str, colour: QColor, 
 
 
 def draw_paragraph(
-    painter: QPainter | None, room: QRectF, text: str, colour: QColor, px: int = BODY, max_lines: int = 9
+    painter: QPainter | None, area: QRectF, text: str, colour: QColor, px: int = BODY, max_lines: int = 9
 ) -> float:
-    """Write whole sentences from the top of `room`, in lines of its width. Return their height.
+    """Write whole sentences from the top of `area`, in lines of its width. Return their height.
 
     Without a painter it only measures.
     """
@@ -69,7 +70,7 @@ def draw_paragraph(
     layout.beginLayout()
     lines: list[str] = []
     while (line := layout.createLine()).isValid():
-        line.setLineWidth(room.width())
+        line.setLineWidth(area.width())
         lines.append(text[line.textStart() : line.textStart() + line.textLength()].rstrip())
         if len(lines) == max_lines:
             lines[-1] = text[line.textStart() :]
@@ -77,35 +78,35 @@ def draw_paragraph(
     layout.endLayout()
     if painter is not None:
         for number, words in enumerate(lines):
-            at = QPointF(room.left(), room.top() + (number + 0.5) * step)
-            draw_text(painter, at, words, colour, px, width=room.width() + 1)
+            at = QPointF(area.left(), area.top() + (number + 0.5) * step)
+            draw_text(painter, at, words, colour, px, width=area.width() + 1)
     return float(len(lines) * step)
 
 
 def draw_label(
-    painter: QPainter, at: QPointF, text: str, ink: QColor, fill: QColor | None = None, px: int = SMALL
+    painter: QPainter, at: QPointF, text: str, colour: QColor, fill: QColor | None = None, px: int = SMALL
 ) -> float:
     """Write a word like PROD on `fill`, or with a line around it. Return where it ends."""
     if not text:
         return at.x()
     font = ui_font(px, SEMIBOLD)
     height = _LABEL_PX * px / SMALL
-    room = QRectF(at.x(), at.y() - height / 2, QFontMetricsF(font).horizontalAdvance(text) + px, height)
+    area = QRectF(at.x(), at.y() - height / 2, QFontMetricsF(font).horizontalAdvance(text) + px, height)
     painter.save()
     painter.setRenderHint(QPainter.RenderHint.Antialiasing)
     if fill is None:
-        painter.setPen(QPen(ink, 1))
+        painter.setPen(QPen(colour, 1))
         painter.setBrush(Qt.BrushStyle.NoBrush)
-        painter.drawRoundedRect(room.adjusted(0.5, 1.5, -0.5, -1.5), _LABEL_RADIUS, _LABEL_RADIUS)
+        painter.drawRoundedRect(area.adjusted(0.5, 1.5, -0.5, -1.5), _LABEL_RADIUS, _LABEL_RADIUS)
     else:
         painter.setPen(Qt.PenStyle.NoPen)
         painter.setBrush(fill)
-        painter.drawRoundedRect(room.adjusted(0, 1, 0, -1), _LABEL_RADIUS, _LABEL_RADIUS)
+        painter.drawRoundedRect(area.adjusted(0, 1, 0, -1), _LABEL_RADIUS, _LABEL_RADIUS)
     painter.setFont(font)
-    painter.setPen(ink)
-    painter.drawText(room, Qt.AlignmentFlag.AlignCenter, text)
+    painter.setPen(colour)
+    painter.drawText(area, Qt.AlignmentFlag.AlignCenter, text)
     painter.restore()
-    return room.right()
+    return area.right()
 
 
 def scale_of(widget: QWidget) -> float:
@@ -114,9 +115,9 @@ def scale_of(widget: QWidget) -> float:
 
 
 def enlarge(painter: QPainter, widget: QWidget, inset: int) -> tuple[float, float]:
-    """Let everything be drawn as large as the text of the window, and return the size of the widget in that measure.
+    """Scale the painter by `scale_of`, and return the size of the widget in the scaled coordinates.
 
-    inset: where its text begins and ends, from both edges; that stays where it is
+    inset: the distance of the text from the left and right edges, which is not scaled
     """
     scale = scale_of(widget)
     painter.translate(inset - inset * scale, 0)
@@ -124,18 +125,18 @@ def enlarge(painter: QPainter, widget: QWidget, inset: int) -> tuple[float, floa
     return (widget.width() - 2 * inset) / scale + 2 * inset, widget.height() / scale
 
 
-def draw_background(painter: QPainter, room: QRectF, colour: QColor, radius: float = RADIUS) -> None:
+def draw_background(painter: QPainter, area: QRectF, colour: QColor, radius: float = RADIUS) -> None:
     """Fill a rounded area."""
     painter.save()
     painter.setRenderHint(QPainter.RenderHint.Antialiasing)
     painter.setPen(Qt.PenStyle.NoPen)
     painter.setBrush(colour)
-    painter.drawRoundedRect(room, radius, radius)
+    painter.drawRoundedRect(area, radius, radius)
     painter.restore()
 
 
 def draw_focus(painter: QPainter, widget: QWidget, theme: Theme, radius: float = RADIUS) -> None:
-    """Draw the ring of the focus inside a widget, if the focus came by the keyboard."""
+    """Draw the focus ring inside a widget, if it has the focus and the user navigates by keyboard."""
     if widget.hasFocus() and widget.window().testAttribute(Qt.WidgetAttribute.WA_KeyboardFocusChange):
         painter.save()
         painter.resetTransform()
@@ -148,7 +149,7 @@ def draw_focus(painter: QPainter, widget: QWidget, theme: Theme, radius: float =
 
 def draw_graph(
     painter: QPainter,
-    room: QRectF,
+    area: QRectF,
     samples: Iterable[tuple[float, float]],
     breaks: Sequence[float],
     span: tuple[float, float],
@@ -158,17 +159,17 @@ def draw_graph(
     """Draw a line through `samples`, which are times and values.
 
     breaks: times of samples that are not connected to the one before
-    span:   the times of the left and the right edge of `room`
+    span:   the times of the left and the right edge of `area`
     top:    the value at its upper edge; the lower one is 0
     """
     since, until = span
-    wide, high = room.width() / (until - since), room.height() / (top or 1)
+    wide, high = area.width() / (until - since), area.height() / (top or 1)
     lines, gaps = [QPolygonF()], set(breaks)
     for time, value in samples:
         if time in gaps:
             lines.append(QPolygonF())
         if since <= time <= until:
-            lines[-1].append(QPointF(room.left() + (time - since) * wide, room.bottom() - value * high))
+            lines[-1].append(QPointF(area.left() + (time - since) * wide, area.bottom() - value * high))
     painter.save()
     painter.setRenderHint(QPainter.RenderHint.Antialiasing)
     painter.setPen(pen)
@@ -189,26 +190,25 @@ def round_axis_top(value: float) -> float:
 
 def environment_colours(theme: Theme, word: str, colour: str = "") -> tuple[QColor, QColor]:
     """Return background and text colour with enough contrast. `colour` is set by the user, `#rrggbb`, "" for none."""
-    ground = QColor(colour or default_colour(theme, word))
-    return ground, text_colour_on(ground)
+    background = QColor(colour or _default_colour(theme, word))
+    return background, text_colour_on(background)
 
 
-def default_colour(theme: Theme, word: str) -> str:
-    """The colour of a word that the user gave none."""
+def _default_colour(theme: Theme, word: str) -> str:
+    """Return the colour of an environment for which the user chose none."""
     folded = word.strip().upper()
-    for beginnings, name in _GROUNDS:
-        if folded.startswith(beginnings):
+    for prefixes, name in _ENVIRONMENT_COLOURS:
+        if folded.startswith(prefixes):
             light, dark = BADGES[name]
             return light if theme.name == "light" else dark
     return theme.hairline.name()
 
 
 def draw_environment(painter: QPainter, at: QPointF, word: str, theme: Theme, colour: str = "") -> float:
-    """Write the word beside the name of a cluster: production is filled, the others have a line. Return its end."""
+    """Draw the environment label of a cluster: filled for production, otherwise outlined. Return where it ends."""
     if colour:
-        fill, ink = environment_colours(theme, word, colour)
-        return draw_label(painter, at, word, ink, fill)
-    is_production = word.strip().upper().startswith(("PROD", "PRD", "LIVE"))
-    if is_production:
+        fill, text = environment_colours(theme, word, colour)
+        return draw_label(painter, at, word, text, fill)
+    if word.strip().upper().startswith(_PRODUCTION):
         return draw_label(painter, at, word, theme.text, theme.mark)
     return draw_label(painter, at, word, theme.text_secondary)

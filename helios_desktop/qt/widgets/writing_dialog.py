@@ -27,8 +27,7 @@ from helios_desktop.qt.style.style_sheet import GAP, PAD
 from helios_desktop.qt.widgets.dialogs import ModalDialog, add_row, stacked
 from helios_desktop.qt.widgets.labels import make_note, show_kind
 
-_PARTS: Final = 1_000
-"""Of the progress bar."""
+_PROGRESS_STEPS: Final = 1_000
 _NOT_IN_NAMES: Final = re.compile(r"[^\w.-]+")
 
 Write = Callable[[Path, Progress, IsCancelled], Awaitable[str]]
@@ -47,20 +46,19 @@ class WritingError(Exception):
 
 
 class WritingDialog(ModalDialog):
-    """Open it with `open()`. Only the user closes it, and not while it writes: Cancel stops that first.
+    """A dialog that writes a file in `tasks`. Open it with `open()`; it cannot be closed while it writes.
 
-    Subclasses fill it with `lay_out`. `order` returns the function that writes the file as selected, which then runs in
-    `tasks`.
+    Subclasses fill it with `lay_out`. `make_writer` returns the function that writes the file as selected.
     """
 
     def __init__(
-        self, title: str, path: Path, order: Callable[[], Write], tasks: Tasks, parent: QWidget | None
+        self, title: str, path: Path, make_writer: Callable[[], Write], tasks: Tasks, parent: QWidget | None
     ) -> None:
         super().__init__(title, parent)
-        self._order = order
+        self._make_writer = make_writer
         self._tasks = tasks
         self._choices: tuple[QWidget, ...] = ()
-        self._is_writing = False
+        self.is_writing = False
         self._is_cancelled = False
         self.path = QLineEdit(str(path))
         self.progress = QProgressBar()
@@ -69,43 +67,38 @@ class WritingDialog(ModalDialog):
         self.cancel = QPushButton("Close")
         self._browse = QPushButton("Choose…")
 
-    @property
-    def is_writing(self) -> bool:
-        """True while a file is being written."""
-        return self._is_writing
-
     def reject(self) -> None:
-        """Escape, the close button of the frame, and Cancel."""
-        if self._is_writing:
+        """Cancel the writing, or close the dialog if it is not writing."""
+        if self.is_writing:
             self._is_cancelled = True
         else:
             super().reject()
 
     def start(self) -> None:
         """Write the file. Needs the running loop."""
-        if self._is_writing:
+        if self.is_writing:
             return
-        path = self._typed()
+        path = self._typed_path()
         if path is None:
-            self._say("Enter a file name.", kind="problem")
+            self._show_message("Enter a file name.", kind="problem")
             self.path.setFocus()
             return
         self._is_cancelled = False
         self._set_writing(is_writing=True)
-        self._tasks.start(self._write(path, self._order()))
+        self._tasks.start(self._write(path, self._make_writer()))
 
     def lay_out(
         self, form: QFormLayout, *parts: QWidget | QLayout, choices: Iterable[QWidget], left: Iterable[QWidget] = ()
     ) -> None:
         """Add a row for the file to `form`, and put the parts and the buttons below it.
 
-        choices: cannot change while it writes
+        choices: the widgets that are disabled while it writes
         left:    more widgets for the left of the footer
         """
         self._choices = (*choices, self.path, self._browse, self.write)
         self.path.setAccessibleName("File")
         self.progress.setAccessibleName("Progress")
-        self.progress.setRange(0, _PARTS)
+        self.progress.setRange(0, _PROGRESS_STEPS)
         self.progress.setTextVisible(False)
         self.progress.setVisible(False)
         file = QHBoxLayout()
@@ -132,29 +125,29 @@ class WritingDialog(ModalDialog):
                 sentence, kind = "Cancelled; no file was written.", "dim"
         finally:
             self._set_writing(is_writing=False)
-            self._say(sentence, kind=kind)
+            self._show_message(sentence, kind=kind)
 
     def _show_progress(self, done: float) -> None:
-        self.progress.setValue(round(done * _PARTS))
+        self.progress.setValue(round(done * _PROGRESS_STEPS))
 
     def _set_writing(self, *, is_writing: bool) -> None:
-        self._is_writing = is_writing
+        self.is_writing = is_writing
         for choice in self._choices:
             choice.setEnabled(not is_writing)
         self.progress.setVisible(is_writing)
         self.progress.setValue(0)
         self.cancel.setText("Cancel" if is_writing else "Close")
         if is_writing:
-            self._say("")
+            self._show_message("")
             self.cancel.setFocus()
 
-    def _say(self, sentence: str, *, kind: str = "dim") -> None:
+    def _show_message(self, sentence: str, *, kind: str = "dim") -> None:
         self.message.setText(sentence)
         self.message.setVisible(bool(sentence))
         show_kind(self.message, kind)
         self.fit()
 
-    def _typed(self) -> Path | None:
+    def _typed_path(self) -> Path | None:
         text = self.path.text().strip()
         if not text:
             return None
@@ -164,17 +157,17 @@ class WritingDialog(ModalDialog):
             return Path(text)  # ~ and an unknown user
 
     def _path_changed(self) -> None:
-        path = self._typed()
-        # Python's own `is_file` raises where a name is too long, or a folder closed to us.
+        path = self._typed_path()
+        # Python's own `is_file` raises if a name is too long, or access to a folder is denied.
         replaces = path is not None and QFileInfo(path).isFile()
-        self._say("This file already exists and will be replaced." if replaces else "")
+        self._show_message("This file already exists and will be replaced." if replaces else "")
 
     def choose_file(self) -> QFileDialog:
-        """Ask for a file; `path` is its name then."""
+        """Open a file dialog that fills in `path`."""
         dialog = QFileDialog(self, self.windowTitle(), self.path.text())
         dialog.setAcceptMode(QFileDialog.AcceptMode.AcceptSave)
         dialog.setDefaultSuffix(Path(self.path.text()).suffix.removeprefix("."))
-        # This dialog says so itself, before it writes.
+        # The writing dialog shows its own warning.
         dialog.setOption(QFileDialog.Option.DontConfirmOverwrite)
         dialog.fileSelected.connect(self.path.setText)
         dialog.finished.connect(dialog.deleteLater)
@@ -188,7 +181,7 @@ def radio_rows(choices: Iterable[tuple[QRadioButton, QLabel]]) -> QLayout:
 
 
 def row_of(*widgets: QWidget) -> QLayout:
-    """Put them beside each other, at the left."""
+    """Return a left-aligned row of the widgets."""
     row = QHBoxLayout()
     row.setSpacing(10)
     for widget in widgets:
@@ -197,10 +190,10 @@ def row_of(*widgets: QWidget) -> QLayout:
     return row
 
 
-def default_path(watched: ClusterSource, suffix: str) -> Path:
+def default_path(source: ClusterSource, suffix: str) -> Path:
     """Return a path in the user's documents, named after the cluster and the shown time."""
     documents = Path(QStandardPaths.writableLocation(QStandardPaths.StandardLocation.DocumentsLocation))
     folder = documents if documents.is_dir() else Path.home()
-    name = _NOT_IN_NAMES.sub("-", watched.target.name).strip("-.") or "helios"
-    at = moment(watched.now_ns(), TimeStyle.LOCAL)
+    name = _NOT_IN_NAMES.sub("-", source.target.name).strip("-.") or "helios"
+    at = moment(source.now_ns(), TimeStyle.LOCAL)
     return folder / f"{name}-{at:%Y-%m-%d-%H%M}{suffix}"

@@ -15,43 +15,38 @@ from helios_desktop.qt.wording.connection_text import (
 )
 
 
-def latency_absence(state: ClusterState | None, now_ns: int = 0) -> str:
+def latency_absence(state: ClusterState, now_ns: int) -> str:
     """Return why there is no latency."""
-    reason = _common_absence(state, Topic.LATENCY, now_ns)
-    if reason or state is None:
+    if reason := _common_absence(state, Topic.LATENCY, now_ns):
         return reason
-    speakers = [observer for observer in state.observers.values() if observer.node is not None]
-    alone = speakers[0] if len(speakers) == 1 else None
-    is_follower = alone is not None and _role(alone) is Role.FOLLOWER
-    if state.leader is None and alone is not None and is_follower and alone.is_go_gateway:
+    gateways = [observer for observer in state.observers.values() if observer.node is not None]
+    only = gateways[0] if len(gateways) == 1 else None
+    if state.leader is None and only is not None and _role(only) is Role.FOLLOWER and only.is_go_gateway:
         return (
             "No data: latency is measured by the leader, and the leader is unknown. "
-            f"This is the gateway of {alone.node}, a follower. Add the gateways of the other nodes to this connection."
+            f"This is the gateway of {only.node}, a follower. Add the gateways of the other nodes to this connection."
         )
     if state.leader is None:
         return "No data: latency is measured by the leader, and no leader is known."
-    if any(observer.is_member for observer in speakers if observer.node == state.leader):
+    if any(observer.is_member for observer in gateways if observer.node == state.leader):
         return f"No latency yet: {state.leader} is asked for it every few seconds."
     if state.members == {state.leader}:
         return f"No data: {state.leader} is the only member, so it sends no RPCs."
-    if all(observer.node != state.leader for observer in speakers):
-        if alone is not None and is_follower:
-            return f"No data: latency is measured by the leader. Add {state.leader}'s gateway to this connection."
+    if all(observer.node != state.leader for observer in gateways):
         return f"No data: latency is measured by the leader. Add {state.leader}'s gateway to this connection."
-    if any(observer.is_go_gateway for observer in speakers if observer.node == state.leader):
+    if any(observer.is_go_gateway for observer in gateways if observer.node == state.leader):
         return f"No latency yet: waiting for {state.leader}'s gateway, which is polled over REST every few seconds."
     return f"No latency yet: waiting for {state.leader}'s gateway, which sends it once per second."
 
 
-def commit_absence(state: ClusterState | None, now_ns: int = 0) -> str:
+def commit_absence(state: ClusterState, now_ns: int) -> str:
     """Return why there is no commit rate."""
-    reason = _common_absence(state, Topic.STATUS, now_ns)
-    if reason:
+    if reason := _common_absence(state, Topic.STATUS, now_ns):
         return reason
     return f"No commit rate yet: it needs two status messages (one every {amount_text(STATUS_PERIOD_S, 's')})."
 
 
-def lag_absence(state: ClusterState | None, now_ns: int = 0) -> str:
+def lag_absence(state: ClusterState, now_ns: int) -> str:
     """Return why there is no replication lag."""
     return (
         _common_absence(state, Topic.STATUS, now_ns)
@@ -59,7 +54,7 @@ def lag_absence(state: ClusterState | None, now_ns: int = 0) -> str:
     )
 
 
-def status_absence(state: ClusterState | None, now_ns: int = 0) -> str:
+def status_absence(state: ClusterState, now_ns: int) -> str:
     """Return why there is no data of the kind that comes with each status."""
     return (
         _common_absence(state, Topic.STATUS, now_ns)
@@ -67,7 +62,7 @@ def status_absence(state: ClusterState | None, now_ns: int = 0) -> str:
     )
 
 
-def metric_absence(state: ClusterState | None, now_ns: int = 0) -> str:
+def metric_absence(state: ClusterState, now_ns: int) -> str:
     """Return why there is no data of a custom metric."""
     return (
         _common_absence(state, Topic.CUSTOM_METRICS, now_ns)
@@ -75,49 +70,36 @@ def metric_absence(state: ClusterState | None, now_ns: int = 0) -> str:
     )
 
 
-def _common_absence(state: ClusterState | None, topic: Topic, now_ns: int) -> str:
-    observers = () if state is None else active_observers(state)
+def _common_absence(state: ClusterState, topic: Topic, now_ns: int) -> str:
+    observers = active_observers(state)
     if not observers:
         return "No data: not connected. Try the demo or connect to a gateway."
     working = [observer for observer in observers if observer.phase in {Phase.SYNCING, Phase.LIVE, Phase.POLLING}]
     if not working:
         if any(is_connecting(observer) and not observer.attempt for observer in observers):
             return "No data yet: connecting."
-        return "No data: not connected. See the status bar."
+        return "No data: not connected. See the top of the window."
     if not any(observer.topics[topic].requested for observer in working):
-        return f"No data: {topic.value} is turned off. Turn it on under Subscriptions."
+        return f"No data: {topic.value} is turned off. Turn it on under Topics."
     best = min(working, key=lambda observer: connection_rank(observer, now_ns))
-    return _awaited(best, now_ns) if best.report.status is None else ""
+    return _waiting_text(best, now_ns) if best.report.status is None else ""
 
 
-def _awaited(observer: ObserverState, now_ns: int) -> str:
-    """Return what an open connection waits for; "" if it already reports on the cluster."""
-    gateway = observer_title(observer)
-    match observer.phase:
-        case Phase.SYNCING:
-            return f"Connected to {gateway}, waiting for its first message."
-        case Phase.POLLING:
-            waiting = "WebSocket to {gateway} blocked. Waiting for the first status over REST."
-            return "" if observer.report.status is not None else waiting.format(gateway=gateway)
-        case Phase.LIVE:
-            return _awaited_open(observer, gateway, now_ns)
-        case _:
-            return ""
-
-
-def _awaited_open(observer: ObserverState, gateway: str, now_ns: int) -> str:
-    match cause_of(observer, now_ns):
-        case Cause.RAFT_NOT_ENABLED:
-            return f"Connected, but Raft is not enabled on {gateway}. Connect to another gateway."
-        case Cause.NO_STATUS:
-            return f"Connected, but no status received from {gateway}. Check its log."
-        case _ if awaits_first_status(observer):
-            return (
-                f"Connected to {gateway}. "
-                f"Waiting for the first status (one every {amount_text(observer.status_period_ns / NS, 's')})."
-            )
-        case _:
-            return ""
+def _waiting_text(observer: ObserverState, now_ns: int) -> str:
+    """Return what an open connection without a status is waiting for."""
+    gateway, cause = observer_title(observer), cause_of(observer, now_ns)
+    if observer.phase is Phase.SYNCING:
+        return f"Connected to {gateway}, waiting for its first message."
+    if observer.phase is Phase.POLLING:
+        return f"WebSocket to {gateway} blocked. Waiting for the first status over REST."
+    if cause is Cause.RAFT_NOT_ENABLED:
+        return f"Connected, but Raft is not enabled on {gateway}. Connect to another gateway."
+    if cause is Cause.NO_STATUS:
+        return f"Connected, but no status received from {gateway}. Check its log."
+    if awaits_first_status(observer):
+        period = amount_text(observer.status_period_ns / NS, "s")
+        return f"Connected to {gateway}. Waiting for the first status (one every {period})."
+    return ""
 
 
 def _role(observer: ObserverState) -> Role:

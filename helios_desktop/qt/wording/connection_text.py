@@ -33,7 +33,7 @@ def title_of(name: str, state: ClusterState) -> str:
     return name if observer is None else observer_title(observer)
 
 
-def teller(name: str, state: ClusterState) -> str:
+def node_name_of(name: str, state: ClusterState) -> str:
     """Return the node of this gateway; the name of the gateway if the node is unknown."""
     observer = state.observers.get(name)
     return name if observer is None or observer.node is None else observer.node
@@ -66,7 +66,7 @@ class ConnectionText(Struct, frozen=True, gc=False):
 
     @property
     def live_text(self) -> str:
-        """How many are live, such as `2 of 3 live`; "" if all are, or if there is only one."""
+        """How many connections are live, such as `2 of 3 live`; "" if all are, or if there is only one."""
         if self.total < 2 or self.live == self.total:
             return ""
         return f"{self.live} of {self.total} live"
@@ -104,13 +104,13 @@ def phase_text(observer: ObserverState, now_ns: int) -> tuple[Health, str]:
         case Phase.SYNCING:
             return Health.DEGRADED, "Connected, waiting for first message"
         case Phase.POLLING:
-            return Health.DEGRADED, _polling_words(observer, now_ns)
+            return Health.DEGRADED, _polling_text(observer, now_ns)
         case Phase.BACKOFF:
-            return Health.DEGRADED, _backoff_words(observer, now_ns)
+            return Health.DEGRADED, _backoff_text(observer, now_ns)
         case Phase.REJECTED:
-            return Health.CRITICAL, _rejected_words(observer.cause)
+            return Health.CRITICAL, _rejected_text(observer.cause)
         case Phase.LIVE:
-            return _live_words(observer, now_ns)
+            return _live_text(observer, now_ns)
 
 
 def cause_of(observer: ObserverState, now_ns: int) -> Cause:
@@ -121,8 +121,8 @@ def cause_of(observer: ObserverState, now_ns: int) -> Cause:
         case Phase.POLLING:
             return Cause.SOCKET_BLOCKED
         case Phase.LIVE:
-            # That it answers pings is said only where something comes at all.
-            if _is_mute(observer, now_ns):
+            # The causes of silence imply that the gateway still answers pings.
+            if _is_unresponsive(observer, now_ns):
                 return Cause.NONE
             cause = missing_status_cause(observer, now_ns)
             return observer.cause if cause is Cause.NONE else cause
@@ -141,8 +141,8 @@ def is_stale(observer: ObserverState, now_ns: int) -> bool:
     Without a subscription to status, any message counts. So does an error from the gateway of a stopped node.
     """
     last_report_ns = observer.opened_ns if observer.last_status_ns is None else observer.last_status_ns
-    has_no_beat = is_reported_down(observer) or not observer.topics[Topic.STATUS].requested
-    if has_no_beat and observer.last_ns is not None and observer.phase is Phase.LIVE:
+    has_no_status = is_reported_down(observer) or not observer.topics[Topic.STATUS].requested
+    if has_no_status and observer.last_ns is not None and observer.phase is Phase.LIVE:
         last_report_ns = observer.last_ns
     return observer.is_silent or (last_report_ns is not None and now_ns - last_report_ns > observer.stale_after_ns)
 
@@ -154,7 +154,7 @@ def awaits_first_status(observer: ObserverState) -> bool:
 
 
 def is_connecting(observer: ObserverState) -> bool:
-    """Whether it is connecting."""
+    """Whether a connection attempt is in progress."""
     return observer.phase in {Phase.AUTHENTICATING, Phase.CONNECTING, Phase.SYNCING}
 
 
@@ -168,7 +168,7 @@ def connection_rank(observer: ObserverState, now_ns: int) -> int:
         case Phase.IDLE | Phase.CLOSED:
             return 4
         case Phase.AUTHENTICATING | Phase.CONNECTING | Phase.SYNCING:
-            # A further attempt is no better than the wait before it, until it succeeds.
+            # Until a retry succeeds, it ranks like the backoff before it.
             return 5 if observer.attempt else 2
         case Phase.POLLING:
             return 1
@@ -185,13 +185,13 @@ def _open_connection_rank(observer: ObserverState, now_ns: int) -> int:
     return 2 if awaits_first_status(observer) else 0
 
 
-def _is_mute(observer: ObserverState, now_ns: int) -> bool:
+def _is_unresponsive(observer: ObserverState, now_ns: int) -> bool:
     """Whether not even responses to pings arrive."""
     last_report_ns = observer.opened_ns if observer.last_ns is None else observer.last_ns
     return last_report_ns is not None and now_ns - last_report_ns > STALE_AFTER_NS
 
 
-def _live_words(observer: ObserverState, now_ns: int) -> tuple[Health, str]:
+def _live_text(observer: ObserverState, now_ns: int) -> tuple[Health, str]:
     match cause_of(observer, now_ns):
         case Cause.RAFT_NOT_ENABLED:
             return Health.DEGRADED, "Connected, Raft not enabled"
@@ -211,22 +211,22 @@ def _live_words(observer: ObserverState, now_ns: int) -> tuple[Health, str]:
             return Health.HEALTHY, "Live"
 
 
-def _polling_words(observer: ObserverState, now_ns: int) -> str:
+def _polling_text(observer: ObserverState, now_ns: int) -> str:
     if observer.last_status_ns is None:
         return "Polling over REST, no response yet"
     age = age_text(now_ns - observer.last_status_ns)
     return f"Polling over REST, stale: {age} ago" if is_stale(observer, now_ns) else f"Polling over REST, {age} ago"
 
 
-def _backoff_words(observer: ObserverState, now_ns: int) -> str:
+def _backoff_text(observer: ObserverState, now_ns: int) -> str:
     if observer.retry_at_ns is None:
         return f"Reconnecting (attempt {observer.attempt})"
-    # Rounded up: at "0 s" one would wait for what should have happened.
+    # Round up, so that "0 s" is not shown before the attempt begins.
     wait_s = max(0, -(-(observer.retry_at_ns - now_ns) // NS))
     return f"Reconnecting in {age_text(wait_s * NS)} (attempt {observer.attempt})"
 
 
-def _rejected_words(cause: Cause) -> str:
+def _rejected_text(cause: Cause) -> str:
     match cause:
         case Cause.BAD_CREDENTIALS | Cause.LOGIN_EXPIRED | Cause.REVOKED:
             return "Sign in again"
@@ -241,7 +241,7 @@ def _rejected_words(cause: Cause) -> str:
 
 
 def is_role_stale(node: NodeState, now_ns: int) -> bool:
-    """Return whether role and term are old. Those of an unreachable node always are."""
+    """Return whether role and term are stale. Those of an unreachable node always are."""
     is_old = node.reported_ns is None or now_ns - node.reported_ns > STALE_AFTER_NS
     return node.is_stale or node.role is Role.UNREACHABLE or is_old
 
@@ -307,7 +307,9 @@ class ProblemTracker:
         """Return the most severe problem at present; None if there is none."""
         named = {observer.name: observer for observer in observers}
         self._known = {
-            name: why for name, observer in named.items() if (why := self._why(observer, now_ns))[0] is not Cause.NONE
+            name: why
+            for name, observer in named.items()
+            if (why := self._cause_and_detail(observer, now_ns))[0] is not Cause.NONE
         }
         if not self._known:
             self._shown = ""
@@ -318,7 +320,7 @@ class ProblemTracker:
         is_shared = len(self._known) == len(named) and len({why[0] for why in self._known.values()}) == 1
         return ConnectionProblem(named[first], cause, detail, is_shared)
 
-    def _why(self, observer: ObserverState, now_ns: int) -> tuple[Cause, str]:
+    def _cause_and_detail(self, observer: ObserverState, now_ns: int) -> tuple[Cause, str]:
         cause = cause_of(observer, now_ns)
         if cause is Cause.NONE and is_connecting(observer) and observer.attempt:
             return self._known.get(observer.name, (Cause.NONE, ""))

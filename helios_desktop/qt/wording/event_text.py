@@ -17,13 +17,8 @@ def severity_mark(severity: Severity) -> str:
 
 
 def severity_name(severity: Severity) -> str:
-    """Return the name of a severity."""
-    return {
-        Severity.INFO: "Info",
-        Severity.NOTICE: "Notice",
-        Severity.WARNING: "Warning",
-        Severity.CRITICAL: "Critical",
-    }[severity]
+    """Return the name of a severity, such as `Warning`."""
+    return severity.name.capitalize()
 
 
 def severity_colour(severity: Severity, theme: Theme) -> QColor:
@@ -57,17 +52,16 @@ def happened_text(event: Event, style: TimeStyle) -> str:
     return ""
 
 
-def evidence_text(observation: Observation, teller: str) -> str:
-    """Return one line for an observation: what it is, and which gateway sent it."""
+def evidence_text(observation: Observation) -> str:
+    """Return what kind of observation this is."""
     match observation.kind:
         case Kind.FRAME:
-            what = STREAM.read_frame(observation.text).type or "message"
+            return STREAM.read_frame(observation.text).type or "message"
         case Kind.SENT:
-            what = "sent by Helios Desktop"
+            return "sent by Helios Desktop"
         case Kind.REST:
-            what = observation.source
+            return observation.source
         case Kind.CONNECTION:
-            what = "connection"
+            return "connection"
         case Kind.TICK:
-            what = "no message until then"
-    return "  ".join(part for part in (what, teller) if part)
+            return "no message until then"

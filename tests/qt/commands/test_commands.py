@@ -26,14 +26,14 @@ from helios_desktop.qt.commands.actions import (
     needs_replay,
     plain_title,
 )
-from helios_desktop.qt.commands.commands import Commands, Menus, group_names, menu_names
+from helios_desktop.qt.commands.commands import MENUS, Commands, Menus
 
 LIVE = ActionContext(is_watching=True, is_connected=True, has_live=True)
 REPLAY = ActionContext(is_watching=True, has_history=True, is_replay=True)
 
 
 class CommandsScene:
-    """A window with a few controls and a few actions, which write down that they were run."""
+    """A window with a few controls and a few actions, which record that they were run."""
 
     def __init__(self) -> None:
         self.done: list[str] = []
@@ -66,11 +66,11 @@ class CommandsScene:
         self.window.show()
 
     def does(self, name: str) -> Callable[[], None]:
-        """Give what writes this name down."""
+        """Return a function that records this name."""
         return lambda: self.done.append(name)
 
     def title(self, situation: ActionContext) -> str:
-        """Call it otherwise in a replay."""
+        """Return another title in a replay."""
         return "&Play" if situation.is_replay else ""
 
     def switch(self) -> None:
@@ -86,14 +86,14 @@ def scene(qapp: QApplication, qtbot: QtBot) -> CommandsScene:
 
 
 def press(scene: CommandsScene, control: QWidget, key: Qt.Key) -> list[str]:
-    """What the window does where this key is pressed in that control."""
+    """Check which action runs if this key is pressed in this control."""
     control.setFocus()
     scene.done.clear()
     QTest.keyClick(control, key)
     return scene.done
 
 
-def test_an_action_is_offered_only_while_it_can_do_something_and_says_why_not(scene: CommandsScene) -> None:
+def test_unavailable_action_is_disabled_with_a_reason(scene: CommandsScene) -> None:
     again = scene.commands["one.again"]
     assert (again.isEnabled(), again.toolTip()) == (False, "No cluster is open.")
     scene.commands.set_context(REPLAY)
@@ -128,11 +128,11 @@ def test_plain_keys_belong_to_the_control_that_can_use_them(scene: CommandsScene
         assert press(scene, scene.field, key) == []
 
 
-def test_what_is_not_offered_has_no_keys(scene: CommandsScene) -> None:
+def test_shortcut_of_a_disabled_action_does_nothing(scene: CommandsScene) -> None:
     assert press(scene, scene.window, Qt.Key.Key_Right) == []
 
 
-def test_keys_hold_where_the_menu_bar_is_hidden(scene: CommandsScene) -> None:
+def test_shortcuts_work_if_the_menu_bar_is_hidden(scene: CommandsScene) -> None:
     scene.commands.set_context(LIVE)
     scene.window.menuBar().hide()
     QTest.keyClick(scene.window, Qt.Key.Key_R, Qt.KeyboardModifier.ControlModifier)
@@ -159,7 +159,6 @@ def test_menus_are_made_from_the_actions_and_say_what_is_on(scene: CommandsScene
     assert not scene.commands["one.dark"].isChecked()
 
 
-def test_each_place_is_in_one_menu() -> None:
-    places = [place for within in menu_names().values() for place in within]
+def test_each_section_is_in_one_menu() -> None:
+    places = [place for within in MENUS.values() for place in within]
     assert sorted(places, key=str) == sorted(MenuSection, key=str)
-    assert group_names()[MenuSection.THEME] == "Theme"

@@ -33,7 +33,7 @@ class PaletteScene:
         self.field.setFocus()
 
     def entries(self) -> list[PaletteEntry]:
-        """Give what there is to choose from."""
+        """Return the entries."""
         return [
             PaletteEntry(
                 name,
@@ -49,11 +49,11 @@ class PaletteScene:
         ]
 
     def run(self, name: str) -> None:
-        """Write down that it was run."""
+        """Record that an entry was run."""
         self.ran.append((name, QApplication.focusWidget()))
 
     def current(self) -> str:
-        """Give the title of the current row."""
+        """Return the title of the current row."""
         return str(self.palette.list.currentIndex().data())
 
     def press(self, *keys: Qt.Key) -> None:
@@ -69,7 +69,7 @@ def scene(qapp: QApplication, qtbot: QtBot) -> PaletteScene:
     return made
 
 
-def test_enter_runs_what_was_typed_with_the_focus_where_it_was(scene: PaletteScene) -> None:
+def test_enter_restores_the_focus_and_runs_the_entry(scene: PaletteScene) -> None:
     scene.palette.open()
     assert scene.palette.field.hasFocus()
     QTest.keyClicks(scene.palette.field, "recon")
@@ -95,7 +95,7 @@ def test_the_same_keys_close_it_again(scene: PaletteScene) -> None:
     assert scene.field.hasFocus()
 
 
-def test_a_control_that_went_meanwhile_gets_no_focus(scene: PaletteScene, qtbot: QtBot) -> None:
+def test_focus_is_not_restored_to_a_deleted_control(scene: PaletteScene, qtbot: QtBot) -> None:
     scene.button.setFocus()
     scene.palette.open()
     with qtbot.waitSignal(scene.button.destroyed):
@@ -106,11 +106,11 @@ def test_a_control_that_went_meanwhile_gets_no_focus(scene: PaletteScene, qtbot:
 
 def test_arrows_and_pages_move_through_the_rows_and_tab_stays(scene: PaletteScene) -> None:
     scene.palette.open()
-    assert scene.current() == "node7"  # used lately
+    assert scene.current() == "node7"  # recently used
     scene.press(Qt.Key.Key_Down, Qt.Key.Key_Tab)
     assert scene.current() == "node1"
     scene.press(Qt.Key.Key_Up, Qt.Key.Key_Up)
-    assert scene.current() == "Save a recording…"  # the last, since it can do nothing
+    assert scene.current() == "Save a recording…"  # the last, because it is unavailable
     scene.press(Qt.Key.Key_Up, Qt.Key.Key_Up, Qt.Key.Key_Up)
     assert scene.current() == "node30"  # above the name of a group
     scene.press(Qt.Key.Key_PageUp)
@@ -132,7 +132,7 @@ def test_group_with_the_best_match_comes_first(scene: PaletteScene) -> None:
     assert scene.palette.count.text() == "2 results"
 
 
-def test_what_cannot_be_done_now_is_there_with_its_reason_and_does_nothing(scene: PaletteScene) -> None:
+def test_disabled_entry_shows_its_reason_and_does_not_run(scene: PaletteScene) -> None:
     scene.palette.open()
     QTest.keyClicks(scene.palette.field, "save")
     assert "Nothing is recorded for this cluster." in scene.palette.field.accessibleDescription()
@@ -141,7 +141,7 @@ def test_what_cannot_be_done_now_is_there_with_its_reason_and_does_nothing(scene
     assert scene.ran == []
 
 
-def test_nothing_found_is_said(scene: PaletteScene) -> None:
+def test_empty_result_is_shown(scene: PaletteScene) -> None:
     scene.palette.open()
     QTest.keyClicks(scene.palette.field, "xyzzy")
     assert scene.palette.count.text() == "No results"
@@ -164,7 +164,7 @@ def test_a_click_runs_a_row_and_one_beside_it_closes(scene: PaletteScene) -> Non
     assert scene.button.hasFocus()
 
 
-def test_what_was_used_lately_is_shown_and_comes_first(scene: PaletteScene) -> None:
+def test_recently_used_entries_come_first(scene: PaletteScene) -> None:
     used = QSignalSpy(scene.palette.used)
     scene.palette.open()
     QTest.keyClicks(scene.palette.field, "node3")
@@ -184,7 +184,7 @@ def test_it_stays_in_the_middle_and_within_its_window(scene: PaletteScene) -> No
         assert scene.window.rect().contains(room)
 
 
-def test_closed_it_holds_and_paints_nothing(scene: PaletteScene) -> None:
+def test_closed_palette_has_no_entries(scene: PaletteScene) -> None:
     scene.palette.open()
     scene.palette.set_theme(LIGHT)
     assert scene.palette.grab().toImage().pixelColor(QPoint(300, 100)).isValid()
@@ -193,7 +193,7 @@ def test_closed_it_holds_and_paints_nothing(scene: PaletteScene) -> None:
     assert scene.palette.visibleRegion().isEmpty()
 
 
-def test_the_model_keeps_to_the_rules_of_qt(scene: PaletteScene) -> None:
+def test_model_passes_the_qt_model_tester(scene: PaletteScene) -> None:
     model = PaletteModel()
     tester = QAbstractItemModelTester(model, QAbstractItemModelTester.FailureReportingMode.Fatal)
     model.show(scene.entries(), ("node7",))

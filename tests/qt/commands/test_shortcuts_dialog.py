@@ -21,7 +21,7 @@ BARE = Action("one.bare", "&Report", lambda: None, MenuSection.RECORDINGS)
 
 @pytest.fixture
 def sheet(qapp: QApplication, qtbot: QtBot) -> Iterator[ShortcutsDialog]:
-    """Give the list, open."""
+    """Return the list, open."""
     window = QMainWindow()
     qtbot.addWidget(window)
     commands = Commands(window, (FIND, DEMO, HOLD, BARE))
@@ -56,7 +56,7 @@ def test_the_names_of_menus_cannot_be_chosen(sheet: ShortcutsDialog) -> None:
     assert not sheet.grab().isNull()
 
 
-def test_its_model_keeps_to_the_rules_of_qt(sheet: ShortcutsDialog) -> None:
+def test_model_passes_the_qt_model_tester(sheet: ShortcutsDialog) -> None:
     tester = QAbstractItemModelTester(sheet.model, QAbstractItemModelTester.FailureReportingMode.Fatal)
     for query in ("f", "zzz", ""):
         sheet.model.search(query)

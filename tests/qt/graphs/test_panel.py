@@ -2,9 +2,11 @@
 
 import subprocess
 import sys
-from collections.abc import Callable
+import time
+from collections.abc import Callable, Iterator
 from itertools import count
 from pathlib import Path
+from unittest import mock
 
 import pytest
 from PySide6.QtCore import QPoint, QPointF, QSettings, Qt
@@ -46,7 +48,7 @@ def view(qapp: QApplication) -> ViewContext:
 
 @pytest.fixture
 def panel(qtbot: QtBot, view: ViewContext, settings: QSettings) -> GraphsPanel:
-    """Give a panel in a window of 1 000 pixels, which pauses the view as the main window does."""
+    """Return a panel in a window of 1 000 pixels, which pauses the view as the main window does."""
     made = GraphsPanel(view, settings)
     qtbot.addWidget(made)
     made.hold_requested.connect(lambda: view.pause(True))
@@ -149,7 +151,7 @@ def test_disabled_topic_is_the_reason_for_an_empty_graph(panel: GraphsPanel, vie
     for node in ("node1", "node2", "node3"):
         live.sent_subscribe(node, frozenset(Topic) - {Topic.LATENCY})
     view.show(live.monitor)
-    assert "turned off" in graph(panel).absence
+    assert graph(panel).absence.endswith("turned off. Turn it on under Topics.")
 
 
 def test_latency_follows_the_leader(panel: GraphsPanel, view: ViewContext) -> None:
@@ -270,6 +272,23 @@ def test_range_can_be_typed(panel: GraphsPanel, view: ViewContext, live: Story, 
     dialog.end.setText("2023-11-14 22:13:50")
     dialog.accept()
     assert panel.range.selected == (START_S + 20, START_S + 30)
+
+
+@pytest.fixture
+def berlin() -> Iterator[None]:
+    with mock.patch.dict("os.environ", TZ="CET-1CEST,M3.5.0,M10.5.0/3"):
+        time.tzset()
+        yield
+    time.tzset()
+
+
+@pytest.mark.skipif(not hasattr(time, "tzset"), reason="Windows cannot change the time zone of a process")
+@pytest.mark.usefixtures("berlin")
+def test_typed_range_before_the_end_of_daylight_saving_time_keeps_its_offset(panel: GraphsPanel) -> None:
+    summer_s = START_S - 30 * 86_400
+    shown, known = (summer_s, summer_s + 60), (summer_s - 86_400, START_S)
+    RangeDialog(panel, panel.range, shown, known, TimeStyle.LOCAL).accept()
+    assert panel.range.selected == shown
 
 
 # --- Lanes and incidents ----------------------------------------------------------------------------------------------
@@ -456,6 +475,16 @@ def test_values_are_a_table(panel: GraphsPanel, view: ViewContext, live: Story, 
     assert model.index(0, columns.index("p99 latency")).data() == f"4{NBSP}ms"
 
 
+def test_table_reads_the_values_of_each_graph_once(
+    panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions
+) -> None:
+    run(live, 10)
+    view.show(live.monitor)
+    with mock.patch.object(GraphRow, "values", autospec=True, side_effect=GraphRow.values) as values:
+        actions.show_table()
+    assert values.call_count == len(panel.graphs)
+
+
 def test_graph_is_copied_as_data_and_as_picture(
     panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions
 ) -> None:
@@ -551,7 +580,7 @@ async def test_history_of_a_new_cluster_is_found_although_the_file_was_empty_at_
     history.open(story.monitor.history)
     scale = TimeScale(story.now_ns - 60 * NS, story.now_ns + 60 * NS, 1_000)
     history.known(view, story.monitor, scale)
-    await until(lambda: not history._is_asking)
+    await until(lambda: not history._is_reading_span)
     assert history.first_ns is None
     story.go_live()
     run(story, 20)

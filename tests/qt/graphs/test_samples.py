@@ -45,7 +45,7 @@ def test_no_line_crosses_a_gap() -> None:
     assert line.joins.tolist() == [True, True, True, False, True, True, True, True, True, False]
 
 
-def test_thinning_keeps_peaks_and_gaps() -> None:
+def test_downsampling_keeps_peaks_and_gaps() -> None:
     values = [1.0] * 5000
     values[1234], values[3456] = 99.0, -5.0
     line = polyline(series(values, gap_before=frozenset({2500})), 1000, 6000, 100)
@@ -55,7 +55,7 @@ def test_thinning_keeps_peaks_and_gaps() -> None:
     assert line.joins.tolist().count(False) == 2  # the hole, and the end
 
 
-def test_thinned_samples_do_not_change_while_the_range_moves() -> None:
+def test_downsampled_points_do_not_change_while_the_range_moves() -> None:
     one = series([math.sin(n) for n in range(4000)])
     first, later = polyline(one, 1000, 4000, 300), polyline(one, 1010, 4010, 300)
     shared = set(first.x.tolist()) & set(later.x.tolist())

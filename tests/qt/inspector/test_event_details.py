@@ -23,7 +23,7 @@ from tests.qt.simulated import SimulatedStory
 
 @pytest.fixture
 async def page(recorded: Story) -> AsyncIterator[EventDetails]:
-    """Give the page of a cluster that is recorded."""
+    """Return the page of a cluster that is recorded."""
     tasks = strict_tasks()
     made = EventDetails(view_of(recorded), tasks)
     made.resize(440, 900)

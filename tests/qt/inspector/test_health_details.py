@@ -40,7 +40,7 @@ def page_of(qtbot: QtBot, story: Story) -> HealthDetails:
 
 @pytest.fixture
 def cluster() -> RealCluster:
-    """Give three real gateways, one node of which has stopped."""
+    """Return three real gateways, one node of which has stopped."""
     made = RealCluster()
     made.open()
     made.run(20)

@@ -23,7 +23,7 @@ from tests.qt.scene import Story, strict_tasks, view_of
 
 @pytest.fixture
 def cluster() -> RealCluster:
-    """Give three real gateways that have reported for a while; node-3 leads."""
+    """Return three real gateways that have reported for a while; node-3 leads."""
     made = RealCluster()
     made.open()
     made.run(20)
@@ -107,7 +107,7 @@ def test_node_without_a_gateway_says_so(qtbot: QtBot) -> None:
 def test_restarts_and_crashes_are_listed(qtbot: QtBot, cluster: RealCluster) -> None:
     cluster.answer("node-3", RestCall.UPTIME_HISTORY)
     page = page_of(qtbot, cluster.story, "node-3")
-    assert "2 restarts, 1 crashes" in page.text.plain_text
+    assert "2 restarts, 1 crash" in page.text.plain_text.splitlines()
     assert row(page, "2026-11-23 08:17:41 UTC", 1) == ["election term 1"]
 
 

@@ -1,4 +1,4 @@
-"""Both themes: what is written can be read, and every glyph has a face."""
+"""Both themes have enough contrast, and the fonts have every glyph."""
 
 import pytest
 from PySide6.QtGui import QColor, QFontDatabase, QRawFont
@@ -16,7 +16,7 @@ def _luminance(colour: QColor) -> float:
 
 
 def contrast(one: QColor, other: QColor) -> float:
-    """As WCAG counts it, 1 to 21."""
+    """Return the WCAG contrast ratio, from 1 to 21."""
     dark, light = sorted((_luminance(one), _luminance(other)))
     return (light + 0.05) / (dark + 0.05)
 
@@ -44,14 +44,14 @@ def test_data_stands_out_more_than_frames(theme: Theme) -> None:
     assert contrast(theme.hairline, theme.background) < 2
 
 
-def test_the_program_has_a_picture(qapp: QApplication) -> None:
+def test_application_has_an_icon(qapp: QApplication) -> None:
     apply_colours(qapp, DARK)
     picture = qapp.windowIcon().pixmap(64, 64).toImage()
     assert {picture.pixelColor(32, 20).name(), picture.pixelColor(52, 32).name()} == {"#f2b632", "#16202c"}
 
 
 @pytest.mark.parametrize("theme", [DARK, LIGHT], ids=lambda theme: theme.name)
-def test_the_application_wears_a_theme(qapp: QApplication, qtbot: QtBot, theme: Theme) -> None:
+def test_theme_is_applied_to_the_application(qapp: QApplication, qtbot: QtBot, theme: Theme) -> None:
     label = QLabel("node3")
     qtbot.addWidget(label)
     apply_colours(qapp, theme)
@@ -59,7 +59,7 @@ def test_the_application_wears_a_theme(qapp: QApplication, qtbot: QtBot, theme: 
     qtbot.waitUntil(lambda: label.palette().windowText().color() == theme.text)
 
 
-def test_the_bundled_faces_have_every_glyph_of_state(qapp: QApplication) -> None:
+def test_bundled_fonts_have_all_health_glyphs(qapp: QApplication) -> None:
     faces = [QRawFont.fromFont(QFontDatabase.font(family, "", 10)) for family in ("Inter", "JetBrains Mono")]
     for glyph in (*LEVEL_GLYPHS.values(), "✓", "…", "ƒ"):
         assert any(face.supportsCharacter(ord(glyph)) for face in faces), glyph

@@ -1,4 +1,4 @@
-"""Labels that change by the second: each is right, and none causes a new layout of the window."""
+"""Labels that change every second are updated without a new layout of the window."""
 
 import pytest
 from PySide6.QtCore import QEvent, QObject
@@ -9,7 +9,7 @@ from helios_desktop.qt.widgets.labels import make_label, make_note, show_text
 
 
 class Room(QWidget):
-    """A label and what stands beside it; `layouts` counts how often they were laid out."""
+    """A label and its neighbour; `layouts` counts how often they were laid out."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -23,7 +23,7 @@ class Room(QWidget):
         self.installEventFilter(self)
 
     def eventFilter(self, _watched: QObject, event: QEvent) -> bool:
-        """Qt's."""
+        """Count the layout requests."""
         self.layouts += event.type() is QEvent.Type.LayoutRequest
         return False
 
@@ -38,7 +38,7 @@ def room(qtbot: QtBot) -> Room:
     return room
 
 
-def test_an_age_that_grows_by_a_second_asks_for_no_layout(qtbot: QtBot, room: Room) -> None:
+def test_text_of_the_same_size_requests_no_layout(qtbot: QtBot, room: Room) -> None:
     before = room.layouts
     show_text(room.label, "21 s ago")
     show_text(room.label, "longer than it was")
@@ -47,7 +47,7 @@ def test_an_age_that_grows_by_a_second_asks_for_no_layout(qtbot: QtBot, room: Ro
     assert room.label.text() == "longer than it was"
 
 
-def test_a_longer_text_gets_its_room_and_moves_what_stands_beside_it(qtbot: QtBot, room: Room) -> None:
+def test_longer_text_moves_its_neighbour(qtbot: QtBot, room: Room) -> None:
     x = room.beside.x()
     show_text(room.label, "a good deal longer than it was")
     qtbot.waitUntil(lambda: room.beside.x() > x)
@@ -62,7 +62,7 @@ def test_a_text_of_the_same_width_is_painted(room: Room) -> None:
     assert room.grab().toImage() != before
 
 
-def test_a_wrapped_text_always_asks_for_the_lines_that_it_needs(qtbot: QtBot, room: Room) -> None:
+def test_wrapped_text_always_requests_a_layout(qtbot: QtBot, room: Room) -> None:
     note = make_note("short")
     room.row.addWidget(note)
     qtbot.waitUntil(note.isVisible)

@@ -435,7 +435,7 @@ async def test_ctrl_k_offers_every_action_node_and_profile_with_its_keys(
 
 async def test_question_mark_shows_the_shortcuts(window: MainWindow) -> None:
     QTest.keyClicks(window, "?")
-    sheet = window.command_controller.sheet
+    sheet = window.command_controller.shortcuts
     assert sheet is not None
     assert sheet.isVisible()
 

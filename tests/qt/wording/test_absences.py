@@ -20,7 +20,7 @@ ONE = GATEWAYS["node-1"]
 
 @pytest.fixture
 def silent() -> Story:
-    """Give one gateway that answers pings and sends no status."""
+    """Return one gateway that answers pings and sends no status."""
     cluster = RealCluster("node-1")
     cluster.open()
     answer_pings(cluster.story, 13)
@@ -29,7 +29,7 @@ def silent() -> Story:
 
 @pytest.fixture
 def polled() -> RealCluster:
-    """Give a leader's gateway that lets no WebSocket through and was asked by REST for a while."""
+    """Return a leader's gateway that lets no WebSocket through and was asked by REST for a while."""
     cluster = RealCluster("node-3")
     cluster.polled = frozenset({"node-3"})
     story = cluster.story
@@ -54,7 +54,7 @@ def words(story: Story) -> tuple[Health, str]:
 # In the top bar
 
 
-def test_raft_that_is_off_is_shown_as_soon_as_rest_says_so(silent: Story) -> None:
+def test_disabled_raft_is_shown_as_soon_as_rest_reports_it(silent: Story) -> None:
     silent.rest(ONE, RestCall.STATUS, RAFT_OFF, status=503)
     assert words(silent) == (Health.DEGRADED, "Connected, Raft not enabled")
 
@@ -63,13 +63,13 @@ def test_pongs_without_a_status_are_no_status(silent: Story) -> None:
     assert words(silent) == (Health.DEGRADED, "Connected, no status")
 
 
-def test_a_status_that_only_rest_brings_is_live_and_says_so(silent: Story) -> None:
+def test_status_over_rest_is_live_and_labelled(silent: Story) -> None:
     cluster = RealCluster("node-1")
     silent.rest(ONE, RestCall.STATUS, _text_of(cluster))
     assert words(silent) == (Health.DEGRADED, "Live, status over REST")
 
 
-def test_without_even_a_pong_it_is_stale_and_nothing_is_claimed_of_pings(silent: Story) -> None:
+def test_connection_without_pongs_is_stale(silent: Story) -> None:
     silent.now_s += STALE_AFTER_NS / NS + 1
     assert words(silent) == (Health.DEGRADED, "Stale")
 
@@ -81,7 +81,7 @@ def test_polling_shows_the_age_of_its_last_answer(polled: RealCluster) -> None:
     assert words(story) == (Health.DEGRADED, "Polling over REST, stale: 22\xa0s ago")
 
 
-def test_on_the_way_to_live_each_step_says_what_it_waits_for() -> None:
+def test_each_connection_phase_says_what_it_waits_for() -> None:
     cluster = RealCluster("node-1")
     story = cluster.story
     seen = []
@@ -115,7 +115,7 @@ def test_only_what_is_live_counts_as_live() -> None:
 # In the panels
 
 
-def test_raft_that_is_off_leaves_no_panel_empty_without_a_word(silent: Story) -> None:
+def test_empty_graphs_explain_that_raft_is_disabled(silent: Story) -> None:
     silent.rest(ONE, RestCall.STATUS, RAFT_OFF, status=503)
     state, now_ns = silent.monitor.state, silent.now_ns
     why = f"Connected, but Raft is not enabled on {ONE}. Connect to another gateway."
@@ -127,7 +127,7 @@ def test_a_gateway_without_a_status_points_at_its_log(silent: Story) -> None:
     assert said == f"Connected, but no status received from {ONE}. Check its log."
 
 
-def test_a_follower_alone_says_that_only_the_leader_measures_and_that_the_leader_is_unknown() -> None:
+def test_single_follower_explains_that_only_the_leader_measures_latency() -> None:
     story = Story(f"http://{ONE}", start_s=START_S)
     replay(story, "steady_follower_60s_header.jsonl", ONE, 10.0)
     said = latency_absence(story.monitor.state, story.now_ns)
@@ -142,17 +142,17 @@ def test_a_leader_alone_says_what_its_latency_waits_for() -> None:
     cluster.status("node-3")
     state = cluster.story.monitor.state
     assert (
-        latency_absence(state)
+        latency_absence(state, state.now_ns)
         == "No latency yet: waiting for node-3's gateway, which is polled over REST every few seconds."
     )
 
 
-def test_a_connection_that_fails_points_at_the_line_and_a_first_attempt_only_asks_to_wait() -> None:
+def test_first_attempt_is_connecting_and_a_failed_one_is_not_connected() -> None:
     story = RealCluster("node-1").story
     story.phase(ONE, Phase.CONNECTING)
-    assert latency_absence(story.monitor.state) == "No data yet: connecting."
+    assert latency_absence(story.monitor.state, story.now_ns) == "No data yet: connecting."
     story.phase(ONE, Phase.BACKOFF, Cause.REFUSED, attempt=1)
-    assert "not connected" in latency_absence(story.monitor.state)
+    assert "not connected" in latency_absence(story.monitor.state, story.now_ns)
 
 
 def _text_of(cluster: RealCluster) -> str:

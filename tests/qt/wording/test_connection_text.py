@@ -1,4 +1,4 @@
-"""The connection in words: the worst observer speaks, and silence is not taken for life."""
+"""The summary of the connections describes the worst one, and a silent connection is not live."""
 
 import pytest
 
@@ -14,12 +14,12 @@ def test_without_any_observer_it_is_offline(story: Story) -> None:
     assert connection_summary(story.monitor.state, story.now_ns).text == "Disconnected"
 
 
-def test_all_live_is_live_and_says_no_more(live: Story) -> None:
+def test_live_connections_are_not_counted_if_all_are_live(live: Story) -> None:
     stands = connection_summary(live.monitor.state, live.now_ns)
     assert (stands.level, stands.text, stands.live_text) == (Health.HEALTHY, "Live", "")
 
 
-def test_the_worst_observer_speaks_and_the_live_ones_are_counted(live: Story) -> None:
+def test_summary_describes_the_worst_connection_and_counts_live_ones(live: Story) -> None:
     live.phase("node2", Phase.BACKOFF, Cause.REFUSED, attempt=3, retry_at_ns=live.now_ns + 8 * NS)
     stands = connection_summary(live.monitor.state, live.now_ns)
     assert (stands.level, stands.text) == (Health.DEGRADED, "Reconnecting in 8\xa0s (attempt 3)")
@@ -33,7 +33,7 @@ def test_the_worst_observer_speaks_and_the_live_ones_are_counted(live: Story) ->
     )
 
 
-def test_who_was_removed_from_the_cluster_is_no_trouble(live: Story) -> None:
+def test_closed_connection_to_a_removed_member_is_ignored(live: Story) -> None:
     live.frame("node1", "peer_change", {"event_type": "removed", "peer_id": "node3", "peer_address": "localhost:8003"})
     live.phase("node3", Phase.CLOSED, Cause.ASKED)
     stands = connection_summary(live.monitor.state, live.now_ns)
@@ -47,7 +47,7 @@ def test_a_member_whose_connection_was_ended_is_offline(live: Story) -> None:
     assert (stands.text, stands.live_text) == ("Disconnected", "2 of 3 live")
 
 
-def test_the_countdown_goes_by_the_clock_and_not_by_what_comes(live: Story) -> None:
+def test_reconnect_countdown_follows_the_clock(live: Story) -> None:
     live.phase("node2", Phase.BACKOFF, Cause.REFUSED, attempt=1, retry_at_ns=live.now_ns + 4 * NS)
     live.now_s += 2.5
     assert connection_summary(live.monitor.state, live.now_ns).text == "Reconnecting in 2\xa0s (attempt 1)"
@@ -66,7 +66,7 @@ def test_the_countdown_goes_by_the_clock_and_not_by_what_comes(live: Story) -> N
         (Cause.NOT_HELIOS, "Not connected", False),
     ],
 )
-def test_what_needs_the_user_says_so(live: Story, cause: Cause, text: str, asks: bool) -> None:
+def test_rejected_connection_asks_for_user_action(live: Story, cause: Cause, text: str, asks: bool) -> None:
     live.phase("node1", Phase.REJECTED, cause)
     stands = connection_summary(live.monitor.state, live.now_ns)
     assert stands.worst is not None
@@ -90,7 +90,7 @@ def test_a_stopped_node_whose_gateway_says_so_is_a_live_connection(live: Story) 
     assert connection_summary(live.monitor.state, live.now_ns).text == "Live"
 
 
-def test_with_the_status_off_any_message_is_a_sign_of_life(live: Story) -> None:
+def test_any_message_prevents_staleness_if_status_is_turned_off(live: Story) -> None:
     for node in ("node1", "node2", "node3"):
         live.sent_subscribe(node, frozenset(Topic) - {Topic.STATUS})
     live.now_s += 30
@@ -101,7 +101,7 @@ def test_with_the_status_off_any_message_is_a_sign_of_life(live: Story) -> None:
     assert connection_summary(live.monitor.state, live.now_ns).text == "Stale"
 
 
-def test_a_further_attempt_is_no_better_than_the_wait_before_it(live: Story) -> None:
+def test_retry_ranks_like_backoff(live: Story) -> None:
     live.phase("node2", Phase.BACKOFF, Cause.REFUSED, attempt=1, retry_at_ns=live.now_ns + NS)
     live.phase("node3", Phase.BACKOFF, Cause.REFUSED, attempt=2, retry_at_ns=live.now_ns + NS)
     live.phase("node2", Phase.CONNECTING, attempt=1)

@@ -7,7 +7,7 @@ from dataclasses import fields
 from pathlib import Path
 from typing import Final
 
-from PySide6.QtGui import QColor, QImage, QPainter
+from PySide6.QtGui import QColor, QImage, QPainter, QPalette
 from PySide6.QtWidgets import QApplication, QFrame, QGridLayout, QLabel, QPushButton, QWidget
 
 from helios_desktop.qt.style.icons import LEVEL_SYMBOLS, ROLE_SYMBOLS, SHAPES, line_icon
@@ -24,7 +24,7 @@ from helios_desktop.qt.style.theme import (
     text_colour_on,
     ui_font,
 )
-from helios_desktop.qt.widgets.labels import fill, make_label, tint
+from helios_desktop.qt.widgets.labels import make_label, tint
 from tests.tools.small_png import save_small
 
 _ACROSS: Final = 6
@@ -81,7 +81,7 @@ def take(app: QApplication, folder: Path) -> None:
 
 def _grid(theme: Theme, widgets: Iterable[QWidget]) -> QFrame:
     frame = QFrame()
-    fill(frame, theme.background)
+    _fill(frame, theme.background)
     grid = QGridLayout(frame)
     grid.setContentsMargins(4 * SPACE, 4 * SPACE, 4 * SPACE, 4 * SPACE)
     grid.setHorizontalSpacing(PAD)
@@ -97,7 +97,7 @@ def _swatch(name: str, colour: QColor) -> QLabel:
     label.setFont(ui_font(SMALL))
     label.setContentsMargins(SPACE, SPACE, SPACE, SPACE)
     label.setMinimumSize(*_SWATCH_PX)
-    fill(label, colour)
+    _fill(label, colour)
     return label
 
 
@@ -118,3 +118,10 @@ def main(arguments: list[str]) -> None:
 
 if __name__ == "__main__":
     main(sys.argv[1:])
+
+
+def _fill(widget: QWidget, colour: QColor) -> None:
+    palette = widget.palette()
+    palette.setColor(QPalette.ColorRole.Window, colour)
+    widget.setPalette(palette)
+    widget.setAutoFillBackground(True)
