@@ -3,11 +3,12 @@
 The lines have no numbers of their own, so a chunk can be copied into another file unread, and numbered again there.
 """
 
+import re
 import zlib
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from typing import Annotated, Final, NamedTuple
+from typing import Annotated, Final, NamedTuple, cast
 
 import msgspec
 from msgspec import Meta, Struct
@@ -27,6 +28,7 @@ _MAX_TEXT: Final = 17 * 1024 * 1024
 """No source accepts a message of more than 16 MiB."""
 _MAX_LINE_BYTES: Final = 3 * _MAX_TEXT
 """If a control character counts as one byte. An invalid byte of a message has become a character of three."""
+_FOUR_BYTES: Final = re.compile("[\U00010000-\U0010ffff]")
 _DAMAGED_STEP: Final = 64
 
 _Count = Annotated[int, Meta(ge=0, le=2**31)]
@@ -87,6 +89,12 @@ _lines: Final = msgspec.json.Decoder(Line)
 _counts: Final = msgspec.json.Decoder(PeriodicCounts)
 
 
+def _wide_bytes(line: Line) -> int:
+    """Return the memory of the texts of a line that are not ASCII. One character can make all others wider."""
+    texts = line.text, line.observer, line.source
+    return sum((4 if _FOUR_BYTES.search(text) else 2) * len(text) for text in texts if not text.isascii())
+
+
 class ChunkBuilder:
     """Collects the lines of one chunk. `row` can be called at any time, and compresses only what was added since."""
 
@@ -96,7 +104,7 @@ class ChunkBuilder:
         self._first_seq = first_seq
         self._first_event = first_event
         self._first_ns = self._last_ns = 0
-        self._characters = self._original_bytes = 0
+        self._characters = self._original_bytes = self._wide_bytes = 0
         self._periodic: defaultdict[str, Counter[str]] = defaultdict(Counter)
         self._new_lines: list[Line] = []
         self._compressor = zlib.compressobj()
@@ -118,6 +126,7 @@ class ChunkBuilder:
         if line.periodic is not None:
             self._characters += len(line.periodic.node)
             self._periodic[line.observer][line.periodic.type] += 1
+        self._wide_bytes += _wide_bytes(line)
         self._new_lines.append(line)
 
     def row(self) -> tuple[object, ...]:
@@ -126,7 +135,8 @@ class ChunkBuilder:
         self._original_bytes += len(data)
         self._stream += self._compressor.compress(data)
         # A copy ends the stream, so that the compressor itself can continue it.
-        packed = compression.pad(self._stream + self._compressor.copy().flush(), self._original_bytes)
+        stream = self._stream + self._compressor.copy().flush()
+        packed = compression.pad(stream, max(self._original_bytes, self._wide_bytes))
         packed = packed.ljust(MIN_LINE_BYTES * (self.next_seq - self._first_seq), b"\0")
         header = self._first_seq, self.next_seq - 1, self._first_ns, self._last_ns, self._first_event, self.next_event
         return *header, _encode.encode(self._periodic).decode(), packed
@@ -159,6 +169,8 @@ def decode_lines(packed: object, header: ChunkHeader) -> list[Line]:
         lines = [_decode_line(line) for line in data.splitlines()]
     except (msgspec.MsgspecError, UnicodeError) as error:
         raise DamagedError("it has invalid text") from error
+    if sum(map(_wide_bytes, lines)) > compression.MAX_RATIO * len(cast("bytes", packed)):
+        raise DamagedError("it contains an impossible size")
     if len(lines) != count or sum(line.events for line in lines) != header.end_event - header.first_event:
         raise DamagedError("a chunk of it has the wrong length")
     if any(line.periodic is not None and line.periodic.offset >= line.events for line in lines):

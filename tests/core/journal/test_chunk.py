@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from helios_desktop.core.journal import chunk as chunks
 from helios_desktop.core.journal.chunk import MAX_CHARACTERS
 from helios_desktop.core.journal.database import open_journal
+from helios_desktop.core.journal.errors import DamagedError
 from helios_desktop.core.journal.events import MAX_COPIED_CHARACTERS, event_row
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import Search, latest_events
@@ -124,3 +125,12 @@ def test_line_that_is_longer_than_any_message_is_refused_before_it_is_decoded(mo
 
     assert read("\0" * 100) != [None]
     assert read("x" * 300) == read("\\u00" * 100) == [None]
+
+
+def test_text_that_takes_four_bytes_per_character_in_memory_needs_more_padding() -> None:
+    builder, line = chunks.ChunkBuilder(1, 1), chunks.line_of(Observation("gw", 1, 1, Kind.FRAME, "😀" + "x" * 100_000))
+    builder.add(line)
+    packed, header = cast("bytes", builder.row()[-1]), chunks.ChunkHeader(1, 1, 1, 1, 1, 1)
+    assert chunks.decode_lines(packed, header) == [line]
+    with pytest.raises(DamagedError, match="impossible size"):
+        chunks.decode_lines(packed[: len(packed) // 2], header)
