@@ -86,7 +86,7 @@ class ClusterAlerting:
             match event.body:
                 case ClockChange(by_ns=by_ns):
                     # Restart the timers of conditions that are about to become active or resolved.
-                    self._alerts = replace(shifted(self._alerts, by_ns), waiting={}, gone={})
+                    self._alerts = replace(shifted(self._alerts, by_ns), pending={}, cleared={})
                     self._data_losses = shifted(self._data_losses, by_ns)
                 case Incident(cause=IncidentCause.DATA_LOST) as loss:
                     self._data_losses = (*self._data_losses, loss)
