@@ -1,4 +1,4 @@
-"""Reads events and their rows, from memory or from the journal in a thread of its own."""
+"""Reads events and their rows from memory or from the journal, and runs slow queries in a thread."""
 
 import itertools
 import queue
@@ -86,7 +86,7 @@ _Answer = tuple[int, Callable[[Any], None], Any]
 class JournalWorker(QObject):
     """Runs queries on one file in a thread. Call it from the window's thread, and `close` it.
 
-    Queries from before `forget` are not answered.
+    The results of queries from before `forget` are discarded.
     """
 
     _answered = Signal(object)
@@ -95,20 +95,15 @@ class JournalWorker(QObject):
     def __init__(self, path: Path, failed: Callable[[Exception], None]) -> None:
         super().__init__()
         self._failed = failed
+        self.path = path
         self._file = OpenFile(path)
         self._jobs: queue.PriorityQueue[tuple[int, int, int, Any, Any]] = queue.PriorityQueue()
         self._order = itertools.count()
         self._generation = 0
-        self._lock = threading.Lock()
         self._answered.connect(self._answer, Qt.ConnectionType.QueuedConnection)
         self._ended.connect(self._release, Qt.ConnectionType.QueuedConnection)
         self._thread = threading.Thread(target=self._work, name="timeline", daemon=True)
         self._thread.start()
-
-    @property
-    def path(self) -> Path:
-        """The path of the file."""
-        return self._file.path
 
     def ask(self, priority: Priority, query: Callable[[JournalReader], T], then: Callable[[T], None]) -> None:
         """Run `query` in the thread, then call `then` with the result, or `failed` with the error, on the loop."""
@@ -116,8 +111,7 @@ class JournalWorker(QObject):
 
     def forget(self) -> None:
         """Cancel the running query, and drop all waiting ones."""
-        with self._lock:
-            self._generation += 1
+        self._generation += 1
 
     def close(self) -> None:
         """Stop the thread soon. No more results are delivered."""
@@ -138,7 +132,7 @@ class JournalWorker(QObject):
             then(value)
 
     def _release(self) -> None:
-        """Release the object after its thread has ended. Not immediately, since this is a call of that object."""
+        """Release the object after its thread has ended. This is deferred, because its own slot is running."""
         self._thread.join()
         QTimer.singleShot(0, partial(_CLOSING.discard, self))
 
@@ -147,19 +141,18 @@ class JournalWorker(QObject):
             _priority, _order, generation, query, then = self._jobs.get()
             if query is None:
                 break
-            with self._lock:
-                if generation != self._generation:
-                    continue
+            if self._is_cancelled(generation):
+                continue
             token = is_cancelled.set(partial(self._is_cancelled, generation))
             try:
                 answer = (generation, then, query(self._file.reader()))
             except (*FAILURES, PatternError) as error:
                 answer = (generation, self._failed, error)
-            except Exception as error:  # noqa: BLE001 - raised again on the loop, and the next query is answered
+            except Exception as error:  # noqa: BLE001 - raised again on the loop, so that the thread continues
                 answer = (generation, _raise, error)
             finally:
                 is_cancelled.reset(token)
-            with suppress(RuntimeError):  # Qt is at its end, and this object with it
+            with suppress(RuntimeError):  # Qt has shut down and deleted this object
                 self._answered.emit(answer)
         self._file.close()
         with suppress(RuntimeError):
@@ -171,7 +164,6 @@ def _raise(error: Exception) -> None:
 
 
 _CLOSING: Final[set[JournalWorker]] = set()
-
 """Closed workers whose threads still run. Qt objects must not be destroyed in another thread."""
 
 
@@ -226,7 +218,7 @@ class EventRowCache:
             del self._file_rows[number]
 
     def _row_of(self, number: int, event: Event) -> JournalRow:
-        # Qt asks thirty things of a row each time it paints it; what completed it is another event.
+        # Qt requests a row dozens of times per paint. An event that is updated is replaced by a new object.
         known = self._memory_rows.get(number)
         if known is not None and known[0] is event:
             return known[1]

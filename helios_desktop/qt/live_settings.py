@@ -1,4 +1,4 @@
-"""The user's settings, and changes of their files by another program."""
+"""The user's settings, reloaded when another program changes their file."""
 
 import os
 from collections.abc import Iterable
@@ -20,7 +20,7 @@ class FileWatch(QObject):
     """Watches files, also if they do not exist yet, are replaced, or are links. Needs a QApplication."""
 
     changed = Signal()
-    """A file may have changed. Compare it with what you know."""
+    """A file may have changed."""
 
     def __init__(self, paths: Iterable[Path], parent: QObject) -> None:
         super().__init__(parent)
@@ -68,7 +68,7 @@ class LiveSettings(QObject):
 
     @property
     def current(self) -> Settings:
-        """The present settings."""
+        """The current settings."""
         return self.read[0]
 
     @property
@@ -78,16 +78,15 @@ class LiveSettings(QObject):
 
     @property
     def problem(self) -> str:
-        """Return the mistakes in the file as one sentence for the window; "" for none."""
+        """The first mistake in the file and the number of others, for the banner; "" if there are none."""
         if not self.mistakes:
             return ""
         first = self.mistakes[0]
-        said = f"{self.file.path}, line {first.line}: {first.reason}"
-        more = len(self.mistakes) - 1
-        return said + ((f" And {more} more.") if more else "")
+        more = f" And {len(self.mistakes) - 1} more." if len(self.mistakes) > 1 else ""
+        return f"{self.file.path}, line {first.line}: {first.reason}{more}"
 
     def watch(self, profiles: Path) -> None:
-        """Follow the file, and that of the saved clusters. Needs a QApplication."""
+        """Watch the settings file and the file of the saved clusters. Needs a QApplication."""
         if self._watch is None:
             self._watch = FileWatch((self.file.path, profiles), self)
             self._watch.changed.connect(self.reload)

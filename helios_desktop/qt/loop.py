@@ -1,4 +1,4 @@
-"""asyncio on Qt's event loop: the only file that uses qasync. Also when Python's garbage is collected.
+"""Runs asyncio on Qt's event loop with qasync, and schedules Python's garbage collection.
 
 Cyclic garbage is collected in the window's thread only. Otherwise any thread that allocates memory could do it, and a
 Qt object that is destroyed outside its own thread crashes the process: its timers stay registered in the thread in
@@ -22,9 +22,9 @@ from PySide6.QtCore import QAbstractEventDispatcher, QEvent, QEventLoop, QObject
 from PySide6.QtWidgets import QApplication, QWidget
 
 _GC_BUSY_MS: Final = 200
-"""Garbage waits in memory until then: some thousand objects if there are many messages."""
+"""Interval of the garbage collection after a check that found work."""
 _GC_IDLE_MS: Final = 1_000
-"""The same while there is little garbage."""
+"""The interval while there is little garbage."""
 _GROWTH: Final = 1.25
 """Python's own rule: a full collection takes long, so it waits until there are a quarter more objects."""
 INTERRUPTED: Final = 130
@@ -130,7 +130,7 @@ class _Application:
         self._app.exit()
 
     def eventDispatcher(self) -> QAbstractEventDispatcher:
-        """Return that of the main thread."""
+        """Return the event dispatcher of the main thread."""
         return self._app.eventDispatcher()
 
 
@@ -139,13 +139,13 @@ def run(
     app: QApplication,
     exit_signals: Sequence[signal.Signals] = (signal.SIGINT, signal.SIGTERM),
 ) -> int:
-    """Run `main` to its end on a loop that also runs the window, and give its exit code.
+    """Run `main` on a loop that also processes Qt's events, and return its exit code.
 
     The `exit_signals` cancel `main`, which leaves its `async with` blocks; then the code is 130 after SIGINT, otherwise
     0. The loss of the display does the same, with code 1. Inside, never call `exec()` of a dialog: other tasks would
-    hang for good; see `dialogs.show_dialog`.
+    hang forever; see `dialogs.show_dialog`.
     """
-    # The last window's close must not end Qt under asyncio: qasync raises then.
+    # qasync raises an error if Qt quits because the last window was closed.
     app.setQuitOnLastWindowClosed(False)
     # Not `qasync.run`: it installs a policy that gives every thread a Qt loop, which breaks `asyncio.run` there.
     with asyncio.Runner(loop_factory=lambda: new_loop(app)) as runner, gc_in_this_thread():
@@ -153,7 +153,7 @@ def run(
 
 
 class _Loop(qasync.QEventLoop):  # type: ignore[misc]  # qasync has no types
-    """qasync's loop, but callbacks that are ready share a timer of Qt, which costs more than most callbacks.
+    """qasync's loop, but callbacks that are ready share one QTimer: a timer costs more than most callbacks.
 
     It also does not call `asyncio.iscoroutinefunction`, which is deprecated since Python 3.14.
     """
@@ -170,7 +170,7 @@ class _Loop(qasync.QEventLoop):  # type: ignore[misc]  # qasync has no types
         super().close()
 
     def call_soon(self, callback: Callable[..., object], *args: Any, context: Context | None = None) -> asyncio.Handle:
-        """Run the callback in the next turn."""
+        """Run the callback in the next iteration of the loop."""
         handle = asyncio.Handle(callback, args, self, context)
         self._ready.append(handle)
         if not self._ready_timer.isActive():
@@ -178,7 +178,7 @@ class _Loop(qasync.QEventLoop):  # type: ignore[misc]  # qasync has no types
         return handle
 
     def _run_ready(self) -> None:
-        """Run what is ready. What that adds follows in the next turn, after Qt's events."""
+        """Run the ready callbacks. Those that they schedule run in the next iteration, after Qt's events."""
         number = len(self._ready)
         while number and self._ready:  # a callback can run Qt's loop, which then runs the others
             number -= 1
@@ -190,7 +190,7 @@ class _Loop(qasync.QEventLoop):  # type: ignore[misc]  # qasync has no types
         self, delay: float, callback: Callable[..., object], *args: Any, context: Context | None = None
     ) -> asyncio.Handle:
         """Schedule the callback. `call_at` uses this too."""
-        # Qt counts whole milliseconds, and who waits for a deadline must not wake before it.
+        # Qt counts whole milliseconds, and a callback must not run before its deadline.
         delay = delay + 0.001 if delay > 0 else 0.0
         handle: asyncio.Handle = self._add_callback(asyncio.Handle(callback, args, self, context), delay)
         return handle
@@ -224,7 +224,7 @@ async def _run(
     with _report_slot_errors(loop), contextlib.ExitStack() as stack:
         stack.callback(app.aboutToQuit.disconnect, end_without_display)
         for number in exit_signals:
-            # Windows has none on its loops; there Ctrl-C arrives through `asyncio.Runner`.
+            # Windows has no signal handlers on the loop; there, Ctrl-C arrives through `asyncio.Runner`.
             with contextlib.suppress(NotImplementedError):
                 loop.add_signal_handler(number, end, number)
                 stack.callback(loop.remove_signal_handler, number)
@@ -238,9 +238,9 @@ async def _run(
             raise
 
 
-@contextlib.contextmanager
-def _report_slot_errors(loop: asyncio.AbstractEventLoop) -> Any:
-    """Send what a Qt slot raises to the loop's handler too, so that there is one place for errors."""
+@contextmanager
+def _report_slot_errors(loop: asyncio.AbstractEventLoop) -> Iterator[None]:
+    """Pass exceptions in Qt slots to the loop's exception handler, so that all errors are handled in one place."""
     before = sys.excepthook
 
     def report(kind: type[BaseException], error: BaseException, trace: TracebackType | None) -> None:

@@ -23,21 +23,21 @@ AGE_MS: Final = 1040
 Slightly more than the second between the messages of a quiet cluster, which would otherwise be drawn twice.
 """
 CALM_MS: Final = 2_500
-"""While the cluster is calm, the messages that always come are drawn together."""
+"""While the cluster is calm, periodic messages are drawn together at this interval."""
 MAX_DEFERRED: Final = 40
-"""More messages than that do not always come."""
+"""More periodic messages than this are unusual, and are drawn immediately."""
 STALL_MS: Final = 300
 """A refresh that is later than this is logged: the window did not respond meanwhile."""
 _log = logging.getLogger(__name__)
 
 
 class Pacer(QObject):
-    """Calls each panel's `refresh` when something is new, and for the ages once nothing was for a second.
+    """Calls each panel's `refresh` when there is new data, and at least once per second to update the ages.
 
-    A panel compares its own slice by identity and does little where it did not change. A panel that is hidden, or
-    whose window is minimised, is not called; all are called once when the window comes back.
+    `refresh` must be cheap if nothing has changed. It is not called while the panel is hidden or the window is
+    minimised; all panels are refreshed when the window is shown again.
 
-    can_wait: whether the user sees no difference if the messages that always come are drawn later
+    can_wait: returns whether periodic messages can be drawn later without a visible difference
     """
 
     def __init__(self, window: QWidget, can_wait: Callable[[], bool] = lambda: False) -> None:
@@ -58,11 +58,11 @@ class Pacer(QObject):
         window.installEventFilter(self)
 
     def add(self, panel: QWidget, refresh: Callable[[], None]) -> None:
-        """Pace a panel."""
+        """Call `refresh` for each frame while `panel` is visible."""
         self._panels.append((panel, refresh))
 
     def on_observation(self, observation: Observation, events: tuple[Event, ...]) -> None:
-        """Take an observation with its events; give this to `listen` of a cluster."""
+        """Request a refresh if the observation needs one. Pass this method to `listen` of a cluster."""
         if self._is_requested or (observation.kind is Kind.TICK and not events):
             return  # after a tick, only the ages are new
         if self._is_calm and self._deferred < MAX_DEFERRED and all(event.type in PERIODIC_TYPES for event in events):
@@ -71,7 +71,7 @@ class Pacer(QObject):
             self.request_refresh()
 
     def request_refresh(self) -> None:
-        """Something is new: refresh when the next frame is due."""
+        """Refresh when the next frame is due."""
         if self._is_requested:
             return
         self._is_requested = True
@@ -82,7 +82,7 @@ class Pacer(QObject):
             self._due_ms = min(self._due_ms, passed_ms + wait_ms)
 
     def refresh(self) -> None:
-        """Refresh now: for what the user just did."""
+        """Refresh immediately, for example after an action of the user."""
         self._frame.stop()
         self._is_requested = False
         late_ms = self._since.restart() - self._due_ms
@@ -100,12 +100,12 @@ class Pacer(QObject):
                 continue
             try:
                 refresh()
-            except Exception as error:  # noqa: BLE001 - the others must not go on showing old data as live
-                # As for any error in a slot: the program says it.
+            except Exception as error:  # noqa: BLE001 - the others must not keep showing old data as live
+                # Report it like any other error in a slot.
                 sys.excepthook(type(error), error, error.__traceback__)
 
     def stop(self) -> None:
-        """Call nothing any more."""
+        """Stop refreshing, and remove all panels."""
         self._window.removeEventFilter(self)
         self._frame.stop()
         self._age.stop()

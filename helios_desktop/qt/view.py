@@ -18,19 +18,19 @@ _CALM_AFTER_NS: Final = 60 * NS
 
 
 class ViewContext(QObject):
-    """A part reads what it needs when it is drawn, and connects to what it has to know at once.
+    """Widgets read this when they are painted, and connect to the signals that need an immediate response.
 
     source:   the cluster, live or replayed; None on the start page
-    live:     the live cluster, which goes on beneath a replay
-    theme, times: how everything looks, and how times are written
+    live:     the live cluster, which continues during a replay
+    theme, times: the colours and the time format
     """
 
     source_changed = Signal()
     """The window shows another cluster, or another time of a replay after a jump."""
     appearance_changed = Signal()
-    """The theme or the time format is another."""
+    """The theme or the time format has changed."""
     paused = Signal(bool)
-    """The view was frozen, or follows the present again."""
+    """The view was paused or resumed."""
     node_changed = Signal()
     """The user opened or closed a node."""
 
@@ -50,14 +50,14 @@ class ViewContext(QObject):
         return self._source
 
     def show(self, source: ClusterSource | None) -> None:
-        """Show another cluster, or none, and follow it."""
+        """Show another cluster, or none. This ends a pause."""
         before, self._source, self._frozen = self._source, source, None
         if source is None or before is None or source.target != before.target:
             self._node = None
         self.source_changed.emit()
 
     def set_appearance(self, theme: Theme, times: TimeStyle) -> None:
-        """Draw everything in this theme, and write times in this format."""
+        """Set the theme and the time format."""
         if (theme, times) != (self.theme, self.times):
             self.theme, self.times = theme, times
             self.appearance_changed.emit()
@@ -70,12 +70,12 @@ class ViewContext(QObject):
 
     @property
     def is_paused(self) -> bool:
-        """Whether the view is frozen."""
+        """Whether the view is paused."""
         return self._frozen is not None
 
     @property
     def is_replay(self) -> bool:
-        """Whether the past is shown."""
+        """Whether a replay is shown."""
         return isinstance(self._source, Replay)
 
     @property
@@ -98,7 +98,7 @@ class ViewContext(QObject):
 
     @property
     def now_ns(self) -> int:
-        """The time to draw it for."""
+        """The time for which `state` is drawn."""
         if self._frozen is not None:
             return self._frozen[1]
         return 0 if self._source is None else self._source.now_ns()
@@ -115,7 +115,7 @@ class ViewContext(QObject):
 
     @property
     def is_calm(self) -> bool:
-        """Whether only the usual values of the live cluster change, and no duration counts seconds."""
+        """Whether the live cluster has been healthy for so long that no duration is shown in seconds."""
         health, now_ns = self.health, self.now_ns
         is_healthy = health.level is Health.HEALTHY or (health.level is Health.UNKNOWN and health.has_leader is True)
         if (

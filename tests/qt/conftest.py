@@ -1,4 +1,4 @@
-"""What the tests of the window share: Qt's loop under asyncio, a monitor that is fed by hand, a host that remembers."""
+"""Fixtures for the tests of the window: asyncio on Qt's loop, a monitor that the test feeds, and a fake host."""
 
 import asyncio
 import gc
@@ -34,7 +34,7 @@ def pytest_asyncio_loop_factories(item: pytest.Item) -> Mapping[str, Callable[[]
 
 @pytest.fixture(scope="session")
 def qapp(qapp: QApplication) -> QApplication:
-    """Give the application with its fonts; closing a window never ends it."""
+    """Return the application with its fonts; closing a window never ends it."""
     load_fonts()
     qapp.setQuitOnLastWindowClosed(False)
     return qapp
@@ -42,7 +42,7 @@ def qapp(qapp: QApplication) -> QApplication:
 
 @pytest.fixture(autouse=True)
 def collected() -> Iterator[None]:
-    """Collect cycles in this thread alone, as the program does (`qt.garbage`): windows come and go here."""
+    """Collect cycles in this thread alone, as the program does (`qt.loop`): windows come and go here."""
     gc.disable()
     yield
     gc.collect()
@@ -51,38 +51,38 @@ def collected() -> Iterator[None]:
 
 @pytest.fixture
 def story() -> Story:
-    """Give a cluster of which nothing is known yet."""
+    """Return a cluster of which nothing is known yet."""
     return Story()
 
 
 @pytest.fixture
 def live(story: Story) -> Story:
-    """Give a cluster that is live and well."""
+    """Return a cluster that is live and well."""
     story.go_live()
     return story
 
 
 @pytest.fixture
 def demo() -> FakeDemo:
-    """Give a demo gateway."""
+    """Return a demo gateway."""
     return FakeDemo()
 
 
 @pytest.fixture
 def host(tmp_path: Path) -> FakeHost:
-    """Give a program without profiles and without a keyring."""
+    """Return a program without profiles and without a keyring."""
     return FakeHost(tmp_path / "config")
 
 
 @pytest.fixture
 def settings(tmp_path: Path) -> QSettings:
-    """Give settings of this test only."""
+    """Return settings of this test only."""
     return QSettings(str(tmp_path / "window.ini"), QSettings.Format.IniFormat)
 
 
 @pytest.fixture
 def until() -> Callable[[Callable[[], bool]], Awaitable[None]]:
-    """Give the way to wait for a condition on the running loop."""
+    """Return the way to wait for a condition on the running loop."""
 
     async def wait(condition: Callable[[], bool]) -> None:
         async with asyncio.timeout(60):
@@ -94,7 +94,7 @@ def until() -> Callable[[Callable[[], bool]], Awaitable[None]]:
 
 @pytest.fixture
 async def recorded(qapp: QApplication, tmp_path: Path, until: Until) -> AsyncIterator[Story]:
-    """Give a cluster that is live and recorded: twenty seconds ago node2 took over from node1."""
+    """Return a cluster that is live and recorded: twenty seconds ago node2 took over from node1."""
     made = await journal(tmp_path / "demo.journal")
     await written(made, until)
     yield made

@@ -1,4 +1,4 @@
-"""A cluster behind real gateways, one a node: frames and answers that were captured, moved on in time."""
+"""A cluster with one Helios gateway per node, from captured frames and responses that are shifted in time."""
 
 import copy
 import json

@@ -1,4 +1,4 @@
-"""Journals made by hand, and what is watched in them: a replay, or a live cluster with its latest events in memory."""
+"""Hand-made journals, shown as a replay or as a live cluster with its latest events in memory."""
 
 from collections.abc import Callable, Iterable
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""Questions in a thread of their own: whatever waits there, Qt's objects die in that of the window."""
+"""The journal worker is destroyed in the main thread, also if a query is still running."""
 
 import threading
 from pathlib import Path
@@ -10,9 +10,7 @@ from helios_desktop.qt.event_rows import JournalWorker, Priority
 from tests.qt.recorded import Recording
 
 
-def test_one_that_is_closed_in_the_midst_of_a_question_dies_in_the_thread_of_the_window(
-    qtbot: QtBot, tmp_path: Path
-) -> None:
+def test_worker_closed_during_a_query_is_destroyed_in_the_main_thread(qtbot: QtBot, tmp_path: Path) -> None:
     Recording(tmp_path / "a.journal").close()
     is_asked, may_answer = threading.Event(), threading.Event()
     died_in: list[threading.Thread] = []

@@ -1,4 +1,4 @@
-"""What the gallery's checks find: each fault, planted; and that nothing is missing in the gallery itself."""
+"""The checks of the gallery find each planted fault, and the gallery is complete."""
 
 import importlib
 import json
@@ -185,7 +185,7 @@ def test_a_line_that_is_cut_needs_a_tool_tip_and_has_one(qtbot: QtBot) -> None:
 
 
 @pytest.mark.parametrize(("colour", "is_faint"), [("#4a4f57", True), (DARK.text_secondary.name(), False)])
-def test_what_is_written_too_faintly_is_found(qtbot: QtBot, colour: str, is_faint: bool) -> None:
+def test_low_contrast_text_is_found(qtbot: QtBot, colour: str, is_faint: bool) -> None:
     label = QLabel("Magnificent M")
     qtbot.addWidget(label)
     label.setStyleSheet(f"color: {colour}; background: {DARK.background.name()}; font-size: 40pt")

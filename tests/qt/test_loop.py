@@ -37,7 +37,7 @@ def test_the_exit_code_is_what_main_returns() -> None:
 
 
 @pytest.mark.parametrize(("number", "code"), [(signal.SIGINT, 130), (signal.SIGTERM, 0)])
-def test_a_signal_leaves_what_main_entered_and_ends(number: signal.Signals, code: int) -> None:
+def test_signal_cancels_main_and_runs_its_cleanup(number: signal.Signals, code: int) -> None:
     ended = run_program(f"""
         async def main():
             try:
@@ -106,7 +106,7 @@ def test_a_thread_may_run_a_loop_of_its_own() -> None:
     assert (ended.returncode, ended.stderr) == (5, "")
 
 
-def test_what_a_slot_raises_reaches_the_handler_of_the_loop() -> None:
+def test_exception_in_a_slot_reaches_the_exception_handler() -> None:
     ended = run_program("""
         async def main():
             failure = asyncio.get_running_loop().create_future()
@@ -198,16 +198,3 @@ async def test_a_failing_task_is_shown_and_a_cancelled_one_is_not(until: Until) 
     await until(lambda: bool(failures))
     await tasks.close()
     assert [str(failure) for failure in failures] == ["no"]
-
-
-def test_pyqtgraph_does_not_copy_the_modules_of_qt() -> None:
-    ended = run_program("""
-        from PySide6 import QtCore
-        from helios_desktop.qt.graphs import plot
-
-        async def main():
-            assert plot.pg.QtCore is QtCore
-            assert "QObject" in dir(QtCore)
-            return 7
-    """)
-    assert (ended.returncode, ended.stderr) == (7, "")

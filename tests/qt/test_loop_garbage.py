@@ -1,4 +1,4 @@
-"""Cycles die in the window's thread alone."""
+"""Cyclic garbage is collected only in the window's thread."""
 
 import gc
 import threading
@@ -24,7 +24,7 @@ def allocate(kept: list[list[int]], count: int) -> None:
     kept += [[number] for number in range(count)]
 
 
-async def test_a_busy_thread_frees_nothing_and_the_window_does(qapp: QApplication, until: Until) -> None:
+async def test_garbage_is_collected_only_in_the_main_thread(qapp: QApplication, until: Until) -> None:
     freed_in: list[int] = []
     with gc_in_this_thread():
         ring = ReferenceCycle()
@@ -44,7 +44,7 @@ async def test_a_busy_thread_frees_nothing_and_the_window_does(qapp: QApplicatio
     assert freed_in == [threading.get_ident()]
 
 
-async def test_at_the_end_it_is_as_before(qapp: QApplication) -> None:
+async def test_automatic_garbage_collection_is_restored(qapp: QApplication) -> None:
     gc.enable()
     with gc_in_this_thread():
         assert not gc.isenabled()

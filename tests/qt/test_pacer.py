@@ -1,4 +1,4 @@
-"""The pace: no more than is seen, no less than is true."""
+"""The pacer limits the refresh rate, skips hidden panels, and keeps ages up to date."""
 
 import sys
 from collections.abc import Callable
@@ -55,7 +55,7 @@ def test_slow_frame_is_logged(
     qtbot.waitUntil(lambda: any(message.startswith("slow frame") for message in caplog.messages))
 
 
-def test_a_flood_is_refreshed_at_the_pace_and_its_end_is_seen(qtbot: QtBot, stage: PacerStage) -> None:
+def test_refresh_rate_is_limited_and_the_last_update_is_drawn(qtbot: QtBot, stage: PacerStage) -> None:
     stage.show(qtbot)
     clock = QElapsedTimer()
     clock.start()
@@ -76,14 +76,14 @@ def test_a_flood_is_refreshed_at_the_pace_and_its_end_is_seen(qtbot: QtBot, stag
     qtbot.waitUntil(lambda: stage.count > before)
 
 
-def test_what_the_user_did_is_answered_at_once(qtbot: QtBot, stage: PacerStage) -> None:
+def test_user_action_is_drawn_immediately(qtbot: QtBot, stage: PacerStage) -> None:
     stage.show(qtbot)
     stage.pacer.refresh()
     stage.pacer.refresh()
     assert stage.count == 3
 
 
-def test_ages_are_refreshed_although_nothing_comes(qtbot: QtBot, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_ages_are_refreshed_without_messages(qtbot: QtBot, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(pacer_module, "AGE_MS", 1)
     stage = PacerStage(qtbot)
     stage.window.show()
@@ -95,7 +95,7 @@ def test_ages_are_refreshed_although_nothing_comes(qtbot: QtBot, monkeypatch: py
     [lambda stage: stage.window.hide(), lambda stage: stage.window.showMinimized(), lambda stage: stage.panel.hide()],
     ids=["hidden window", "minimised window", "hidden panel"],
 )
-def test_what_is_hidden_is_not_refreshed(qtbot: QtBot, stage: PacerStage, vanish: Callable[[PacerStage], None]) -> None:
+def test_hidden_panel_is_not_refreshed(qtbot: QtBot, stage: PacerStage, vanish: Callable[[PacerStage], None]) -> None:
     stage.show(qtbot)
     vanish(stage)
     before = stage.count
@@ -104,7 +104,7 @@ def test_what_is_hidden_is_not_refreshed(qtbot: QtBot, stage: PacerStage, vanish
     assert stage.count == before
 
 
-def test_a_window_that_comes_back_shows_the_present(qtbot: QtBot, stage: PacerStage) -> None:
+def test_restored_window_is_refreshed(qtbot: QtBot, stage: PacerStage) -> None:
     stage.show(qtbot)
     stage.window.hide()
     stage.pacer.request_refresh()
@@ -112,14 +112,14 @@ def test_a_window_that_comes_back_shows_the_present(qtbot: QtBot, stage: PacerSt
     qtbot.waitUntil(lambda: stage.count == 2)
 
 
-def test_stopped_it_refreshes_nothing(qtbot: QtBot, stage: PacerStage) -> None:
+def test_stopped_pacer_refreshes_nothing(qtbot: QtBot, stage: PacerStage) -> None:
     stage.show(qtbot)
     stage.pacer.stop()
     stage.pacer.refresh()
     assert stage.count == 1
 
 
-def test_a_panel_that_fails_is_shown_and_keeps_no_other_from_the_present(
+def test_error_in_one_panel_is_reported_and_the_others_are_refreshed(
     qtbot: QtBot, stage: PacerStage, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     reported: list[type[BaseException]] = []
@@ -131,7 +131,7 @@ def test_a_panel_that_fails_is_shown_and_keeps_no_other_from_the_present(
     assert reported == [StopIteration]
 
 
-def test_usual_messages_of_a_calm_cluster_are_drawn_together(qtbot: QtBot) -> None:
+def test_periodic_messages_of_a_calm_cluster_are_drawn_together(qtbot: QtBot) -> None:
     stage = PacerStage(qtbot, lambda: True)
     noted: list[bool] = []
     stage.show(qtbot)
@@ -146,11 +146,11 @@ def test_usual_messages_of_a_calm_cluster_are_drawn_together(qtbot: QtBot) -> No
     assert noted == [True, True], "nor is such an event"
 
 
-def test_a_tick_is_news_only_where_it_changed_something(
+def test_tick_causes_a_refresh_only_if_it_has_events(
     qtbot: QtBot, stage: PacerStage, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     noted: list[bool] = []
-    monkeypatch.setattr(stage.pacer, "note", lambda: noted.append(True))
+    monkeypatch.setattr(stage.pacer, "request_refresh", lambda: noted.append(True))
     stage.pacer.on_observation(tick(1), ())
     assert not noted
     stage.pacer.on_observation(tick(1), SLEPT)

@@ -29,7 +29,7 @@ async def test_a_picture_shows_the_whole_window_and_is_the_same_each_time(qapp: 
     assert first.stat().st_size < 100_000
 
 
-def test_each_picture_of_real_gateways_is_of_what_its_name_says() -> None:
+def test_pictures_of_captured_gateways_show_the_named_state() -> None:
     states = {name: start().monitor.state for name, start in pictures.REAL.items()}
     assert states["real-follower"].leader is None
     assert [one.kind.value for one in states["real-disagreement"].disagreements] == ["split_brain"]

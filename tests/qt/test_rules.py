@@ -1,4 +1,4 @@
-"""Every rule of the window is in the document, with tests that exist; and what holds for the window as a whole."""
+"""Each interface rule is documented with existing tests. Also the rules that concern the whole window."""
 
 import re
 from pathlib import Path
@@ -33,7 +33,7 @@ def test_every_rule_is_in_the_document_with_tests_that_exist() -> None:
         assert set(named) <= existing, f"rule {number}"
 
 
-async def test_tab_goes_through_the_whole_window_as_one_reads(
+async def test_tab_order_is_the_reading_order(
     qapp: QApplication, host: FakeHost, settings: QSettings, live: Story, qtbot: QtBot, until: Until
 ) -> None:
     window = MainWindow(host, qapp, settings, theme=DARK)

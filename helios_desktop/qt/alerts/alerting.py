@@ -1,4 +1,4 @@
-"""The alerts of all open clusters, whichever a window shows."""
+"""The alerts of all open clusters, also of those that the window does not show."""
 
 from collections.abc import Callable, Iterable
 from datetime import datetime
@@ -52,8 +52,8 @@ class Alerting(QObject):
         self._settings = settings
         self._now = now
         self._clusters: dict[OpenCluster, _Cluster] = {}
-        self._stop = fleet.listen(self._follow)
-        self._follow()
+        self._stop = fleet.listen(self._on_fleet_changed)
+        self._on_fleet_changed()
 
     @property
     def all(self) -> tuple[ClusterAlert, ...]:
@@ -74,7 +74,7 @@ class Alerting(QObject):
         for cluster in self._clusters.values():
             cluster.alerting.stop()
 
-    def _follow(self) -> None:
+    def _on_fleet_changed(self) -> None:
         opened = self._fleet.opened
         for closed in [one for one in self._clusters if one not in opened]:
             self._clusters.pop(closed).alerting.stop()

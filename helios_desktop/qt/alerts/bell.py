@@ -54,7 +54,7 @@ _PAD_PX: Final = 16
 _UPDATE_MS: Final = 1_000
 _MAX_COUNT: Final = 99
 _BELL_PX: Final = 54
-"""Room for two digits, so that nothing beside it moves."""
+"""The minimum width, so that the buttons beside the bell do not move."""
 
 _Index = QModelIndex | QPersistentModelIndex
 
@@ -69,14 +69,14 @@ class AlertsModel(QAbstractListModel):
         self.now_ns = 0
 
     def show(self, alerts: Sequence[ClusterAlert], now_ns: int) -> None:
-        """Show these alerts as of now. The selection stays if they are the same ones."""
-        is_other = [(one.opened, one.alert.number) for one in alerts] != [
+        """Show these alerts at the time `now_ns`. The selection stays if they are the same ones."""
+        has_changed = [(one.opened, one.alert.number) for one in alerts] != [
             (one.opened, one.alert.number) for one in self.alerts
         ]
-        if is_other:
+        if has_changed:
             self.beginResetModel()
         self.alerts, self.now_ns = tuple(alerts), now_ns
-        if is_other:
+        if has_changed:
             self.endResetModel()
         elif alerts:
             self.dataChanged.emit(self.index(0), self.index(len(alerts) - 1))
@@ -169,7 +169,7 @@ class AlertList(QFrame):
         self._build()
 
     def refresh(self) -> None:
-        """List the present alerts."""
+        """List the current alerts."""
         bell, theme = self._bell, self._view.theme
         self.model.show(bell.alerts, bell.now_ns())
         if bell.alerts and not self.list.currentIndex().isValid():
@@ -239,9 +239,9 @@ class AlertList(QFrame):
 
 
 class AlertBell(FlatButton):
-    """Shows how many alerts are open: those that last, and those that the user has not seen yet.
+    """Shows how many alerts are open: those that are active, and those that the user has not seen yet.
 
-    now_ns:  returns the present time, by the clock of the alerts
+    now_ns:  returns the current time, by the clock of the alerts
     problem: why this desktop shows no notifications, "" if it does
     """
 
@@ -261,7 +261,7 @@ class AlertBell(FlatButton):
         self.show_alerts(())
 
     def show_alerts(self, alerts: Sequence[ClusterAlert]) -> None:
-        """Count these, and list them."""
+        """Show the number of open alerts, and update the list."""
         self.alerts = tuple(alerts)
         count = sum(one.is_open for one in alerts)
         self.show_parts("" if not count else str(count) if count <= _MAX_COUNT else f"{_MAX_COUNT}+", "bell")
@@ -272,11 +272,11 @@ class AlertBell(FlatButton):
             self._list.refresh()
 
     def sizeHint(self) -> QSize:
-        """Always the same width."""
+        """Reserve room for two digits."""
         return QSize(max(_BELL_PX, super().sizeHint().width()), super().sizeHint().height())
 
     def create_actions(self) -> tuple[Action, ...]:
-        """Return what the user can do with it."""
+        """Return the action that opens the list."""
         tip = "Active and resolved alerts of all open clusters"
         return (
             Action(
@@ -293,7 +293,7 @@ class AlertBell(FlatButton):
 
     @property
     def list(self) -> AlertList:
-        """Created when it is first opened, so that the window appears sooner."""
+        """The list of alerts. It is created on first use, so that the window appears sooner."""
         if self._list is None:
             self._list = AlertList(self._view, self)
             self._list.chosen.connect(self.chosen)

@@ -1,4 +1,4 @@
-"""Notifications of a Linux desktop, by the session's bus (org.freedesktop.Notifications). Import it only there."""
+"""Desktop notifications over the D-Bus session bus (org.freedesktop.Notifications). Import it only on Linux."""
 
 import asyncio
 import html
@@ -27,13 +27,13 @@ _MAX_SIGNALS: Final = 100
 _URGENCIES: Final = {"low": 0, "normal": 1, "critical": 2}
 _CLICKED: Final = "default"
 _FAILURES: Final = (
-    OSError,  # also where no answer comes in time
+    OSError,  # includes TimeoutError
     EOFError,
     AuthenticationError,
     RouterClosed,
     DBusErrorResponse,
-    RuntimeError,  # of an address that is no Unix socket's
-    ValueError,  # of one that is none at all
+    RuntimeError,  # the bus address is not a Unix socket
+    ValueError,  # the bus address is invalid
 )
 
 
@@ -56,12 +56,12 @@ class NotificationService:
         self._tasks = Tasks()
 
     async def connect(self) -> None:
-        """Find out whether there is a service."""
+        """Check whether a notification service responds."""
         async with self._lock:
             await self._ensure_connected()
 
     async def show(self, key: Hashable, notice: Notice) -> None:
-        """Show it, in place of what was shown by that key."""
+        """Show a notification, and replace the previous one with the same key."""
         async with self._lock:
             await self._ensure_connected()
             replaces = self._ids.get(key, 0)
@@ -76,8 +76,8 @@ class NotificationService:
                 await self._call(new_method_call(_ADDRESS, "CloseNotification", "u", (number,)))
 
     async def show_count(self, count: int) -> None:
-        """Put a number onto the program's icon, in docks that can: those of Ubuntu and KDE, by Unity's interface."""
-        # Qt's own way fails: it makes a path of the program's name, in which D-Bus allows no hyphen.
+        """Show a badge on the program's icon in docks with Unity's launcher interface, such as Ubuntu's and KDE's."""
+        # `setBadgeNumber` fails: Qt uses the program's name in an object path, in which D-Bus allows no hyphen.
         emitter = DBusAddress("/com/canonical/unity/launcherentry/1", interface=LAUNCHER)
         update = {"count": ("x", count), "count-visible": ("b", count > 0)}
         message = new_signal(emitter, "Update", "sa{sv}", (f"application://{self._program}.desktop", update))
@@ -87,7 +87,7 @@ class NotificationService:
                     await self._router.send(message)
 
     async def close(self) -> None:
-        """Leave the bus. What is shown stays."""
+        """Disconnect from the bus. Notifications that are shown stay."""
         await self._tasks.close()
         self._router = None
         stack, self._stack = self._stack, AsyncExitStack()
@@ -95,7 +95,6 @@ class NotificationService:
             await stack.aclose()
 
     async def _ensure_connected(self) -> None:
-        """Connect, unless connected."""
         if self._router is not None:
             return
         try:
@@ -127,7 +126,7 @@ class NotificationService:
         """Close the failed connection, and return an error with its reason."""
         await self.close()
         self._ids.clear()
-        # Of what the bus answers, the sentence without the name of the error.
+        # Use the message of a D-Bus error without its name.
         texts = error.data[:1] if isinstance(error, DBusErrorResponse) else (str(error),)
         reason = "".join(map(str, texts)) or type(error).__name__
         if isinstance(error, FileNotFoundError):
@@ -135,12 +134,12 @@ class NotificationService:
         return NoServiceError(f"This desktop shows no notifications: {reason}")
 
     async def _handle_signals(self, signals_queue: asyncio.Queue[Message]) -> None:
-        """Follow what the user does with what is shown."""
+        """Handle clicks on notifications, and forget those that were closed."""
         while True:
             message = await signals_queue.get()
             key = next((key for key, number in self._ids.items() if message.body[:1] == (number,)), None)
             if key is None:
-                continue  # another program's
+                continue  # the notification of another program
             match message.header.fields.get(HeaderFields.member), message.body:
                 case "ActivationToken", (_number, str(token)):
                     # It comes right before the action, and Qt takes it from here when it activates a window.

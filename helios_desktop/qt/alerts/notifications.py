@@ -19,14 +19,14 @@ from helios_desktop.qt.alerts.alerting import Alerting, ClusterAlert
 from helios_desktop.qt.live_settings import LiveSettings
 
 _MAX_TEXT_LENGTH: Final = 400
-"""Signs of a text that a server may have a part in."""
+"""In characters. Parts of the text can come from a server."""
 _SOUNDS: Final = {Health.CRITICAL: "dialog-error", Health.DEGRADED: "dialog-warning"}
 """Names from the freedesktop sound naming specification."""
 _Key = tuple[OpenCluster, AlertKind, str]
 
 
 class Notice(Struct, frozen=True):
-    """Both texts are plain. `sound` is a name of the desktop's sound theme, "" for silence."""
+    """A notification in plain text. `sound` is a name of the desktop's sound theme, "" for silence."""
 
     title: str
     body: str
@@ -50,7 +50,7 @@ def title_of(alert: Alert) -> str:
 
 
 def level_of(alert: Alert) -> Health:
-    """Return the present severity: healthy if the alert is resolved."""
+    """Return the current severity: healthy if the alert is resolved."""
     if alert.until_ns is not None:
         return Health.HEALTHY
     return Health.CRITICAL if alert.severity is Severity.CRITICAL else Health.DEGRADED
@@ -69,7 +69,7 @@ def times_text(alert: Alert) -> str:
     return "" if alert.times == 1 else plural(alert.times, "time")
 
 
-def headline(alert: Alert, cluster: str) -> str:
+def notification_title(alert: Alert, cluster: str) -> str:
     """Return the title of the notification, such as `prod-eu: Outage`, or `Resolved: prod-eu: Outage (12 s)`."""
     title = title_of(alert)
     if alert.until_ns is None:
@@ -85,7 +85,7 @@ def notification_body(alert: Alert, style: TimeStyle) -> str:
     if alert.until_ns is None:
         sentences = [text, f"Since {since}."]
     else:
-        # What is over must not read as if it lasted.
+        # The text of a resolved alert is quoted, so that it does not read as if it were still true.
         until = time_text(alert.until_ns, style, digits=3, with_zone=True)
         sentences = [f"From {since} to {until}: “{text}”"]
     if times:
@@ -98,7 +98,7 @@ def notice_of(alert: Alert, cluster: str, style: TimeStyle, *, has_sound: bool) 
     level = level_of(alert)
     sound = _SOUNDS.get(level, "") if has_sound else ""
     return Notice(
-        headline(alert, cluster),
+        notification_title(alert, cluster),
         notification_body(alert, style),
         "critical" if level is Health.CRITICAL else "normal",
         sound,

@@ -12,24 +12,23 @@ from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.qt.alerts.notifications import Notice
-from helios_desktop.qt.clusters.open_clusters import state_of
+from helios_desktop.qt.clusters.open_clusters import WORST_FIRST, state_of
 from helios_desktop.qt.style.theme import DARK, LEVEL_GLYPHS, TILE
 
 SIZES_PX: Final = (16, 22, 32, 48, 64)
 _REFRESH_MS: Final = 1_000
 _MESSAGE_MS: Final = 10_000
-_WORST_FIRST: Final = (Health.CRITICAL, Health.DEGRADED, Health.UNKNOWN, Health.HEALTHY)
 
 
 class Tray(QObject):
     """Visible after `set_enabled(True)` if the system has a tray. It is updated once per second."""
 
     window_requested = Signal()
-    """Bring a window up, whatever it shows."""
+    """Bring the window to the front."""
     cluster_requested = Signal(object)
     """Show this `OpenCluster`."""
     message_clicked = Signal(object)
-    """The key of the notice that was shown last."""
+    """The user clicked the last notification. Emitted with its key."""
     quit_requested = Signal()
 
     def __init__(self, opened: Callable[[], Sequence[OpenCluster]], count: Callable[[], int]) -> None:
@@ -59,9 +58,9 @@ class Tray(QObject):
         self.icon.setVisible(is_shown)
 
     def refresh(self) -> None:
-        """Draw what changed."""
+        """Update the icon and its tooltip."""
         self._states = tuple((one, *state_of(one)) for one in self._opened())
-        level = min((level for _one, level, _text in self._states), key=_WORST_FIRST.index, default=Health.UNKNOWN)
+        level = min((level for _one, level, _text in self._states), key=WORST_FIRST.index, default=Health.UNKNOWN)
         if level is not self.level:
             self.level = level
             self.icon.setIcon(level_icon(level))
@@ -99,12 +98,11 @@ class Tray(QObject):
 
 
 def _line(opened: OpenCluster, level: Health, headline: str) -> str:
-    glyph = LEVEL_GLYPHS[level]
-    return f"{glyph} {opened.target.name}: {headline}"
+    return f"{LEVEL_GLYPHS[level]} {opened.target.name}: {headline}"
 
 
 def level_icon(level: Health) -> QIcon:
-    """The sign of a level on a tile of its own, so that it is seen on any panel."""
+    """Return the symbol of a level on its own background, so that it is visible on any panel."""
     icon = QIcon()
     for size_px in SIZES_PX:
         icon.addPixmap(_level_pixmap(level, size_px))

@@ -1,6 +1,5 @@
 """Shows the alerts of all clusters: as desktop notifications, with a tray icon, and in a list in the window."""
 
-import asyncio
 import sys
 from collections.abc import Callable
 from importlib.resources import files
@@ -36,7 +35,7 @@ class AlertController:
         self._window = window
         self._bell = window.panels.header.bell
         self._settings = settings
-        self._tasks = Tasks(_report)
+        self._tasks = Tasks()
         self._shown_count = 0
         self._service = _find_service(self._go_to)
         self.alerting = Alerting(program.fleet, settings)
@@ -114,7 +113,3 @@ def _find_service(opened: Callable[[object], None]) -> "NotificationService | No
     from helios_desktop.qt.alerts.notification_service import NotificationService  # noqa: PLC0415 - only on Linux
 
     return NotificationService(PROGRAM, Path(str(files("helios_resources") / "icons" / "helios.svg")), opened)
-
-
-def _report(error: BaseException) -> None:
-    asyncio.get_running_loop().call_exception_handler({"message": "a notification failed", "exception": error})

@@ -53,7 +53,7 @@ PICTURE_INTERVAL_S: Final = 10.0
 
 
 class StartError(Exception):
-    """What the command line asks for is not possible. The message is a sentence for the user."""
+    """The app cannot do what the command line specifies. The message is a sentence for the user."""
 
 
 @dataclass(frozen=True)
@@ -130,7 +130,7 @@ async def _main(
         window = host.window
         notifications = AlertController(app, program, window, settings)
         asyncio.get_running_loop().set_exception_handler(ErrorReporter(window.say).handle_loop_error)
-        requests = Tasks(_report)
+        requests = Tasks()
         if start.screenshot is not None:
             window.resize(*start.screenshot.size)
         opened(window)
@@ -142,7 +142,7 @@ async def _main(
             instance.serve(lambda request: requests.start(_open_request(request, program, host)))
         try:
             if start.screenshot is not None and start.screenshot.path is None:
-                return await _in_terminal(start, program, window)
+                return await _run_without_display(start, program, window)
             restore = partial(session.run, window.say, restores=settings.current.window.reopen)
             await _show(start, host, restore)
         finally:
@@ -184,11 +184,6 @@ def _limits(settings: LiveSettings) -> RetentionLimits:
     """Return the retention limits. The threads that write journals call this."""
     now, mistakes = settings.read
     return retention_limits(now.recording, is_valid=not mistakes)
-
-
-def _report(error: BaseException) -> None:
-    context = {"message": "the request of another start failed", "exception": error}
-    asyncio.get_running_loop().call_exception_handler(context)
 
 
 async def _open_request(request: OpenRequest, program: Program, host: WindowHost) -> None:
@@ -243,7 +238,7 @@ async def _open(start: StartOptions, host: WindowHost) -> None:
         host.window.say(problem)
 
 
-async def _in_terminal(start: StartOptions, program: Program, window: MainWindow) -> int:
+async def _run_without_display(start: StartOptions, program: Program, window: MainWindow) -> int:
     """Run the demo without a display: print its events, and keep a picture of the window up to date."""
     print(
         f"No display found: printing the events of the demo cluster. {DEMO_PICTURE} is a picture of the window.",

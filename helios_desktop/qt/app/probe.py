@@ -1,4 +1,4 @@
-"""Finds out for `doctor` whether Qt can draw. Call it in a process of its own, because Qt can abort it."""
+"""Checks for `doctor` whether Qt can draw. Call it in a separate process, because Qt can abort it."""
 
 import pyqtgraph  # noqa: F401 - the window needs it
 import qasync  # noqa: F401 - the window needs it

@@ -1,4 +1,4 @@
-"""What the window works with: the saved clusters with their secrets, the open clusters, and recordings."""
+"""The application without its window: the saved clusters with their secrets, the open clusters, and recordings."""
 
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager

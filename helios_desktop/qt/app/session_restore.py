@@ -15,6 +15,7 @@ from helios_desktop.core.config.cluster_config import ClusterConfig, load_creden
 from helios_desktop.core.config.saved_clusters import Profile, ProfileError
 from helios_desktop.core.config.toml_file import write_atomically
 from helios_desktop.core.monitor.fleet import OpenCluster
+from helios_desktop.core.system.tasks import report_error
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.connect.targets import TargetError, make_target, unsaved_profile
@@ -127,8 +128,7 @@ class SessionRestore:
         except OSError as error:
             say(why_no_demo(error))
         except Exception as error:  # noqa: BLE001 - an error in one cluster must not prevent the others from opening
-            context = {"message": "a cluster of the last session could not be opened", "exception": error}
-            asyncio.get_running_loop().call_exception_handler(context)
+            report_error(error, "restoring a cluster of the last session")
         # If this was cancelled, the cluster remains in the list, and the next start opens it.
         self._remaining = tuple(other for other in self._remaining if other is not cluster)
         self._changed.set()

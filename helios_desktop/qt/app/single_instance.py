@@ -26,7 +26,7 @@ _log = logging.getLogger(__name__)
 
 
 class OpenRequest(Struct, frozen=True):
-    """What a start wants to open. It has no secrets."""
+    """What the command line asks the app to open. It has no secrets."""
 
     source: SourceOptions = SourceOptions()
     demo: DemoOptions = DemoOptions()

@@ -21,14 +21,16 @@ from helios_desktop.qt.style.measures import measures_for
 from helios_desktop.qt.style.style_sheet import SMALL
 from helios_desktop.qt.style.theme import Theme, ui_font
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.labels import plain_tip
 from helios_desktop.qt.widgets.painting import draw_background, draw_focus, draw_text
 from helios_desktop.qt.wording.connection_text import gateways_text
 
 MIN_WINDOW_PX: Final = 1_440
+WORST_FIRST: Final = (Health.CRITICAL, Health.DEGRADED, Health.UNKNOWN, Health.HEALTHY)
 _BUTTON_PX: Final = 48
 _INSET: Final = 4
 _MAX_SAVED: Final = 12
-"""More are in the dialog of the saved clusters."""
+"""The menu lists only this many saved clusters. The dialog lists all."""
 
 
 class Rail(QWidget):
@@ -42,7 +44,7 @@ class Rail(QWidget):
         self._view = view
         self._host = host
         self.has_page = True
-        """False while the window shows all clusters, and not the one of the host."""
+        """False while the window shows the page with all clusters. Then no button is selected."""
         self.buttons: dict[OpenCluster, RailButton] = {}
         self.add = RailButton(view, "plus", "Add")
         self.add.setToolTip("Connect to another cluster")
@@ -55,7 +57,7 @@ class Rail(QWidget):
         self.hide()
 
     def refresh(self) -> None:
-        """Draw what changed."""
+        """Update what has changed."""
         opened, width = self._host.opened, self.window().width()
         self.setFixedWidth(measures_for(width).rail)
         is_shown = width >= MIN_WINDOW_PX and len(opened) > 1
@@ -76,7 +78,7 @@ class Rail(QWidget):
             )
 
     def paintEvent(self, _event: QPaintEvent) -> None:
-        """Draw the ground."""
+        """Draw the background."""
         QPainter(self).fillRect(self.rect(), self._view.theme.surface)
 
 
@@ -94,20 +96,20 @@ class RailButton(QAbstractButton):
         self.setSizePolicy(QSizePolicy.Policy.Expanding, QSizePolicy.Policy.Fixed)
 
     def show_state(self, name: str, level: Health, tip: str, *, is_shown: bool) -> None:
-        """Show this."""
-        if (name, level, tip, is_shown) != (self.text(), self._level, self.toolTip(), self._is_shown):
+        """Set name, health and tooltip. `is_shown` marks the cluster in the window."""
+        if (name, level, tip, is_shown) != (self.text(), self._level, self.accessibleName(), self._is_shown):
             self._symbol, self._level, self._is_shown = LEVEL_SYMBOLS[level], level, is_shown
             self.setText(name)
-            self.setToolTip(tip)
+            self.setToolTip(plain_tip(tip))
             self.setAccessibleName(tip)
             self.update()
 
     def sizeHint(self) -> QSize:
-        """Of two lines."""
+        """Return the size for a symbol and one line of text."""
         return QSize(measures_for(0).rail, _BUTTON_PX)
 
     def paintEvent(self, _event: QPaintEvent) -> None:
-        """Draw both, on the colour of the window if this cluster is shown."""
+        """Draw symbol and name, on the window's background if this cluster is shown."""
         painter, theme = QPainter(self), self._view.theme
         if self._is_shown or self.underMouse():
             room = QRectF(self.rect()).adjusted(_INSET, 0, -_INSET, 0)
@@ -123,7 +125,7 @@ class RailButton(QAbstractButton):
 
 
 def state_of(opened: OpenCluster) -> tuple[Health, str]:
-    """Return the state of an open cluster, and the headline that says it."""
+    """Return the health of an open cluster, and its headline."""
     source = opened.monitor
     if source is None:
         return Health.UNKNOWN, opened.message or "Connecting…"
@@ -132,7 +134,7 @@ def state_of(opened: OpenCluster) -> tuple[Health, str]:
 
 
 def short_names(names: list[str]) -> list[str]:
-    """Leave out what all names begin with, up to a hyphen: `shop-prod` and `shop-etcd` become `prod` and `etcd`."""
+    """Remove the common prefix up to the last hyphen: `shop-prod` and `shop-etcd` become `prod` and `etcd`."""
     if len(names) < 2:
         return names
     heads = {name.rpartition("-")[0] for name in names}
@@ -142,7 +144,7 @@ def short_names(names: list[str]) -> list[str]:
 
 
 class ClusterMenu:
-    """`show_all` shows the page with all clusters, and `show` one of them."""
+    """The menu and actions that switch clusters. `show` shows one cluster, and `show_all` the page with all."""
 
     def __init__(
         self,

@@ -1,4 +1,4 @@
-"""The rows of the start page: saved clusters and recent recordings, with what is on the disk about them."""
+"""The rows of the start page: saved clusters and recent recordings, with a summary of their files."""
 
 from pathlib import Path
 from typing import Final
@@ -22,6 +22,7 @@ from helios_desktop.qt.style.icons import draw_symbol
 from helios_desktop.qt.style.measures import MARGIN, OUTDENT
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import RowButton
+from helios_desktop.qt.widgets.labels import plain_tip
 from helios_desktop.qt.widgets.painting import (
     MEDIUM,
     SEMIBOLD,
@@ -73,7 +74,7 @@ class RecentRecording(Struct, frozen=True):
 
 
 def read_history(journal: Path) -> ClusterHistory | None:
-    """Return what a journal knows; None if there is none, if it is empty, or if it cannot be read."""
+    """Return the summary of a journal; None if there is none, if it is empty, or if it cannot be read."""
     if not journal.is_file():
         return None
     try:
@@ -82,7 +83,7 @@ def read_history(journal: Path) -> ClusterHistory | None:
             if not runs or span is None:
                 return None
             state = state_at(reader, runs[-1], last)
-            # When the program closed the connections, it knew more than afterwards.
+            # Use the time of the last report: after the connections were closed, the health is unknown.
             seen_ns = max((one.last_report_ns or 0 for one in state.observers.values()), default=0) or state.now_ns
             health = assess(state_at(reader, runs[-1], reader.seq_at(seen_ns)), seen_ns)
             return ClusterHistory(
@@ -93,7 +94,7 @@ def read_history(journal: Path) -> ClusterHistory | None:
 
 
 def recent_recordings(settings: QSettings) -> tuple[RecentRecording, ...]:
-    """Return the recordings that were used lately, latest first."""
+    """Return the recordings that were used recently, the latest first."""
     try:
         known = msgspec.json.decode(str(settings.value(_RECENT, "[]")), type=list[tuple[str, int]])
     except msgspec.DecodeError:
@@ -109,7 +110,7 @@ def add_recording(settings: QSettings, path: Path, used_ns: int) -> None:
 
 
 def read_recording(recent: RecentRecording) -> RecentRecording | None:
-    """Return the recording with what its file says; None if it is gone or cannot be read."""
+    """Return the recording with the data from its manifest; None if it is gone or cannot be read."""
     try:
         with opened(recent.path) as reader:
             manifest = read_manifest(reader)
@@ -146,10 +147,10 @@ class SavedClusterRow(RowButton):
         self._state = self._opened = ("", "")
         if needs_login:
             self._symbol, self._state = "question", ("Open in the last session", "Its password is not saved")
-        self._name()
+        self._update()
 
     def show_history(self, history: ClusterHistory | None, now_ns: int) -> None:
-        """Show what the journal knows of it; None if nothing is recorded. Until then it says nothing of its state."""
+        """Show the summary of the journal; None if nothing is recorded. Before this call, no state is shown."""
         if history is None:
             symbol, state = "question", ("Unknown", "never reached")
             self._opened = "Not opened yet", "Nothing recorded"
@@ -158,15 +159,14 @@ class SavedClusterRow(RowButton):
             headline = "Was healthy" if history.level is Health.HEALTHY else history.headline
             state = headline, f"{age_text(now_ns - history.seen_ns)} ago"
             days = 1 + (history.seen_ns - history.first_ns) // (86_400 * NS)
-            recorded = f"{plural(days, 'day')} recorded"
             opened = f"Opened {day_text(history.opened_ns, now_ns, self._view.times)}"
-            self._opened = opened, f"{recorded}, {size_text(history.size_bytes)}"
+            self._opened = opened, f"{plural(days, 'day')} recorded, {size_text(history.size_bytes)}"
         if not self.needs_login:
             self._symbol, self._state = symbol, state
-        self._name()
+        self._update()
 
-    def _name(self) -> None:
-        """Return the whole row as text, for screen readers."""
+    def _update(self) -> None:
+        """Set the whole row as the text for screen readers, and repaint it."""
         profile = self.profile
         words = (profile.name, profile.environment, self._place, *self._state, *self._opened)
         self.setAccessibleName(", ".join(word for word in words if word))
@@ -213,7 +213,7 @@ class SavedClusterRow(RowButton):
 
 
 class RecordingRow(RowButton):
-    """A recording that was opened or saved lately."""
+    """A recording that was opened or saved recently."""
 
     def __init__(self, view: ViewContext, recording: RecentRecording, now_ns: int) -> None:
         super().__init__(_RECORDING_PX)
@@ -225,7 +225,7 @@ class RecordingRow(RowButton):
         self._name = recording.cluster if is_own else recording.path.name
         self._about = ", ".join(filter(None, ("" if is_own else recording.cluster, _period(recording, view.times))))
         self.setAccessibleName(f"{self._name}, {self._about}")
-        self.setToolTip(str(recording.path))
+        self.setToolTip(plain_tip(str(recording.path)))
 
     def paintEvent(self, _event: QPaintEvent) -> None:
         """Draw when it was used, its name, and what is in it."""

@@ -204,11 +204,16 @@ def _default_colour(theme: Theme, word: str) -> str:
     return theme.hairline.name()
 
 
+def is_production(environment: str) -> bool:
+    """Return whether an environment label means production, which is drawn filled."""
+    return environment.strip().upper().startswith(_PRODUCTION)
+
+
 def draw_environment(painter: QPainter, at: QPointF, word: str, theme: Theme, colour: str = "") -> float:
     """Draw the environment label of a cluster: filled for production, otherwise outlined. Return where it ends."""
     if colour:
         fill, text = environment_colours(theme, word, colour)
         return draw_label(painter, at, word, text, fill)
-    if word.strip().upper().startswith(_PRODUCTION):
+    if is_production(word):
         return draw_label(painter, at, word, theme.text, theme.mark)
     return draw_label(painter, at, word, theme.text_secondary)

@@ -1,4 +1,4 @@
-"""The actions of the window itself: pausing, incidents, cluster health, and what else it can show."""
+"""The actions of the window itself: pause, incidents, cluster health, full screen and quit."""
 
 from collections.abc import Callable, Iterator
 from functools import partial
@@ -6,13 +6,7 @@ from functools import partial
 from PySide6.QtCore import Qt
 from PySide6.QtWidgets import QWidget
 
-from helios_desktop.qt.commands.actions import (
-    Action,
-    ActionContext,
-    MenuSection,
-    needs_data,
-    needs_demo,
-)
+from helios_desktop.qt.commands.actions import Action, ActionContext, MenuSection, needs_data, needs_demo
 from helios_desktop.qt.window.panels import Panels
 from helios_desktop.qt.window.wall import WallDisplay
 
@@ -21,7 +15,6 @@ def window_actions(
     window: QWidget, panels: Panels, wall: WallDisplay, *, toggle_pause: Callable[[], None], go_live: Callable[[], None]
 ) -> Iterator[Action]:
     """Yield the actions that do not belong to one of the panels."""
-    shown = needs_data
     yield Action(
         "view.hold",
         "&Pause",
@@ -29,8 +22,8 @@ def window_actions(
         MenuSection.HOLDING,
         "Space",
         "Pause the view. Recording continues.",
-        needs=shown,
-        dynamic_title=_hold_title,
+        needs=needs_data,
+        dynamic_title=_pause_title,
         synonyms="freeze hold stop",
     )
     yield Action(
@@ -39,7 +32,7 @@ def window_actions(
         go_live,
         MenuSection.HOLDING,
         "L",
-        needs=shown,
+        needs=needs_data,
         dynamic_title=_live_title,
         synonyms="resume unfreeze now",
     )
@@ -50,7 +43,7 @@ def window_actions(
         partial(_toggle_why, panels),
         MenuSection.DETAILS,
         "W",
-        needs=shown,
+        needs=needs_data,
         is_on=partial(side.is_open, "why"),
         synonyms="why quorum down unreachable partition heartbeat split brain reasons",
     )
@@ -65,15 +58,9 @@ def window_actions(
     )
     forwards, back = partial(_jump, panels, 1), partial(_jump, panels, -1)
     words = "election failover leader problem error outage"
-    yield Action("events.next", "&Next incident", forwards, MenuSection.EVENTS, "E", needs=shown, synonyms=words)
+    yield Action("events.next", "&Next incident", forwards, MenuSection.EVENTS, "E", needs=needs_data, synonyms=words)
     yield Action(
-        "events.previous",
-        "&Previous incident",
-        back,
-        MenuSection.EVENTS,
-        "Shift+E",
-        needs=shown,
-        synonyms=words,
+        "events.previous", "&Previous incident", back, MenuSection.EVENTS, "Shift+E", needs=needs_data, synonyms=words
     )
     yield Action(
         "window.full",
@@ -91,7 +78,7 @@ def window_actions(
         MenuSection.WINDOW,
         "Shift+F11",
         "Show the cluster in large type on the whole screen. Escape leaves it.",
-        needs=shown,
+        needs=needs_data,
         is_on=wall.isVisible,
         synonyms="tv kiosk big screen dashboard",
     )
@@ -100,7 +87,7 @@ def window_actions(
 
 def _jump(panels: Panels, step: int) -> None:
     panels.timeline.jump_to_problem(step)
-    panels.timeline.setFocus()  # so that Enter opens the event, and the arrows go on from there
+    panels.timeline.setFocus()  # so that Enter opens the event, and the arrow keys continue from there
 
 
 def _toggle_why(panels: Panels) -> None:
@@ -120,9 +107,9 @@ def _close(window: QWidget) -> None:
     window.close()
 
 
-def _hold_title(situation: ActionContext) -> str:
-    return "&Play or pause" if situation.is_replay else ""
+def _pause_title(context: ActionContext) -> str:
+    return "&Play or pause" if context.is_replay else ""
 
 
-def _live_title(situation: ActionContext) -> str:
-    return "C&lose the recording" if situation.is_replay and not situation.has_live else ""
+def _live_title(context: ActionContext) -> str:
+    return "C&lose the recording" if context.is_replay and not context.has_live else ""

@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from PySide6.QtCore import QPointF, QRectF, Qt, Signal
 from PySide6.QtGui import QPainter, QPaintEvent, QPen, QResizeEvent
-from PySide6.QtWidgets import QAbstractButton, QScrollArea, QWidget
+from PySide6.QtWidgets import QAbstractButton, QWidget
 
 from helios_desktop.core.cluster.health import Health, assess
 from helios_desktop.core.cluster.series import SeriesKey
@@ -15,6 +15,7 @@ from helios_desktop.core.model.formatting import age_text, clock_style, rate_tex
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource, environment_of
 from helios_desktop.core.monitor.fleet import OpenCluster
+from helios_desktop.qt.clusters.open_clusters import WORST_FIRST
 from helios_desktop.qt.host import AppInterface
 from helios_desktop.qt.style.icons import draw_symbol
 from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for
@@ -33,10 +34,12 @@ from helios_desktop.qt.widgets.painting import (
     draw_text,
     draw_text_before,
     enlarge,
+    is_production,
     round_axis_top,
     scale_of,
 )
 from helios_desktop.qt.window.header import Headline, headline_of
+from helios_desktop.qt.window.layout import scroll_area
 from helios_desktop.qt.window.node_tiles import Tile, tiles_of
 from helios_desktop.qt.wording.connection_text import ProblemTracker, active_observers
 
@@ -47,7 +50,6 @@ if TYPE_CHECKING:
 COMMITS: Final = SeriesKey("commit_rate", "", "value")
 VALID_S: Final = 15.0
 """A rate is no longer current after three status messages are missing."""
-_WORST_FIRST: Final = (Health.CRITICAL, Health.DEGRADED, Health.UNKNOWN, Health.HEALTHY)
 _INCIDENTS: Final = EventFilter(types=frozenset({"incident", "outage", "incident_resolved"}))
 _MAX_INCIDENTS: Final = 30
 _INCIDENT_PX: Final = 26
@@ -63,7 +65,7 @@ _GRAPH_PX: Final = 62
 
 
 class ClusterSummary(NamedTuple):
-    """What a card says of a cluster.
+    """The contents of a cluster's card.
 
     commits: entries per second; None if that is unknown
     """
@@ -77,7 +79,7 @@ class ClusterSummary(NamedTuple):
 
     @property
     def text(self) -> str:
-        """Return everything on the card, for screen readers."""
+        """Everything on the card, for screen readers."""
         headline = self.headline
         parts = (self.name, self.environment, f"{headline.text} {headline.duration}".strip(), headline.sentence)
         return ". ".join(part for part in (*parts, *(tile.text for tile in self.nodes)) if part)
@@ -89,7 +91,7 @@ class AllClusters(QWidget):
     chosen = Signal(object)
     """The user wants to see this `OpenCluster`."""
     event_chosen = Signal(object, object)
-    """The user wants to see the event of this number in this `OpenCluster`."""
+    """The user wants to see an event. Emitted with the `OpenCluster` and the number of the event."""
 
     def __init__(self, view: ViewContext, host: AppInterface) -> None:
         super().__init__()
@@ -102,12 +104,12 @@ class AllClusters(QWidget):
         self._listed: list[ClusterIncident] = []
         self._heading = make_label("Incidents", kind="heading")
         self._content = QWidget()
-        self._scroll = QScrollArea()
+        self._scroll = scroll_area(self._content)
         self._build()
         view.appearance_changed.connect(self.refresh)
 
     def refresh(self) -> None:
-        """Draw what changed, the worst cluster first."""
+        """Update the cards, the worst cluster first, and the incidents."""
         theme = self._view.theme
         self.cluster.set_colours(theme.text, theme.text_secondary, theme.accent)
         self.search.set_colours(theme.text_secondary, theme.text_tertiary, theme.accent)
@@ -120,9 +122,8 @@ class AllClusters(QWidget):
                 card.clicked.connect(lambda _is_checked, chosen=one: self.chosen.emit(chosen))
                 card.show()
             self.cards[one].refresh()
-        order = sorted(opened, key=lambda one: _WORST_FIRST.index(self.cards[one].summary.level))
-        if order != list(self.cards):
-            self.cards = {one: self.cards[one] for one in order}
+        order = sorted(opened, key=lambda one: WORST_FIRST.index(self.cards[one].summary.level))
+        self.cards = {one: self.cards[one] for one in order}
         self._list_incidents(opened)
         self._place()
 
@@ -132,12 +133,12 @@ class AllClusters(QWidget):
         self._place()
 
     def paintEvent(self, _event: QPaintEvent) -> None:
-        """Draw the ground."""
+        """Draw the background."""
         QPainter(self).fillRect(self.rect(), self._view.theme.background)
 
     def _list_incidents(self, opened: Sequence[OpenCluster]) -> None:
-        listed = sorted((one for cluster in opened for one in incidents_of(cluster)), key=_begin, reverse=True)
-        listed = listed[:_MAX_INCIDENTS]
+        incidents = (one for cluster in opened for one in incidents_of(cluster))
+        listed = sorted(incidents, key=lambda one: one.incident.since_ns, reverse=True)[:_MAX_INCIDENTS]
         if listed != self._listed:
             self._listed = listed
             for row in self.incidents:
@@ -148,7 +149,7 @@ class AllClusters(QWidget):
                 row.show()
             self._heading.setVisible(bool(listed))
         for row in self.incidents:
-            row.update()  # some of them last
+            row.update()  # the duration of an active incident grows
 
     def _place(self) -> None:
         measures = measures_for(self.window().width())
@@ -184,11 +185,6 @@ class AllClusters(QWidget):
         self.cluster.set_font_size(13, SEMIBOLD)
         self._heading.setParent(self._content)
         self._heading.hide()
-        self._content.setProperty("kind", "ground")
-        self._scroll.setWidgetResizable(True)
-        self._scroll.setFocusPolicy(Qt.FocusPolicy.NoFocus)
-        self._scroll.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
-        self._scroll.setWidget(self._content)
         self.setAccessibleName("All clusters")
 
 
@@ -201,7 +197,7 @@ class ClusterIncident(NamedTuple):
 
 
 class IncidentButton(RowButton):
-    """Return time, cluster, event and duration."""
+    """A row with the time, cluster, description and duration of an incident."""
 
     def __init__(self, parent: QWidget, view: ViewContext, listed: ClusterIncident) -> None:
         super().__init__(_INCIDENT_PX)
@@ -246,15 +242,16 @@ class ClusterCard(QAbstractButton):
         self._problems = ProblemTracker()
         self.summary = ClusterSummary("", "", Health.UNKNOWN, Headline("", "", ""))
         self.setCursor(Qt.CursorShape.PointingHandCursor)
+        self.setAttribute(Qt.WidgetAttribute.WA_Hover)
 
     @property
     def wanted_height(self) -> int:
-        """Enough for its nodes."""
+        """The height that the card needs for its nodes."""
         height = _NODES_AT + min(len(self.summary.nodes), _MAX_NODES) * _NODE_PX + 132
         return round(height * scale_of(self))
 
     def refresh(self) -> None:
-        """Draw what changed."""
+        """Update what has changed."""
         summary = summary_of(self._opened, self._problems, self._view)
         if summary != self.summary:
             self.summary = summary
@@ -273,7 +270,7 @@ class ClusterCard(QAbstractButton):
         left, right = float(OUTDENT), width - OUTDENT
         ink = theme.text if is_plain else band.text
         end = draw_text(painter, QPointF(left, 25), summary.name, ink, 13, SEMIBOLD)
-        fill = (theme.mark if is_plain else band.button) if summary.environment.startswith("PROD") else None
+        fill = (theme.mark if is_plain else band.button) if is_production(summary.environment) else None
         draw_label(painter, QPointF(end + 8, 25), summary.environment, ink, fill)
         headline = summary.headline
         end = draw_text(painter, QPointF(left, 66), headline.text, band.strong, 28, MEDIUM, right - left)
@@ -287,7 +284,7 @@ class ClusterCard(QAbstractButton):
         draw_focus(painter, self, theme, 8)
 
     def _draw_nodes(self, painter: QPainter, left: float, right: float) -> float:
-        """Return the middle of the line below the last one."""
+        """Draw one line per node. Return the y coordinate of the middle of the next line."""
         theme, summary = self._view.theme, self.summary
         band, y = theme.band(summary.level), float(_NODES_AT)
         ink = theme.text if summary.level is Health.HEALTHY else band.text
@@ -303,8 +300,7 @@ class ClusterCard(QAbstractButton):
             y += _NODE_PX
         hidden = len(summary.nodes) - _MAX_NODES
         if hidden > 0:
-            text = f"and {hidden} more"
-            draw_text(painter, QPointF(left + 24, y), text, band.quiet)
+            draw_text(painter, QPointF(left + 24, y), f"and {hidden} more", band.quiet)
         return y
 
     def _draw_commits(self, painter: QPainter, room: QRectF) -> None:
@@ -331,14 +327,6 @@ class ClusterCard(QAbstractButton):
         samples = zip(times[first:].tolist(), values[first:].tolist(), strict=True)
         draw_graph(painter, graph, samples, series.breaks_s.tolist(), (since, until), top, QPen(ink, 0))
 
-    def enterEvent(self, event: object) -> None:
-        """Show that it can be opened."""
-        self.update()
-
-    def leaveEvent(self, event: object) -> None:
-        """Show that the pointer left."""
-        self.update()
-
 
 def incidents_of(opened: OpenCluster) -> list[ClusterIncident]:
     """Return the incidents that are in memory, oldest first."""
@@ -358,12 +346,8 @@ def incidents_of(opened: OpenCluster) -> list[ClusterIncident]:
     return list(found.values())
 
 
-def _begin(listed: ClusterIncident) -> int:
-    return listed.incident.since_ns
-
-
 def summary_of(opened: OpenCluster, problems: ProblemTracker, view: ViewContext) -> ClusterSummary:
-    """Return what to say of a cluster now."""
+    """Return the current contents of a cluster's card."""
     source = opened.monitor
     if source is None:
         headline = Headline("Unknown", "", opened.message or "Connecting…")
@@ -382,7 +366,7 @@ def summary_of(opened: OpenCluster, problems: ProblemTracker, view: ViewContext)
 
 
 def graph_start(times_s: "npt.NDArray[np.float64]", until_s: float) -> float:
-    """Return where a graph begins that ends at `until_s`."""
+    """Return the start time of a graph that ends at `until_s`, in seconds."""
     first = float(times_s[0]) if len(times_s) else until_s
     return min(max(first, until_s - SPAN_S), until_s - _MIN_SPAN_S)
 

@@ -16,14 +16,14 @@ _TIME_STYLE_NAMES = {TimeStyle.UTC: "UTC", TimeStyle.LOCAL: "Local time", TimeSt
 
 
 class Appearance(QObject):
-    """The theme follows the system at first; `fixed` holds until the user chooses."""
+    """Applies theme and time format. `fixed` overrides the setting until the user chooses a theme."""
 
     theme_changed = Signal(object)
     """Emitted with the `Theme` to use. It can be the same, if only `choice` changed."""
     times_changed = Signal(object)
     """Emitted with the `TimeStyle` to use."""
     failed = Signal(str)
-    """A change could not be saved, and was not applied; carries a sentence."""
+    """A change could not be saved, and was not applied. Emitted with the error message."""
 
     def __init__(self, app: QApplication, settings: LiveSettings, fixed: Theme | None) -> None:
         super().__init__()
@@ -35,7 +35,7 @@ class Appearance(QObject):
         self.times = TimeStyle(settings.current.window.times)
         apply_colours(app, self.theme)
         app.styleHints().colorSchemeChanged.connect(self._scheme_changed)
-        settings.changed.connect(self._follow)
+        settings.changed.connect(self._on_settings_changed)
 
     def create_actions(self) -> tuple[Action, ...]:
         """Return the actions that select a theme and a time format."""
@@ -56,7 +56,7 @@ class Appearance(QObject):
                 _TIME_STYLE_NAMES[style],
                 partial(self.choose_times, style),
                 MenuSection.TIMES,
-                is_on=partial(self._writes, style),
+                is_on=partial(self._is_time_style, style),
             )
             for style in TimeStyle
         )
@@ -66,7 +66,7 @@ class Appearance(QObject):
         """Apply this theme."""
         self._put("theme", choice)
         self._fixed = None
-        self._change()
+        self._apply_theme()
 
     def choose_times(self, style: TimeStyle) -> None:
         """Use this format for times."""
@@ -75,7 +75,7 @@ class Appearance(QObject):
     def _is_theme(self, choice: ThemeChoice) -> bool:
         return self.choice == choice
 
-    def _writes(self, style: TimeStyle) -> bool:
+    def _is_time_style(self, style: TimeStyle) -> bool:
         return self.times is style
 
     def _put(self, key: str, value: str) -> None:
@@ -84,12 +84,12 @@ class Appearance(QObject):
         except SettingsError as error:
             self.failed.emit(str(error))
 
-    def _follow(self) -> None:
+    def _on_settings_changed(self) -> None:
         now = self._settings.current.window
         if now.theme != self.choice:
             self.choice = now.theme
             self._fixed = None
-            self._change()
+            self._apply_theme()
         if now.times != self.times.value:
             self.times = TimeStyle(now.times)
             self.times_changed.emit(self.times)
@@ -105,9 +105,9 @@ class Appearance(QObject):
 
     def _scheme_changed(self, _scheme: Qt.ColorScheme) -> None:
         if self.choice == "system" and self._fixed is None:
-            self._change()
+            self._apply_theme()
 
-    def _change(self) -> None:
+    def _apply_theme(self) -> None:
         theme = self._fixed or self._chosen()
         if theme is not self.theme:
             self.theme = theme

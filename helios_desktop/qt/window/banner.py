@@ -1,4 +1,4 @@
-"""A row below the header with what needs the user: the cause, the next step, and the details to copy."""
+"""A row below the header for a problem that needs attention: its cause, the next step, and details to copy."""
 
 import html
 from pathlib import Path
@@ -32,7 +32,7 @@ _ADDRESSES_PX: Final = 320
 
 
 class Banner(QWidget):
-    """Hidden if there is nothing to say, or if the header says it already.
+    """Hidden if there is no problem, or if the header already shows it.
 
     The text does not change from one connection attempt to the next.
     """
@@ -62,7 +62,7 @@ class Banner(QWidget):
         self.dismiss = FlatButton("Dismiss")
         self._buttons = (self.reconnect, self.sign_in, self.add, self.copy, self.dismiss)
         self._build()
-        view.source_changed.connect(self._forget)
+        view.source_changed.connect(self._on_source_changed)
         view.appearance_changed.connect(self.refresh)
 
     @property
@@ -76,16 +76,16 @@ class Banner(QWidget):
         self.refresh()
 
     def reset_problems(self) -> None:
-        """After a jump in a replay, earlier causes do not matter."""
+        """Forget earlier connection problems, for example after a jump in a replay."""
         self._problems = ProblemTracker()
 
-    def _forget(self) -> None:
+    def _on_source_changed(self) -> None:
         self.reset_problems()
         self._notice = ""
         self.refresh()
 
     def refresh(self) -> None:
-        """Draw what changed."""
+        """Update what has changed."""
         source = self._view.source
         recording = None if source is None else source.recording
         if recording is not None and recording.set_aside not in (None, self._set_aside):
@@ -120,12 +120,17 @@ class Banner(QWidget):
 
     def _show_problem(self, problem: ConnectionProblem) -> None:
         observer = problem.observer
-        asks, can_act = needs_sign_in(observer), isinstance(self._view.source, Monitor)
+        needs_login, can_act = needs_sign_in(observer), isinstance(self._view.source, Monitor)
         offered = []
         # An open connection cannot be opened again, and after too many logins only waiting helps.
-        if can_act and not asks and observer.phase is not Phase.LIVE and observer.cause is not Cause.TOO_MANY_LOGINS:
+        if (
+            can_act
+            and not needs_login
+            and observer.phase is not Phase.LIVE
+            and observer.cause is not Cause.TOO_MANY_LOGINS
+        ):
             offered.append(self.reconnect)
-        if can_act and (asks or observer.phase is Phase.REJECTED):
+        if can_act and (needs_login or observer.phase is Phase.REJECTED):
             offered.append(self.sign_in)
         self._show(problem.level, problem.sentence, problem.next_step, *offered)
         self._details = _details(problem, self._view.now_ns)
@@ -166,7 +171,7 @@ class Banner(QWidget):
         self.update()
 
     def paintEvent(self, _event: QPaintEvent) -> None:
-        """Draw the ground and the symbol."""
+        """Draw the background and the symbol."""
         painter, theme = QPainter(self), self._view.theme
         painter.fillRect(self.rect(), theme.surface)
         painter.fillRect(0, self.height() - 1, self.width(), 1, theme.hairline)
@@ -204,7 +209,7 @@ class Banner(QWidget):
 
 
 def _details(problem: ConnectionProblem, now_ns: int) -> str:
-    """Return what to paste into a message to somebody who can help."""
+    """Return the text that *Copy details* puts on the clipboard."""
     observer = problem.observer
     since = (
         "" if observer.since_ns is None else date_time_text(observer.since_ns, TimeStyle.UTC, digits=9, with_zone=True)

@@ -6,7 +6,7 @@ from typing import Final, NamedTuple
 
 from PySide6.QtCore import QRectF, QSize, Qt
 from PySide6.QtGui import QFont, QGuiApplication, QPainter, QPaintEvent, QPen
-from PySide6.QtWidgets import QAbstractButton, QFrame, QGridLayout, QScrollArea, QSizePolicy, QVBoxLayout, QWidget
+from PySide6.QtWidgets import QAbstractButton, QGridLayout, QSizePolicy, QVBoxLayout, QWidget
 
 from helios_desktop.core.cluster.state import Role
 from helios_desktop.core.config.cluster_config import DemoAccess
@@ -17,6 +17,8 @@ from helios_desktop.qt.style.measures import MARGIN
 from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.labels import make_label, make_note, show_text, tint
+from helios_desktop.qt.widgets.painting import draw_background, draw_focus
+from helios_desktop.qt.window.layout import scroll_area
 
 SLOW_MS: Final = 200
 LOSS: Final = 0.3
@@ -49,7 +51,7 @@ class NodeFault(NamedTuple):
 
 
 class DemoPanel(QWidget):
-    """Only for the gateway that this program started. `title` is that of the side panel."""
+    """Injects faults into the demo gateway that this program started. The side panel shows `title`."""
 
     def __init__(self, view: ViewContext, tasks: Tasks) -> None:
         super().__init__()
@@ -82,7 +84,7 @@ class DemoPanel(QWidget):
         self.refresh()
 
     def refresh(self) -> None:
-        """Follow the members, and the time that each fault lasts."""
+        """Update the list of nodes and the duration of each fault."""
         state, theme, now_ns = self._view.state, self._view.theme, self._view.now_ns
         if list(state.nodes) != list(self.nodes):
             self._show_nodes(list(state.nodes))
@@ -187,11 +189,10 @@ class DemoPanel(QWidget):
         if self._demo is not None:
             QGuiApplication.clipboard().setText(getattr(self._demo, what))
 
-    # How it is put together
+    # Layout
 
     def _build(self) -> None:
         body = QWidget()
-        body.setProperty("kind", "ground")
         column = QVBoxLayout(body)
         column.setContentsMargins(MARGIN, 4, MARGIN, 12)
         column.setSpacing(12)
@@ -204,16 +205,16 @@ class DemoPanel(QWidget):
         for fault in FAULTS:
             self._add(fault.id, fault.name, partial(self._toggle, fault), fault.tip)
         self._grid.addWidget(self.error, self._grid.rowCount(), 0, 1, _COLUMNS)
-        self._head(0, "")
+        self._add_heading(0, "")
         here = partial(self._command, needs_node=True)
         transfer, snapshot, remove = {"fault": "transfer"}, {"fault": "snapshot"}, {"fault": "remove"}
         self._add("transfer", "Transfer leadership here", partial(here, transfer))
         self._add("snapshot", "Snapshot", partial(here, snapshot), "Take a snapshot now", half=1)
         self._add("remove", "Remove", partial(here, remove), "Remove this node from the cluster", half=2)
-        self._head(1, "Cluster")
+        self._add_heading(1, "Cluster")
         self._add("heal", "Heal all", self._heal_all, "End all faults, and start stopped nodes", half=1)
         self._add("add", "Add node", partial(self._command, {"fault": "add"}), half=2)
-        self._head(2, "Time")
+        self._add_heading(2, "Time")
         self._add(_PAUSE, "Pause simulation", self._toggle_pause)
         self._add("step", f"Step {age_text(NS)}", partial(self._command, {"fault": "step", "seconds": 1}), half=1)
         self._add("speed", "", self._change_speed, "Speed of the simulated cluster's clock", half=2)
@@ -223,17 +224,11 @@ class DemoPanel(QWidget):
         self._grid.addWidget(self.address, row + 2, 0, 1, _COLUMNS)
         self._add("address", "Copy address", partial(self._copy, "url"), half=1)
         self._add("password", "Copy password", partial(self._copy, "password"), "For the user admin", half=2)
-        scroll = QScrollArea()
-        scroll.setWidgetResizable(True)
-        scroll.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
-        scroll.setFrameShape(QFrame.Shape.NoFrame)
-        scroll.setFocusPolicy(Qt.FocusPolicy.NoFocus)
-        scroll.setWidget(body)
         outer = QVBoxLayout(self)
         outer.setContentsMargins(0, 0, 0, 0)
-        outer.addWidget(scroll)
+        outer.addWidget(scroll_area(body))
 
-    def _head(self, number: int, text: str) -> None:
+    def _add_heading(self, number: int, text: str) -> None:
         row = self._grid.rowCount()
         self._grid.setRowMinimumHeight(row, 10)
         self._headings[number].setText(text)
@@ -250,7 +245,7 @@ class DemoPanel(QWidget):
 
 
 class _Frame(QWidget):
-    """The border around the nodes, of which one is chosen."""
+    """The border around the buttons that select a node."""
 
     def __init__(self, view: ViewContext) -> None:
         super().__init__()
@@ -268,28 +263,23 @@ class _Frame(QWidget):
 class FaultButton(QAbstractButton):
     """A wide button that shows whether something is on, and for how long.
 
-    is_choice: it is one of several, and on if it is the chosen one
+    is_choice: it is one of a group, like a radio button
     """
 
     def __init__(self, view: ViewContext, run: Callable[[], None], *, is_choice: bool = False) -> None:
         super().__init__()
         self._view = view
         self._is_choice = is_choice
-        self._duration, self._is_on = "", False
+        self._duration, self.is_on = "", False
         self.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Fixed)
         # A click leaves the focus where it was: the next Space pauses the view instead of repeating a fault.
         self.setFocusPolicy(Qt.FocusPolicy.TabFocus)
         self.clicked.connect(lambda _is_checked: run())
 
-    @property
-    def is_on(self) -> bool:
-        """Whether it is drawn as on."""
-        return self._is_on
-
     def show_state(self, text: str, duration: str = "", *, is_on: bool = False) -> None:
-        """Show this."""
-        if (text, duration, is_on) != (self.text(), self._duration, self._is_on):
-            self._duration, self._is_on = duration, is_on
+        """Set the text, the duration at the right, and whether it is on."""
+        if (text, duration, is_on) != (self.text(), self._duration, self.is_on):
+            self._duration, self.is_on = duration, is_on
             self.setText(text)
             self.setAccessibleName(f"{text}, {duration}" if duration else text)
             self.update()
@@ -299,18 +289,15 @@ class FaultButton(QAbstractButton):
         return QSize(60, _ROW_PX - 2 * self._is_choice)
 
     def paintEvent(self, _event: QPaintEvent) -> None:
-        """Draw the ground, the text, and the duration at the right."""
+        """Draw the background, the text, and the duration at the right."""
         painter, theme = QPainter(self), self._view.theme
-        painter.setRenderHint(QPainter.RenderHint.Antialiasing)
-        painter.setPen(Qt.PenStyle.NoPen)
-        if self._is_on and not self._is_choice:
+        if self.is_on and not self._is_choice:
             fill, ink = theme.text, theme.background
-        elif self._is_choice and not self._is_on:
+        elif self._is_choice and not self.is_on:
             fill, ink = theme.field, theme.text if self.underMouse() else theme.text_secondary
         else:
             fill, ink = theme.mark if self.underMouse() else theme.dialog_button, theme.text
-        painter.setBrush(fill)
-        painter.drawRoundedRect(self.rect(), 6, 6)
+        draw_background(painter, QRectF(self.rect()), fill, 6)
         painter.setPen(ink)
         painter.setFont(ui_font(weight=QFont.Weight.Medium))
         room = QRectF(self.rect()).adjusted(*(0, 0, 0, 0) if self._is_choice else (12, 0, -8, 0))
@@ -320,10 +307,7 @@ class FaultButton(QAbstractButton):
         if self._duration:
             painter.setFont(ui_font())
             painter.drawText(room, Qt.AlignmentFlag.AlignRight | Qt.AlignmentFlag.AlignVCenter, self._duration)
-        if self.hasFocus() and self.window().testAttribute(Qt.WidgetAttribute.WA_KeyboardFocusChange):
-            painter.setPen(QPen(theme.accent, 2))
-            painter.setBrush(Qt.BrushStyle.NoBrush)
-            painter.drawRoundedRect(QRectF(self.rect()).adjusted(1, 1, -1, -1), 6, 6)
+        draw_focus(painter, self, theme, 6)
 
 
 def _on_for_text(since_ns: int | None, now_ns: int) -> str:

@@ -33,7 +33,8 @@ LATENCY: Final = (
     3.39, 3.37, 3.77, 3.71, 3.68, 3.68, 3.68, 3.68, 3.68, 3.68, 4.20, 4.20, 3.96, 4.20, 4.40, 4.40, 4.40, 4.40, 4.40,
     4.40, 4.40, 4.40, 4.40,
 )  # fmt: skip
-"""The 99th percentile of AppendEntries in milliseconds, once a second."""
+"""The 99th percentile of AppendEntries in milliseconds, once per second."""
+_SENTENCE: Final = "node1, the leader, is partitioned. node2 takes over, and writes continue."
 _HEADER: Final = 39
 _GAP: Final = 12
 _AXIS: Final = 20
@@ -48,7 +49,7 @@ def unpack_example(folder: Path) -> Path:
 
 
 class Example(QWidget):
-    """Painted from constants, so that it costs the start nothing."""
+    """Painted from constants, so that no file is read at startup."""
 
     def __init__(self, view: ViewContext) -> None:
         super().__init__()
@@ -56,12 +57,7 @@ class Example(QWidget):
         self.replay = FlatButton("Replay it", "play")
         self.replay.setParent(self)
         self.setAccessibleName("Example")
-        self.setAccessibleDescription(self.sentence)
-
-    @property
-    def sentence(self) -> str:
-        """The events of the example."""
-        return "node1, the leader, is partitioned. node2 takes over, and writes continue."
+        self.setAccessibleDescription(_SENTENCE)
 
     def resizeEvent(self, event: QResizeEvent) -> None:
         """Keep the button at the right edge."""
@@ -76,9 +72,7 @@ class Example(QWidget):
         painter = QPainter(self)
         right = draw_text(painter, QPointF(MARGIN, 13), "Example", theme.text, measures.body, SEMIBOLD)
         room = self.replay.x() - right - 90
-        right = draw_text(
-            painter, QPointF(right + 20, 13), self.sentence, theme.text_secondary, measures.body, width=room
-        )
+        right = draw_text(painter, QPointF(right + 20, 13), _SENTENCE, theme.text_secondary, measures.body, width=room)
         draw_label(painter, QPointF(right + 10, 13), "DEMO", theme.text_secondary)
         left, width = MARGIN + measures.gutter, self.width() - 2 * MARGIN - measures.gutter
         top = float(_HEADER + measures.lane / 2)

@@ -1,4 +1,4 @@
-"""The top of the window: which cluster, how it is, since when, and what that means for writes."""
+"""The top of the window: the cluster's name, its health and for how long, and what that means for writes."""
 
 from collections.abc import Callable
 from typing import Final, NamedTuple
@@ -22,7 +22,7 @@ from helios_desktop.qt.style.theme import Band, ui_font
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import PADDING, FlatButton
 from helios_desktop.qt.widgets.labels import show_tip
-from helios_desktop.qt.widgets.painting import environment_colours
+from helios_desktop.qt.widgets.painting import environment_colours, is_production
 from helios_desktop.qt.wording.connection_text import (
     ConnectionProblem,
     ProblemTracker,
@@ -36,12 +36,13 @@ _MINUTE_NS: Final = 60 * NS
 _BADGE_PX: Final = 18
 _DATE_FROM_PX: Final = 1_100
 _WORDS_FROM_PX: Final = 800
-"""In a smaller window, times need the room of words that a symbol replaces."""
-_PRODUCTION: Final = ("PROD", "PRD", "LIVE")
+"""In a narrower window, symbols replace words to make room for times."""
+_LEVELS_WITH_FOR: Final = (Health.HEALTHY, Health.UNKNOWN)
+"""Their duration reads "Healthy for 5 m"."""
 
 
 class Headline(NamedTuple):
-    """`text` for `duration`, and the consequence in a sentence."""
+    """The health in a few words, how long it has lasted, and a sentence with the consequence."""
 
     text: str
     duration: str
@@ -49,7 +50,7 @@ class Headline(NamedTuple):
 
 
 class Header(QWidget):
-    """Filled with the colour of the state; its height never depends on it."""
+    """Filled with the colour of the health. Its height does not depend on the health."""
 
     why_requested = Signal()
     show_requested = Signal()
@@ -60,15 +61,15 @@ class Header(QWidget):
         super().__init__()
         self._view = view
         self._problems = ProblemTracker()
-        self._headline = Headline("", "", "")
+        self.headline = Headline("", "", "")
         self._level = Health.UNKNOWN
         self._has_replay_bar = False
         self.cluster = FlatButton(opens=True)
         self.badge = _Badge()
         self.tools = QHBoxLayout()
-        """On the left, after the label: what only some clusters have."""
+        """Buttons that only some clusters have, to the right of the badge."""
         self.time = FlatButton()
-        """The controls of a replay."""
+        """Shows the time of a replay."""
         self.live = FlatButton()
         self.range = FlatButton(opens=True)
         self.pause = FlatButton()
@@ -80,24 +81,19 @@ class Header(QWidget):
         self.reconnect = FlatButton("Reconnect now")
         self.sign_in = FlatButton("Sign in")
         self.is_explained: Callable[[], bool] = lambda: False
-        """Whether the window shows already what *Why?* would open."""
+        """Returns whether the page that *Why?* opens is already shown."""
         self._actions = (self.wait, self.why, self.show_, self.reconnect, self.sign_in)
         self._build()
-        view.source_changed.connect(self._forget)
+        view.source_changed.connect(self._on_source_changed)
         view.appearance_changed.connect(self.refresh)
         view.paused.connect(self.refresh)
 
-    @property
-    def headline(self) -> Headline:
-        """What it says."""
-        return self._headline
-
-    def _forget(self) -> None:
+    def _on_source_changed(self) -> None:
         self._problems = ProblemTracker()
         self.refresh()
 
     def refresh(self) -> None:
-        """Draw what changed."""
+        """Update what has changed."""
         view, source = self._view, self._view.source
         if source is None:
             return
@@ -107,8 +103,8 @@ class Header(QWidget):
         if (health.level, view.is_replay) != (self._level, self._has_replay_bar):
             self._level, self._has_replay_bar = health.level, view.is_replay
             self.update()
-        if headline != self._headline:
-            self._headline = headline
+        if headline != self.headline:
+            self.headline = headline
             self.setAccessibleName(f"{headline.text} {headline.duration}")
             self.setAccessibleDescription(headline.sentence)
             self.update(0, self._bar.height(), self.width(), self.height() - self._bar.height())
@@ -150,7 +146,7 @@ class Header(QWidget):
             band = self._band
             if source.target.colour:
                 self.badge.show_text(environment, *environment_colours(view.theme, environment, source.target.colour))
-            elif environment.upper().startswith(_PRODUCTION):
+            elif is_production(environment):
                 fill = view.theme.mark if band.button == view.theme.surface else band.button
                 self.badge.show_text(
                     environment, fill, band.text if band.fill != view.theme.background else band.strong
@@ -162,7 +158,7 @@ class Header(QWidget):
     def _show_actions(self, health: ClusterHealth, problem: ConnectionProblem | None) -> None:
         is_live = not self._view.is_replay
         is_lost = problem is not None and health.level is Health.UNKNOWN and is_live
-        asks = is_lost and problem is not None and needs_sign_in(problem.observer)
+        needs_login = is_lost and problem is not None and needs_sign_in(problem.observer)
         is_wrong = health.level in (Health.DEGRADED, Health.CRITICAL)
         wait = "" if problem is None or not is_lost else _wait_text(problem, self._view.now_ns)
         self.wait.show_parts(wait, "")
@@ -170,8 +166,8 @@ class Header(QWidget):
             (self.wait, bool(wait)),
             (self.why, (is_wrong or (health.level is Health.UNKNOWN and not is_lost)) and not self.is_explained()),
             (self.show_, is_wrong),
-            (self.reconnect, is_lost and not asks),
-            (self.sign_in, asks),
+            (self.reconnect, is_lost and not needs_login),
+            (self.sign_in, needs_login),
         ):
             if button.isHidden() is is_offered:
                 button.setVisible(is_offered)
@@ -179,8 +175,8 @@ class Header(QWidget):
 
     def _apply_colours(self) -> None:
         theme, band = self._view.theme, self._band
-        is_wide = band.fill == theme.background
-        ink = theme.text_secondary if is_wide else band.quiet
+        is_plain = band.fill == theme.background
+        ink = theme.text_secondary if is_plain else band.quiet
         self.wait.set_colours(ink, band.quiet, band.strong)
         bar = (theme.on_accent,) * 3 if self._view.is_replay else (ink, band.quiet, band.strong)
         for button in self._bar.findChildren(FlatButton):
@@ -188,10 +184,10 @@ class Header(QWidget):
                 button.set_colours(theme.accent_fill, theme.accent_fill, theme.accent, theme.on_accent)
             elif button is not self.cluster:
                 button.set_colours(*bar)
-        name = theme.on_accent if self._view.is_replay else theme.text if is_wide else band.text
+        name = theme.on_accent if self._view.is_replay else theme.text if is_plain else band.text
         self.cluster.set_colours(name, band.quiet, theme.accent)
         for button in (self.why, self.show_, self.reconnect, self.sign_in):
-            button.set_colours(band.text if not is_wide else theme.text, band.quiet, theme.accent, band.button)
+            button.set_colours(theme.text if is_plain else band.text, band.quiet, theme.accent, band.button)
 
     @property
     def _band(self) -> Band:
@@ -226,7 +222,7 @@ class Header(QWidget):
         painter.fillRect(self.rect(), band.fill)
         if self._view.is_replay:
             painter.fillRect(QRectF(0, 0, self.width(), measures.top_bar), theme.accent_fill)
-        headline = self._headline
+        headline = self.headline
         size = measures.headline
         font = ui_font(size, QFont.Weight.Medium)
         font.setLetterSpacing(QFont.SpacingType.AbsoluteSpacing, -0.015 * size)
@@ -268,7 +264,6 @@ class Header(QWidget):
         self._bar = QWidget(self)
         row = QHBoxLayout(self._bar)
         row.setContentsMargins(MARGIN - PADDING, 0, MARGIN - PADDING, 0)
-        row.setSpacing(0)
         self.cluster.set_font_size(BODY, QFont.Weight.DemiBold)
         row.addWidget(self.cluster)
         row.addWidget(self.badge)
@@ -294,23 +289,18 @@ class Header(QWidget):
 
 
 class _Badge(QWidget):
-    """PROD, DEMO and such, on a colour of its own."""
+    """A label such as PROD or DEMO. It is hidden while `text` is empty."""
 
     def __init__(self) -> None:
         super().__init__()
-        self._text, self._ink = "", QColor()
+        self.text, self._ink = "", QColor()
         self._fill: QColor | None = None
-
-    @property
-    def text(self) -> str:
-        """What it says; "" if it is hidden."""
-        return self._text
 
     def show_text(self, text: str, fill: QColor | None, ink: QColor) -> None:
         """Show this label, with an outline if it has no fill; "" hides it."""
-        if (text, fill, ink) == (self._text, self._fill, self._ink):
+        if (text, fill, ink) == (self.text, self._fill, self._ink):
             return
-        self._text, self._fill, self._ink = text, fill, ink
+        self.text, self._fill, self._ink = text, fill, ink
         self.setAccessibleName(text)
         width = QFontMetricsF(ui_font(SMALL, QFont.Weight.DemiBold)).horizontalAdvance(text)
         self.setFixedSize(round(width) + 12, _BADGE_PX)
@@ -318,7 +308,7 @@ class _Badge(QWidget):
         self.update()
 
     def paintEvent(self, _event: QPaintEvent) -> None:
-        """Draw the word on its ground."""
+        """Draw the word on its background."""
         painter = QPainter(self)
         painter.setRenderHint(QPainter.RenderHint.Antialiasing)
         painter.setPen(QPen(self._ink, 1) if self._fill is None else Qt.PenStyle.NoPen)
@@ -326,11 +316,11 @@ class _Badge(QWidget):
         painter.drawRoundedRect(QRectF(self.rect()).adjusted(0.5, 0.5, -0.5, -0.5), 3, 3)
         painter.setFont(ui_font(SMALL, QFont.Weight.DemiBold))
         painter.setPen(self._ink)
-        painter.drawText(self.rect(), Qt.AlignmentFlag.AlignCenter, self._text)
+        painter.drawText(self.rect(), Qt.AlignmentFlag.AlignCenter, self.text)
 
 
 def headline_of(health: ClusterHealth, state: ClusterState, problem: ConnectionProblem | None, now_ns: int) -> Headline:
-    """Return what the header says. A cause of the connection explains why the health is unknown."""
+    """Return the headline. If the health is unknown, the sentence names the connection problem."""
     since_ns = health_since_ns(health, state)
     lasted_ns = 0 if since_ns is None else now_ns - since_ns
     if health.level is Health.HEALTHY and lasted_ns >= _MINUTE_NS:
@@ -339,14 +329,10 @@ def headline_of(health: ClusterHealth, state: ClusterState, problem: ConnectionP
     duration = f"for {lasted}" if lasted and health.level in _LEVELS_WITH_FOR else lasted
     sentence = health.detail
     if problem is not None and health.level is Health.UNKNOWN:
-        sentence = f"{problem.sentence} {'Writes may still work.'}"
+        sentence = f"{problem.sentence} Writes may still work."
     elif health.has_leader and (latency_ms := commit_latency_ms(state) or 0) >= SLOW_MS:
-        slow = f"Each write takes about {latency_text(latency_ms)}."
-        sentence = f"{slow} {sentence}"
+        sentence = f"Each write takes about {latency_text(latency_ms)}. {sentence}"
     return Headline(health.headline, duration, sentence)
-
-
-_LEVELS_WITH_FOR: Final = (Health.HEALTHY, Health.UNKNOWN)
 
 
 def _wait_text(problem: ConnectionProblem, now_ns: int) -> str:

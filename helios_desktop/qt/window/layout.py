@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from typing import Final, NamedTuple
 
 from PySide6.QtCore import QByteArray, QPoint, QSettings, Qt
-from PySide6.QtWidgets import QMainWindow, QWidget
+from PySide6.QtWidgets import QMainWindow, QScrollArea, QWidget
 
 from helios_desktop.core.monitor.cluster_source import ClusterSource, environment_of
 from helios_desktop.core.recordings.replay import Replay
@@ -50,7 +50,7 @@ class Heights(NamedTuple):
 
 
 def share_height(room: int, graphs: int, measures: Measures, *, is_beside: bool = False) -> Heights:
-    """Share the height below the nodes and the lanes. The timeline keeps three rows; then graphs go, one by one.
+    """Share the height below the nodes and the lanes. Graphs are left out so that the timeline keeps three rows.
 
     is_beside: the timeline is beside the graphs, and needs none of the height
     """
@@ -85,10 +85,21 @@ def restore_geometry(settings: QSettings, window: QMainWindow) -> None:
         window.restoreGeometry(geometry)
 
 
-def tab_stops(parts: Sequence[QWidget]) -> list[QWidget]:
-    """Return everything that Tab leads to in these parts of a window: one after the other, each line by line.
+def scroll_area(content: QWidget) -> QScrollArea:
+    """Return a transparent area that scrolls `content` vertically, and is no tab stop."""
+    content.setProperty("kind", "ground")
+    area = QScrollArea()
+    area.setWidgetResizable(True)
+    area.setFocusPolicy(Qt.FocusPolicy.NoFocus)
+    area.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
+    area.setWidget(content)
+    return area
 
-    Qt goes by the order in which widgets were made, which is another one.
+
+def tab_stops(parts: Sequence[QWidget]) -> list[QWidget]:
+    """Return the widgets that Tab visits: part by part, and within a part line by line.
+
+    Qt's own order is the one in which the widgets were created.
     """
     return [stop for part in parts if part.isVisible() for stop in _by_line(part)]
 

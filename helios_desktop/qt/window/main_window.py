@@ -31,17 +31,9 @@ from helios_desktop.core.sources.address_parser import LinkError, address_in
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.alerts.alerting import ClusterAlert
 from helios_desktop.qt.clusters.open_clusters import ClusterMenu, Rail
-from helios_desktop.qt.commands.actions import (
-    Action,
-    ActionContext,
-)
+from helios_desktop.qt.commands.actions import Action, ActionContext
 from helios_desktop.qt.commands.command_controller import CommandController
-from helios_desktop.qt.commands.palette_entries import (
-    Source,
-    cluster_entries,
-    node_entries,
-    note_entries,
-)
+from helios_desktop.qt.commands.palette_entries import Source, cluster_entries, node_entries, note_entries
 from helios_desktop.qt.connect.connect_controller import ConnectController, ConnectionActions
 from helios_desktop.qt.history.history_controller import HistoryController
 from helios_desktop.qt.history.replay_controller import dropped_recording
@@ -89,7 +81,7 @@ class MainWindow(QMainWindow):
         self._subscriptions = ExitStack()
         self._open_alerts = 0
         self._closed = asyncio.Event()
-        self._tasks = Tasks(self._report)
+        self._tasks = Tasks()
         self.pacer = Pacer(self, self._can_wait)
         self.appearance = Appearance(app, host.settings, theme)
         theme = self.appearance.theme
@@ -144,7 +136,7 @@ class MainWindow(QMainWindow):
         self._apply_time_style(self.appearance.times)
         self.show_monitor(None)
 
-    # What the program calls
+    # Called by the application
 
     @property
     def live(self) -> Monitor | None:
@@ -240,7 +232,7 @@ class MainWindow(QMainWindow):
 
     @property
     def is_closed(self) -> bool:
-        """The user has closed the window."""
+        """Whether the user has closed the window."""
         return self._closed.is_set()
 
     async def wait_closed(self) -> None:
@@ -258,11 +250,11 @@ class MainWindow(QMainWindow):
 
     def _show(self, source: ClusterSource | None) -> None:
         replay = source if isinstance(source, Replay) else None
-        # Numbers are those of the file, so that the same event is chosen on both ways.
+        # The live cluster and its replay use the event numbers of the journal, so the selection remains valid.
         before = None if self._shown is None else self._shown.history
         is_same_file = source is not None and before is not None and source.history == before
         selected = self.panels.selected if is_same_file else None
-        controls = source if isinstance(source, Monitor) else None
+        monitor = source if isinstance(source, Monitor) else None
         self._subscriptions.close()
         if source is not None:
             self._subscriptions.callback(source.listen(self.pacer.on_observation))
@@ -270,9 +262,9 @@ class MainWindow(QMainWindow):
             self._subscriptions.callback(source.listen_to_jumps(self._history_changed))
         self._shown, self.view.live = source, self._live
         self.view.show(source)
-        self._connection_actions.set_monitor(controls)
+        self._connection_actions.set_monitor(monitor)
         self.history_controller.set_source(source, self._live)
-        demo = self._host.demo if controls is not None else None
+        demo = self._host.demo if monitor is not None else None
         if demo is not None and source is not None and source.history is not None:
             # The next start of the demo is another cluster, so the start page lists what was recorded of this one.
             self._start_controller.add_recording(source.history)
@@ -280,20 +272,20 @@ class MainWindow(QMainWindow):
         self.commands.set_context(
             ActionContext(
                 is_watching=source is not None,
-                is_connected=controls is not None,
+                is_connected=monitor is not None,
                 has_history=source is not None and source.history is not None,
                 is_replay=replay is not None,
                 has_live=self._live is not None,
                 is_demo=demo is not None,
-                compares_data=controls is not None and controls.can_compare_data,
+                compares_data=monitor is not None and monitor.can_compare_data,
             )
         )
         self.panels.timeline.set_instant(None if replay is None else replay.now_ns())
         self._list_profiles()
         self.show_page()
         self._show_title()
-        # Nothing has the focus at first, so that Space holds the view; Tab goes to the first control. Whoever has
-        # taken hold of the strip keeps it.
+        # Nothing has the focus at first, so that Space pauses the view; Tab goes to the first control.
+        # If the user is in the history bar, it keeps the focus.
         if not self.history_controller.history.hasFocus() or source is None:
             if source is None:
                 self.start_page.take_focus()
@@ -303,14 +295,14 @@ class MainWindow(QMainWindow):
         self.pacer.refresh()
 
     def _can_wait(self) -> bool:
-        """Return whether the user sees no difference if usual messages are drawn later."""
+        """Return whether periodic messages can be drawn later without a visible difference."""
         is_list = self.panels.timeline.header.tab is Tab.ALL
         return self.pages.currentWidget() is self.panels and self.view.is_calm and not is_list
 
     def _show_title(self) -> None:
         self.setWindowTitle(window_title(self._shown, self._open_alerts))
 
-    # Hold and replay
+    # Pause and replay
 
     def pause(self) -> None:
         """Pause the view or the replay. Recording continues."""
@@ -355,12 +347,11 @@ class MainWindow(QMainWindow):
 
     def _moved(self) -> None:
         """The time of the replay has changed."""
-        self.panels.timeline.set_instant(
-            None if self.history_controller.replay is None else self.history_controller.replay.now_ns()
-        )
+        replay = self.history_controller.replay
+        self.panels.timeline.set_instant(None if replay is None else replay.now_ns())
         self.pacer.request_refresh()
 
-    # What the user does
+    # Input
 
     def closeEvent(self, event: QCloseEvent) -> None:
         """Save the layout and hide. The application deletes the window after everything in it was closed."""
@@ -383,7 +374,7 @@ class MainWindow(QMainWindow):
             super().keyPressEvent(event)
 
     def focusNextPrevChild(self, next: bool) -> bool:
-        """Go through the window in reading order."""
+        """Move the focus in reading order."""
         stops, focused = tab_stops(self.parts), QApplication.focusWidget()
         if not stops:
             return False
@@ -399,7 +390,7 @@ class MainWindow(QMainWindow):
         return (*above, *panels.in_order)
 
     def dragEnterEvent(self, event: QDragEnterEvent) -> None:
-        """A recording may be dropped here."""
+        """Accept a recording."""
         if dropped_recording(event.mimeData()) is not None:
             event.acceptProposedAction()
 
@@ -436,14 +427,7 @@ class MainWindow(QMainWindow):
         self.view.set_appearance(self.view.theme, style)
         self.pacer.refresh()
 
-    # What comes
-
-    def _report(self, error: BaseException) -> None:
-        asyncio.get_running_loop().call_exception_handler(
-            {"message": "a task of the window failed", "exception": error}
-        )
-
-    # How it is put together
+    # Construction
 
     def _build(self) -> None:
         self.setAcceptDrops(True)
@@ -508,7 +492,7 @@ class MainWindow(QMainWindow):
         self.panels.timeline.hold_requested.connect(self.pause)
         self.panels.timeline.live_requested.connect(self.go_live)
         self.panels.add_actions(self.commands)
-        self.panels.follow(self.pacer)
+        self.panels.add_to_pacer(self.pacer)
         self.pacer.add(self.history_controller.history, self.history_controller.history.refresh)
         self.pacer.add(self.start_page, self._start_controller.refresh)
         self.pacer.add(self.all_clusters, self.all_clusters.refresh)

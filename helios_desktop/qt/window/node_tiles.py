@@ -1,9 +1,9 @@
-"""The nodes of the cluster: those in trouble first, in a filled box; the others are only text."""
+"""The nodes of the cluster: those with a problem first, in a filled box; the others are only text."""
 
 from typing import Final, NamedTuple
 
 from PySide6.QtCore import QPointF, QRectF, Qt
-from PySide6.QtGui import QColor, QFont, QFontMetricsF, QPainter, QPaintEvent, QPen, QResizeEvent
+from PySide6.QtGui import QColor, QFont, QFontMetricsF, QPainter, QPaintEvent, QResizeEvent
 from PySide6.QtWidgets import QAbstractButton, QWidget
 
 from helios_desktop.core.cluster.health import (
@@ -24,20 +24,21 @@ from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for
 from helios_desktop.qt.style.theme import role_word, ui_font
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.labels import plain_tip
+from helios_desktop.qt.widgets.painting import draw_background, draw_focus
 
 _GAP: Final = 8
 _MIN_WIDTH_PX: Final = 150
 _MAX_TWO_LINE_TILES: Final = 4
-"""Up to so many nodes have a second line."""
+"""With more nodes than this, tiles have no second line."""
 _DAY_NS: Final = 86_400 * NS
 
 
 class Tile(NamedTuple):
-    """What is said about a node.
+    """The contents of a node's tile.
 
     state:    its role, or what is wrong with it; detail: the most important values
     has_problem: it takes part in the cluster, but needs attention
-    is_past:  nothing valid is known any more: the role is the last one reported
+    is_past:  all reports are stale, and the role is the last one reported
     """
 
     node: str
@@ -51,7 +52,7 @@ class Tile(NamedTuple):
 
     @property
     def text(self) -> str:
-        """All of it in one line."""
+        """The whole tile in one line."""
         return ", ".join(part for part in (f"{self.node}: {self.state}", self.detail) if part)
 
 
@@ -69,7 +70,7 @@ class NodeTiles(QWidget):
         view.node_changed.connect(self.refresh)
 
     def refresh(self) -> None:
-        """Draw what changed."""
+        """Update what has changed."""
         view = self._view
         tiles = tiles_of(view.state, view.health, view.now_ns, view.times)
         if list(self.tiles) != [tile.node for tile in tiles]:
@@ -106,57 +107,51 @@ class NodeTiles(QWidget):
 
 
 class NodeTile(QAbstractButton):
-    """One node."""
+    """A button that shows `tile`."""
 
     def __init__(self, parent: NodeTiles, view: ViewContext) -> None:
         super().__init__(parent)
         self._view = view
-        self._tile = Tile("", "question", "", "")
+        self.tile = Tile("", "question", "", "")
         self._drawn: tuple[object, ...] = ()
         self.setCursor(Qt.CursorShape.PointingHandCursor)
+        self.setAttribute(Qt.WidgetAttribute.WA_Hover)
         self.clicked.connect(self._open)
 
-    @property
-    def tile(self) -> Tile:
-        """What it says."""
-        return self._tile
-
     def show_tile(self, tile: Tile) -> None:
-        """Show this from now on."""
+        """Show this tile. It is repainted only if something has changed."""
         view = self._view
         drawn = (tile, view.theme.name, view.health.level, view.node == tile.node)
         if drawn != self._drawn:
-            self._tile, self._drawn = tile, drawn
+            self.tile, self._drawn = tile, drawn
             self.setAccessibleName(tile.text)
             self.setToolTip(plain_tip(tile.text))
             self.update()
 
     def _open(self) -> None:
-        self._view.open_node(None if self._view.node == self._tile.node else self._tile.node)
+        self._view.open_node(None if self._view.node == self.tile.node else self.tile.node)
 
     def paintEvent(self, _event: QPaintEvent) -> None:
-        """Draw the box if the node is in trouble, its symbol, its name and its state."""
+        """Draw the box if the node has a problem, its symbol, its name and its state."""
         painter = QPainter(self)
         painter.setRenderHint(QPainter.RenderHint.Antialiasing)
-        view, tile, measures = self._view, self._tile, measures_for(self.window().width())
+        view, tile, measures = self._view, self.tile, measures_for(self.window().width())
         theme, is_critical = view.theme, view.health.level is Health.CRITICAL
         name, state, detail = theme.text, theme.text_secondary, theme.text_secondary
         symbol_colour = theme.role_colour(tile.role)
-        ground: QColor | None = None
+        background: QColor | None = None
         if tile.is_lost:
-            ground = theme.critical_fill_quiet if is_critical else theme.critical_fill
+            background = theme.critical_fill_quiet if is_critical else theme.critical_fill
             name = symbol_colour = theme.on_critical
             state = detail = theme.on_critical_secondary
         elif tile.has_problem:
-            ground, state, detail = theme.warning_band, theme.warning_band_secondary, theme.text
+            background, state, detail = theme.warning_band, theme.warning_band_secondary, theme.text
         elif tile.is_past:
             name = state = detail = symbol_colour = theme.text_tertiary
         elif self.underMouse():
-            ground = theme.surface
-        if ground is not None:
-            painter.setPen(Qt.PenStyle.NoPen)
-            painter.setBrush(ground)
-            painter.drawRoundedRect(self.rect(), 8, 8)
+            background = theme.surface
+        if background is not None:
+            draw_background(painter, QRectF(self.rect()), background, 8)
         has_detail = self.height() >= measures.node
         middle = self.height() * (25 / 74 if has_detail else 0.5)
         draw_symbol(painter, tile.symbol, QPointF(OUTDENT + 8, middle), symbol_colour)
@@ -184,25 +179,14 @@ class NodeTile(QAbstractButton):
             painter.drawText(line, Qt.AlignmentFlag.AlignVCenter, text)
         if view.node == tile.node:
             painter.fillRect(QRectF(OUTDENT, self.height() - 3, self.width() - 2 * OUTDENT, 3), name)
-        if self.hasFocus() and self.window().testAttribute(Qt.WidgetAttribute.WA_KeyboardFocusChange):
-            painter.setPen(QPen(theme.accent, 2))
-            painter.setBrush(Qt.BrushStyle.NoBrush)
-            painter.drawRoundedRect(QRectF(self.rect()).adjusted(1, 1, -1, -1), 8, 8)
-
-    def enterEvent(self, event: object) -> None:
-        """Show that it can be opened."""
-        self.update()
-
-    def leaveEvent(self, event: object) -> None:
-        """Show that the pointer left."""
-        self.update()
+        draw_focus(painter, self, theme, 8)
 
 
 _ORDER: Final = (Role.LEADER, Role.CANDIDATE, Role.FOLLOWER, Role.UNKNOWN, Role.LEARNER)
 
 
 def tiles_of(state: ClusterState, health: ClusterHealth, now_ns: int, times: TimeStyle) -> list[Tile]:
-    """Return what to say about each member: first those in trouble, then the leader, then the others."""
+    """Return a tile per member: first those with a problem, then the leader, then the others."""
     members = [health.members.get(name) or MemberHealth(name) for name in state.nodes]
     members.sort(key=lambda one: (one.reachability not in LOST, _ORDER.index(_role(one, state)), one.id))
     tiles = [_tile(one, state.nodes[one.id], state, now_ns, times) for one in members]
@@ -217,7 +201,7 @@ def tiles_of(state: ClusterState, health: ClusterHealth, now_ns: int, times: Tim
 
 
 def _role(member: MemberHealth, state: ClusterState) -> Role:
-    """The present role, or the last one that was reported."""
+    """Return the current role, or the last one that was reported."""
     role = state.nodes[member.id].role if member.role is Role.UNKNOWN else member.role
     return Role.UNKNOWN if role is Role.UNREACHABLE else role
 
@@ -230,17 +214,8 @@ def _tile(member: MemberHealth, node: NodeState, state: ClusterState, now_ns: in
         lost_ns = lost_since_ns(member, state)
         since = "" if lost_ns is None else _since_text(lost_ns, now_ns, times)
         since = f"{loss_cause(member, state)} {since}".strip()
-        behind = (
-            ""
-            if not node.lag
-            else (
-                f"{count_text(node.lag or 0)} entry behind"
-                if node.lag == 1
-                else f"{count_text(node.lag or 0)} entries behind"
-            )
-        )
-        detail = _joined(since, behind)
-        return Tile(node.id, "cross", word, detail, is_lost=True, role=Role.UNREACHABLE)
+        behind = f"{count_text(node.lag)} {'entry' if node.lag == 1 else 'entries'} behind" if node.lag else ""
+        return Tile(node.id, "cross", word, _joined(since, behind), is_lost=True, role=Role.UNREACHABLE)
     if member.role is Role.UNKNOWN and member.reachability is Reachability.UNKNOWN:
         ago = "" if node.reported_ns is None else f"{age_text(now_ns - node.reported_ns)} ago"
         was = {Role.LEADER: "was leader", Role.FOLLOWER: "was follower", Role.CANDIDATE: "was candidate"}
@@ -254,8 +229,8 @@ def _tile(member: MemberHealth, node: NodeState, state: ClusterState, now_ns: in
     else:
         lag = "" if node.lag is None else f"lag {count_text(node.lag)}"
         latency = None if node.latency is None else node.latency.p50_value_ms or node.latency.avg_value_ms
-        slow = "slow: {latency}" if latency is not None and latency >= SLOW_MS else "{latency}"
-        detail = _joined(lag, "" if latency is None else slow.format(latency=latency_text(latency))) or _term(node)
+        delay = "" if latency is None else ("slow: " if latency >= SLOW_MS else "") + latency_text(latency)
+        detail = _joined(lag, delay) or _term(node)
     return Tile(node.id, ROLE_SYMBOLS[role], role_word(role), detail, role=role)
 
 

@@ -31,10 +31,10 @@ from helios_desktop.qt.wording.connection_text import connection_summary
 
 
 class Panels(QWidget):
-    """The window places `header` and `banner` above this page. `selected` is the event that is selected."""
+    """The window places `header` and `banner` above this page. `selected` is the number of the selected event."""
 
     seek_requested = Signal(object)
-    """The user selected the event of this number, so a replay goes to its time."""
+    """The user selected the event with this number. A replay jumps to its time."""
 
     def __init__(self, view: ViewContext, settings: QSettings, tasks: Tasks) -> None:
         super().__init__()
@@ -72,9 +72,9 @@ class Panels(QWidget):
         if selected is not None:
             self.inspector.show_event(selected)
 
-    def follow(self, pacer: Pacer) -> None:
-        """Have all of them painted at its pace."""
-        # The banner shows itself, so it goes by the header.
+    def add_to_pacer(self, pacer: Pacer) -> None:
+        """Register the panels with the pacer."""
+        # The banner must also be refreshed while it is hidden, so it depends on the visibility of the header.
         pacer.add(self.header, self.header.refresh)
         pacer.add(self.header, self.banner.refresh)
         for panel in (self.nodes, self.charts, self.timeline, self.side):
@@ -103,14 +103,14 @@ class Panels(QWidget):
         self.inspector.setFocus()
 
     def add_actions(self, commands: Commands) -> None:
-        """Offer below an explanation what one does with it."""
+        """Add the buttons below the explanation of the health and below the details of an event."""
         for page in (self.why, self.inspector):
             page.add_action("Create report…", commands["recording.report"])
             page.add_button("Copy", page.copy_text)
             page.add_action("Bookmark", commands["notes.bookmark"])
 
     def show_jump(self) -> None:
-        """Log and series of what is shown are others than before."""
+        """Update the panels after the events and series were replaced."""
         self.banner.reset_problems()
         self.charts.redraw()
 
@@ -124,7 +124,7 @@ class Panels(QWidget):
         self._show_node()
 
     def show_why(self) -> None:
-        """Explain the health at the right."""
+        """Open the explanation of the health in the side panel."""
         self.side.open("why")
         self.header.refresh()
 
@@ -136,7 +136,7 @@ class Panels(QWidget):
     def resizeEvent(self, event: QResizeEvent) -> None:
         """Share the height."""
         super().resizeEvent(event)
-        self._share()
+        self._share_height()
 
     @property
     def in_order(self) -> tuple[QWidget, ...]:
@@ -169,10 +169,10 @@ class Panels(QWidget):
         for column in range(2):
             grid.setColumnStretch(column, column + 1 if is_wide else 1 - column)
 
-    def _share(self) -> None:
+    def _share_height(self) -> None:
         width = self.window().width()
         measures = measures_for(width)
-        self.side.follow_width(width)
+        self.side.fit_to_window(width)
         is_wide = width >= WIDE_PX
         self._arrange(is_wide=is_wide)
         room = self.height() - 10 - self.nodes.height() - 14 - self.charts.lanes_px - 10
@@ -231,7 +231,7 @@ class Panels(QWidget):
         self.charts.range.changed.connect(lambda: range_menu.show_range(view.times))
         view.appearance_changed.connect(lambda: range_menu.show_range(view.times))
         range_menu.show_range(view.times)
-        self.charts.heights_changed.connect(self._share)
+        self.charts.heights_changed.connect(self._share_height)
         self.charts.range_selected.connect(self._filter_time)
         self.charts.event_activated.connect(self.seek)
         self.inspector.event_activated.connect(self.seek)

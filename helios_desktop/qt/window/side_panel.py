@@ -19,7 +19,7 @@ MIN_PX: Final = 296
 _MAX_SHARE: Final = 0.6
 """As a share of the width of the window."""
 _BESIDE_PX: Final = 560
-"""Everything beside the panel needs that width. In a window without room for both, the panel takes its place."""
+"""The minimum width of the content beside the panel. In a window without room for both, the panel takes its place."""
 _EDGE_PX: Final = 5
 _SETTING: Final = "inspector/width"
 
@@ -58,11 +58,11 @@ class SidePanel(QWidget):
         """Show this page."""
         self._stack.setCurrentWidget(self._pages[key])
         self.show()
-        self.follow_width(self.window().width())
+        self.fit_to_window(self.window().width())
         self.refresh()
 
     def close_page(self) -> None:
-        """Hide the panel. If it has the focus, what is beside it gets that."""
+        """Hide the panel. If it has the focus, the widget beside it gets the focus."""
         key = next(key for key, page in self._pages.items() if page is self._stack.currentWidget())
         focused = QApplication.focusWidget()
         self.hide()
@@ -78,7 +78,7 @@ class SidePanel(QWidget):
             self.open(key)
 
     def refresh(self) -> None:
-        """Draw what changed in the page that is shown."""
+        """Refresh the current page and the title."""
         page = self._stack.currentWidget()
         if not self.isHidden() and isinstance(page, Page):
             page.refresh()
@@ -88,7 +88,7 @@ class SidePanel(QWidget):
             tint(self.title, theme.text)
             self.close_.set_colours(theme.text_secondary, theme.text_tertiary, theme.accent)
 
-    def follow_width(self, width: int) -> None:
+    def fit_to_window(self, width: int) -> None:
         """Apply the width that the user selected, as far as there is room."""
         most = min(width - _BESIDE_PX, round(width * _MAX_SHARE))
         self._beside.setHidden(most < MIN_PX and not self.isHidden())
@@ -102,9 +102,9 @@ class SidePanel(QWidget):
             self.setFixedWidth(max(MIN_PX, min(int(str(chosen)), most)))
 
     def hideEvent(self, event: QHideEvent) -> None:
-        """Give the room back."""
+        """Show the widget beside the panel again."""
         super().hideEvent(event)
-        self.follow_width(self.window().width())
+        self.fit_to_window(self.window().width())
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
         """Escape closes the panel."""
@@ -119,14 +119,14 @@ class SidePanel(QWidget):
         self._edge.setFixedHeight(self.height())
 
     def paintEvent(self, _event: QPaintEvent) -> None:
-        """Draw the ground."""
+        """Draw the background."""
         QPainter(self).fillRect(self.rect(), self._view.theme.surface)
 
     def _drag(self, left: int) -> None:
-        """Move the left edge to this place, relative to the present one."""
+        """Move the left edge by `left` pixels."""
         if not isinstance(self._stack.currentWidget(), DemoPanel):
             self._settings.setValue(_SETTING, max(MIN_PX, self.width() - left))
-            self.follow_width(self.window().width())
+            self.fit_to_window(self.window().width())
 
     def _build(self) -> None:
         self.setAccessibleName("Details")

@@ -1,4 +1,4 @@
-"""Does what the user chooses on the start page, and keeps its lists up to date."""
+"""Handles the user's choices on the start page, and keeps its lists up to date."""
 
 import tempfile
 import time
@@ -51,7 +51,7 @@ class StartController:
         replay_controller: ReplayController,
         settings_controller: SettingsController,
     ) -> None:
-        """Let these do what the user chooses."""
+        """Connect the signals of the page to these controllers."""
         page = self.page
         page.demo_requested.connect(connect_controller.start_demo)
         page.connect_requested.connect(connect_controller.ask)
@@ -102,5 +102,5 @@ class StartController:
             self._tasks.start(self._replay_example(path))
 
     async def _replay_example(self, path: Path) -> None:
-        # Its answer would only say that the recording of an earlier version was converted.
+        # The example has an earlier format. The returned message, that it was converted, is of no use to the user.
         await self._host.open_recording(path)

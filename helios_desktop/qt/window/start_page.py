@@ -1,4 +1,4 @@
-"""The start page: what one can do, the saved clusters with their last known state, and recent recordings."""
+"""The start page: the ways to begin, the saved clusters with their last known state, and recent recordings."""
 
 import time
 from collections.abc import Callable
@@ -6,9 +6,9 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from PySide6.QtCore import QPoint, QPointF, QRectF, QSettings, Qt, Signal
+from PySide6.QtCore import QPoint, QPointF, QRectF, QSettings, Signal
 from PySide6.QtGui import QPainter, QPaintEvent, QResizeEvent, QShowEvent
-from PySide6.QtWidgets import QHBoxLayout, QMenu, QScrollArea, QVBoxLayout, QWidget
+from PySide6.QtWidgets import QHBoxLayout, QMenu, QVBoxLayout, QWidget
 
 from helios_desktop.core.config.saved_clusters import Profile
 from helios_desktop.core.system.tasks import Tasks
@@ -36,6 +36,7 @@ from helios_desktop.qt.widgets.painting import (
     scale_of,
 )
 from helios_desktop.qt.window.example import MIN_HEIGHT, Example
+from helios_desktop.qt.window.layout import scroll_area
 
 _TOP_PX: Final = 10
 """Between the headline's area and what is below it, as on the page of a cluster."""
@@ -46,7 +47,7 @@ _BUTTON_PX: Final = 30
 
 
 class StartPage(QWidget):
-    """`set_busy` while a choice is being carried out, so that it is not asked for twice.
+    """Call `set_busy` while a choice is being carried out, so that it cannot be made twice.
 
     journal_of: returns where a saved cluster is recorded
     """
@@ -62,7 +63,7 @@ class StartPage(QWidget):
     edit_requested = Signal(object)
     """The user wants to edit this `Profile`."""
     discard_requested = Signal(object)
-    """This `Profile` of the last session need not wait for the user any more."""
+    """The user does not want to restore this `Profile` of the last session."""
     file_requested = Signal(object)
     """The user wants to open the recording at this path."""
 
@@ -101,7 +102,8 @@ class StartPage(QWidget):
         self.problem = make_note(kind="problem")
         self.profiles: list[SavedClusterRow] = []
         self.recordings: list[RecordingRow] = []
-        self._scroll = QScrollArea()
+        self._content = QWidget()
+        self._scroll = scroll_area(self._content)
         self._files_head = QWidget()
         self._open = FlatButton("Open…", "document")
         self._build()
@@ -116,7 +118,7 @@ class StartPage(QWidget):
         return "Watch a Raft cluster", sentence
 
     def take_focus(self) -> None:
-        """Give the focus to what Enter should do."""
+        """Give the focus to the default choice."""
         (self.profiles[0] if self.profiles else self.demo).setFocus()
 
     def set_busy(self, is_busy: bool) -> None:
@@ -132,7 +134,7 @@ class StartPage(QWidget):
         `problem` says why the saved ones cannot be read.
         """
         if (profiles, problem, waiting) == self._listed:
-            return  # the one that has the focus keeps it
+            return  # so that the focused row keeps the focus
         self._listed = profiles, problem, waiting
         had_focus = any(row.hasFocus() for row in self.profiles)
         awaited = {profile.id for profile in waiting}
@@ -154,7 +156,7 @@ class StartPage(QWidget):
             self._tasks.start(self._read_histories())
 
     def refresh(self) -> None:
-        """Draw it in another look."""
+        """Apply the current theme."""
         theme = self._view.theme
         for button in (self.settings, self.search):
             button.set_colours(theme.text_secondary, theme.text_tertiary, theme.accent)
@@ -177,8 +179,7 @@ class StartPage(QWidget):
         """Draw the name of the program, the headline and its sentence."""
         painter, theme, measures = QPainter(self), self._view.theme, measures_for(self.window().width())
         painter.fillRect(self.rect(), theme.background)
-        name = "Helios Desktop"
-        draw_text(painter, QPointF(MARGIN, measures.top_bar / 2), name, theme.text, measures.body, SEMIBOLD)
+        draw_text(painter, QPointF(MARGIN, measures.top_bar / 2), "Helios Desktop", theme.text, measures.body, SEMIBOLD)
         size = measures.headline
         middle = measures.top_bar + (24.0 if size < 40 else 38.0 if size < 50 else 44.0)
         headline, sentence = self.headline
@@ -188,7 +189,7 @@ class StartPage(QWidget):
             room = self.width() - 2 * MARGIN
             draw_text(painter, QPointF(MARGIN, middle), sentence, theme.text_secondary, measures.title, width=room)
 
-    # What is on the disk
+    # Reading files
 
     async def _read_histories(self) -> None:
         for row in tuple(self.profiles):
@@ -202,7 +203,7 @@ class StartPage(QWidget):
         found = []
         for recent in recent_recordings(self._settings):
             if not self.isVisible():
-                return  # something is shown now, which needs the processor
+                return  # a cluster is shown now, which needs the processor
             if (one := await in_thread(partial(read_recording, recent))) is not None:
                 found.append(one)
         if found == [row.recording for row in self.recordings]:
@@ -217,7 +218,7 @@ class StartPage(QWidget):
             self.recordings.append(row)
         self._arrange()
 
-    # What is shown where
+    # Layout
 
     @property
     def _choices(self) -> tuple["StartChoice", ...]:
@@ -230,7 +231,7 @@ class StartPage(QWidget):
         self.menu(row).popup(row.mapToGlobal(at))
 
     def menu(self, row: SavedClusterRow) -> QMenu:
-        """Return what else can be done with a saved cluster. It is deleted when it closes."""
+        """Return the context menu of a saved cluster. It is deleted when it closes."""
         menu = QMenu(self)
         menu.aboutToHide.connect(menu.deleteLater)
         menu.addAction("Connect", row.click)
@@ -244,7 +245,7 @@ class StartPage(QWidget):
         self.file_requested.emit(path)
 
     def _arrange(self) -> None:
-        """Show what belongs to a start with saved clusters, or to the first one."""
+        """Show the layout with saved clusters, or the one for the first start."""
         has_saved, has_files = bool(self.profiles), bool(self.recordings)
         self._scroll.setVisible(has_saved or has_files)
         self._files_head.setVisible(has_files)
@@ -307,8 +308,6 @@ class StartPage(QWidget):
         head.setContentsMargins(MARGIN, 20, MARGIN - PADDING, 0)
         head.addWidget(make_label("Recordings", kind="heading"), 1)
         head.addWidget(self._open)
-        self._content = QWidget()
-        self._content.setProperty("kind", "ground")
         column = QVBoxLayout(self._content)
         column.setContentsMargins(0, 0, 0, 0)
         column.setSpacing(0)
@@ -319,10 +318,6 @@ class StartPage(QWidget):
         column.addWidget(self._files_head)
         column.addLayout(self._files)
         column.addStretch(1)
-        self._scroll.setWidgetResizable(True)
-        self._scroll.setFocusPolicy(Qt.FocusPolicy.NoFocus)
-        self._scroll.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
-        self._scroll.setWidget(self._content)
         self._connect_signals()
         self.refresh()
 
@@ -337,10 +332,10 @@ class StartPage(QWidget):
 
 
 class StartChoice(RowButton):
-    """Something to begin with. All of it can be pressed, not only what looks like a button.
+    """A way to begin. The whole area can be clicked, not only the button.
 
-    name: its symbol, its title, and what its button says
-    about, short: what it is for, in the large form with the button, and in the small one
+    name: its symbol, its title, and the text of its button
+    about, short: its description in the large form, which has the button, and in the small one
     """
 
     def __init__(
@@ -357,14 +352,16 @@ class StartChoice(RowButton):
         self.setAccessibleDescription(about)
 
     def show_small(self, is_small: bool) -> None:
-        """Leave the button out."""
+        """Switch to the small form, which has no button, or back."""
         self._is_small = is_small
         self.update()
 
     def height_for(self, width: int) -> int:
-        """Return how high it is at this width."""
+        """Return its height at this width."""
         scale = scale_of(self)
-        return round((self._write(None, (width - 2 * OUTDENT) / scale + 2 * OUTDENT) + 14 + _BUTTON_PX) * scale)
+        return round(
+            (self._draw_description(None, (width - 2 * OUTDENT) / scale + 2 * OUTDENT) + 14 + _BUTTON_PX) * scale
+        )
 
     def paintEvent(self, _event: QPaintEvent) -> None:
         """Draw the symbol, the title, the sentences and the button."""
@@ -375,7 +372,7 @@ class StartChoice(RowButton):
         full_width, _height = enlarge(painter, self, OUTDENT)
         draw_symbol(painter, self._symbol, QPointF(OUTDENT + 8, 25), theme.text_secondary)
         draw_text(painter, QPointF(left, 25), self._title, ink, 17, SEMIBOLD, full_width - left)
-        top = self._write(painter, full_width) + 14
+        top = self._draw_description(painter, full_width) + 14
         if self._is_small:
             draw_focus(painter, self, theme, 8)
             return
@@ -388,7 +385,7 @@ class StartChoice(RowButton):
         draw_text(painter, QPointF(left + 14, room.center().y()), self._verb, ink, weight=MEDIUM)
         draw_focus(painter, self, theme, 8)
 
-    def _write(self, painter: QPainter | None, width: float) -> float:
+    def _draw_description(self, painter: QPainter | None, width: float) -> float:
         left = OUTDENT + MARGIN
         room = QRectF(left, 42, min(330, width - left - OUTDENT), 0)
         return room.top() + draw_paragraph(

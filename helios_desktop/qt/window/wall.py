@@ -32,6 +32,7 @@ from helios_desktop.qt.widgets.painting import (
     draw_label,
     draw_text,
     draw_text_before,
+    is_production,
     round_axis_top,
 )
 from helios_desktop.qt.window.all_clusters import COMMITS, SPAN_S, current_commits, graph_start
@@ -60,12 +61,12 @@ class WallDisplay(QWidget):
         self.setFocusPolicy(Qt.FocusPolicy.StrongFocus)
         self.setAttribute(Qt.WidgetAttribute.WA_OpaquePaintEvent)
         self.hide()
-        view.source_changed.connect(self._follow)
+        view.source_changed.connect(self._on_source_changed)
         view.appearance_changed.connect(self.update)
 
     @property
     def headline(self) -> Headline:
-        """What it says, as the header of the window does."""
+        """The same headline as in the header of the window."""
         view = self._view
         problem = self._problems.update(active_observers(view.state), view.now_ns)
         return headline_of(view.health, view.state, problem, view.now_ns)
@@ -85,7 +86,7 @@ class WallDisplay(QWidget):
         self._window.setWindowState(self._state_before | Qt.WindowState.WindowFullScreen)
 
     def leave(self) -> None:
-        """Show the window as it was."""
+        """Close it, and restore the state of the window."""
         if not self.isVisible():
             return
         self.hide()
@@ -93,13 +94,13 @@ class WallDisplay(QWidget):
         self._window.setWindowState(self._state_before)
 
     def refresh(self) -> None:
-        """Draw the present."""
+        """Repaint it, and update the texts for screen readers."""
         headline = self.headline
         self.setAccessibleName(f"{headline.text} {headline.duration}")
         self.setAccessibleDescription(headline.sentence)
         self.update()
 
-    def _follow(self) -> None:
+    def _on_source_changed(self) -> None:
         self._problems = ProblemTracker()
         if self._view.source is None:
             self.leave()
@@ -122,7 +123,7 @@ class WallDisplay(QWidget):
         self.leave()
 
     def paintEvent(self, _event: QPaintEvent) -> None:
-        """Draw everything on a sheet of the design's size, which is scaled to the screen."""
+        """Draw everything in the coordinates of `_DESIGN`, scaled to the screen."""
         painter, theme = QPainter(self), self._view.theme
         painter.fillRect(self.rect(), theme.background)
         scale = min(self.width() / _DESIGN[0], self.height() / _DESIGN[1])
@@ -142,7 +143,7 @@ class WallDisplay(QWidget):
         painter.fillRect(QRectF(0, 0, width, 336), band.fill)
         end = draw_text(painter, QPointF(_MARGIN, 54), source.target.name, band.text, _TEXT, SEMIBOLD)
         word = "REPLAY" if view.is_replay else environment_of(source)
-        fill = band.button if word.upper().startswith("PROD") else None
+        fill = band.button if is_production(word) else None
         draw_label(painter, QPointF(end + 18, 54), word, band.text, fill, 24)
         times = clock_style(view.times)
         clock = f"{minute_text(view.now_ns, times)} {zone_label(times, view.now_ns)}"

@@ -90,9 +90,7 @@ def recover(story: Story) -> None:
     story.status("node1", leader="node2", term=5)
 
 
-def test_a_cluster_is_looked_after_while_another_is_shown_and_its_alert_leads_to_the_event(
-    world: World, live: Story
-) -> None:
+def test_cluster_in_the_background_raises_an_alert_with_its_event(world: World, live: Story) -> None:
     other = Story(name="Staging")
     other.go_live()
     world.open(live)
@@ -109,7 +107,7 @@ def test_a_cluster_is_looked_after_while_another_is_shown_and_its_alert_leads_to
     assert world.kinds[1:] == [("incident", True)]
 
 
-def test_an_alert_is_open_until_it_is_over_and_seen(world: World, live: Story) -> None:
+def test_alert_is_open_until_it_is_resolved_and_seen(world: World, live: Story) -> None:
     world.open(live)
     lose_leader(live)
     wait(5, live)
@@ -120,7 +118,7 @@ def test_an_alert_is_open_until_it_is_over_and_seen(world: World, live: Story) -
     assert [one.is_open for one in world.alerting.all] == [False]
 
 
-def test_alerts_go_on_when_something_else_watches_the_cluster_and_go_with_it(world: World, live: Story) -> None:
+def test_alerts_survive_a_new_monitor_and_end_with_the_cluster(world: World, live: Story) -> None:
     opened = world.open(live)
     lose_leader(live)
     wait(5, live)
@@ -213,7 +211,7 @@ async def desk(world: World) -> AsyncIterator[NotificationBench]:
 Until = Callable[[Callable[[], bool]], Any]
 
 
-async def test_a_lost_leader_pops_up_and_its_recovery_with_how_long_it_lasted_takes_its_place(
+async def test_resolved_notification_replaces_that_of_the_lost_leader(
     world: World, desk: NotificationBench, live: Story, until: Until
 ) -> None:
     world.want(AlertSettings(sound=True))
@@ -243,7 +241,7 @@ async def test_a_lost_leader_pops_up_and_its_recovery_with_how_long_it_lasted_ta
     )
 
 
-async def test_without_a_service_the_tray_shows_it_and_without_a_tray_a_sentence_says_why_nothing_does(
+async def test_notification_falls_back_to_the_tray_and_then_to_an_error_message(
     world: World, desk: NotificationBench, live: Story, until: Until
 ) -> None:
     desk.screen.problem = "No service."
@@ -259,7 +257,7 @@ async def test_without_a_service_the_tray_shows_it_and_without_a_tray_a_sentence
     assert desk.notifying.problem == "No service."
 
 
-async def test_that_nothing_can_pop_up_is_known_before_anything_should(world: World, until: Until) -> None:
+async def test_missing_service_is_detected_before_the_first_alert(world: World, until: Until) -> None:
     desk = NotificationBench(world)
     desk.screen.problem = "No service."
     desk.notifying.begin()
@@ -267,7 +265,7 @@ async def test_that_nothing_can_pop_up_is_known_before_anything_should(world: Wo
     await desk.tasks.close()
 
 
-async def test_a_closed_cluster_takes_its_notifications_along(
+async def test_closing_a_cluster_withdraws_its_notifications(
     world: World, desk: NotificationBench, live: Story, until: Until
 ) -> None:
     opened = world.open(live)

@@ -1,4 +1,4 @@
-"""The bell counts what is open, and its list leads to it; the icon in the tray shows how the worst cluster stands."""
+"""The bell counts and lists open alerts. The tray icon shows the worst health of all clusters."""
 
 from collections.abc import Iterator
 from typing import Any
@@ -54,7 +54,7 @@ def alert_set(qapp: QApplication, qtbot: QtBot) -> AlertSet:
     return AlertSet(qtbot)
 
 
-def test_the_bell_counts_what_lasts_and_what_is_not_seen(alert_set: AlertSet) -> None:
+def test_bell_counts_active_and_unseen_alerts(alert_set: AlertSet) -> None:
     assert (alert_set.bell.text(), alert_set.bell.accessibleName()) == ("", "No open alerts")
     width = alert_set.bell.width()
     alert_set.add("incident", is_seen=True)
@@ -161,7 +161,7 @@ def test_the_tray_shows_the_worst_cluster_by_shape_and_colour(tray: Tray, live: 
     assert {size.width() for size in level_icon(Health.HEALTHY).availableSizes()} == set(SIZES_PX)
 
 
-def test_the_menu_of_the_tray_leads_to_each_cluster_and_out(tray: Tray) -> None:
+def test_tray_menu_offers_each_cluster_and_quit(tray: Tray) -> None:
     asked: list[object] = []
     tray.cluster_requested.connect(asked.append)
     tray.quit_requested.connect(lambda: asked.append("quit"))

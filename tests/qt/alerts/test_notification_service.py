@@ -30,7 +30,7 @@ async def bus(qapp: QApplication, monkeypatch: pytest.MonkeyPatch, tmp_path: Pat
         yield address
 
 
-def test_what_a_server_said_is_escaped_only_where_it_would_be_taken_for_markup() -> None:
+def test_body_is_escaped_only_if_the_service_supports_markup() -> None:
     marked_up = notify_message("helios-desktop", ICON, LOST, 7, has_markup=True).body
     assert marked_up[:5] == ("Helios", 7, ICON.as_uri(), LOST.title, "&lt;b&gt;node1&lt;/b&gt; &amp; others")
     assert marked_up[5] == ["default", "Open"]
@@ -42,7 +42,7 @@ def test_what_a_server_said_is_escaped_only_where_it_would_be_taken_for_markup()
 
 
 @needs_bus
-async def test_a_later_notification_takes_the_place_of_the_one_before_and_a_click_names_it(
+async def test_notification_replaces_the_previous_one_and_a_click_reports_its_key(
     bus: str, until: Until, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.delenv("XDG_ACTIVATION_TOKEN", raising=False)
@@ -81,7 +81,9 @@ async def test_missing_notification_service_is_shown_and_a_later_one_is_found(bu
     await service.close()
 
 
-async def test_without_a_bus_it_says_so(qapp: QApplication, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+async def test_missing_session_bus_is_reported(
+    qapp: QApplication, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
     monkeypatch.delenv("DBUS_SESSION_BUS_ADDRESS", raising=False)
     monkeypatch.setenv("XDG_RUNTIME_DIR", str(tmp_path))
     service = NotificationService("helios-desktop", ICON, lambda key: None)

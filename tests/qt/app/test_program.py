@@ -1,4 +1,4 @@
-"""Several clusters by real gateways in one program: each live and recorded, whatever becomes of the others."""
+"""Several clusters with real gateways in one program are monitored and recorded independently."""
 
 import asyncio
 from collections.abc import Callable
@@ -35,7 +35,7 @@ def phases(opened: OpenCluster) -> set[Phase]:
     return {observer.phase for observer in opened.monitor.state.observers.values()}
 
 
-async def test_a_gateway_that_dies_is_lost_by_its_own_cluster_alone(tmp_path: Path) -> None:
+async def test_lost_gateway_affects_only_its_own_cluster(tmp_path: Path) -> None:
     program = Program(
         DemoOptions(is_calm=True, speed=5),
         make_clock(),

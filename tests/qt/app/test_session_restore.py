@@ -1,4 +1,4 @@
-"""A start opens what was open last, and no fault of one cluster, nor a crash, stands in the way of the others."""
+"""The last session is restored, also if one cluster fails, but not after repeated crashes."""
 
 import asyncio
 from collections.abc import AsyncIterator, Callable
@@ -123,7 +123,7 @@ async def test_an_error_in_one_cluster_does_not_affect_the_others(home: Home, mo
     async with home.run() as (program, _session):
         await until(lambda: len(names(program)) == 2)
         assert sorted(names(program)) == ["Demo", "staging"]
-    assert errors == ["a cluster of the last session could not be opened"]
+    assert errors == ["restoring a cluster of the last session failed"]
 
 
 async def test_the_session_is_not_restored_after_two_crashes(home: Home) -> None:

@@ -59,9 +59,7 @@ async def test_cluster_that_is_open_is_shown_instead_of_the_page_of_all_clusters
     assert window.pages.currentWidget() is window.panels
 
 
-async def test_closing_a_cluster_leads_to_the_next_one_and_the_last_to_the_first_page(
-    host: WindowHost, program: Program
-) -> None:
+async def test_closing_a_cluster_shows_the_next_one_or_the_start_page(host: WindowHost, program: Program) -> None:
     window = host.window
     for name, port in (("a", 9), ("b", 10), ("c", 11)):
         await host.connect(cluster(name, port))

@@ -1,25 +1,21 @@
-"""Several open clusters: the page with all of them, the menu, the rail, and the wall display of one."""
+"""The page with all open clusters."""
 
 from collections.abc import AsyncIterator
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from PySide6.QtCore import QSettings, Qt
-from PySide6.QtTest import QTest
+from PySide6.QtCore import QSettings
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.config.saved_clusters import Profile
 from helios_desktop.core.journal.recorder import Recorder
-from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.monitor.fleet import OpenCluster
-from helios_desktop.qt.clusters.open_clusters import short_names
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
-from helios_desktop.qt.window.wall import axis_ticks
 from helios_gateway.simulation.engine.faults import Stop
-from tests.qt.recordings import Until, open_recorder
+from tests.qt.recordings import open_recorder
 from tests.qt.scene import FakeHost, Story
 from tests.qt.simulated import SimulatedStory
 
@@ -47,9 +43,6 @@ async def window(qapp: QApplication, host: FakeHost, settings: QSettings, live: 
     made.deleteLater()
 
 
-# The page with all clusters
-
-
 async def degraded(host: FakeHost, recorder: Recorder | None = None) -> OpenCluster:
     """Open a cluster that lost a follower."""
     made = SimulatedStory(recorder=recorder)
@@ -59,7 +52,7 @@ async def degraded(host: FakeHost, recorder: Recorder | None = None) -> OpenClus
     return name(host.open(made.story), "bank")
 
 
-async def test_worst_cluster_comes_first_and_says_what_its_header_would(window: MainWindow, host: FakeHost) -> None:
+async def test_worst_cluster_comes_first_with_its_headline(window: MainWindow, host: FakeHost) -> None:
     await degraded(host)
     window.commands["clusters.all"].trigger()
     page = window.all_clusters
@@ -113,64 +106,6 @@ async def test_closed_cluster_loses_its_card(window: MainWindow, host: FakeHost)
     assert [card.summary.name for card in window.all_clusters.cards.values()] == ["shop-prod"]
 
 
-# The menu below the name of the cluster
-
-
-async def test_menu_lists_open_clusters_with_their_state_and_then_saved_ones(
-    window: MainWindow, host: FakeHost
-) -> None:
-    menu = window.clusters.menu(window, window.commands, window.menuBar().actions(), DARK)
-    texts = [action.text() for action in menu.actions() if not action.isSeparator()]
-    assert texts[0] == "shop-prod\tHealthy"
-    assert texts[1].startswith("shop-etcd\t")
-    assert "staging\thttps://s.example.com" in texts
-    assert texts[-4:] == ["&Cluster", "&View", "&Go", "&Help"]
-    menu.actions()[1].trigger()
-    assert host.asked == [("show", host.opened[1])]
-
-
-async def test_cluster_of_the_window_closes(window: MainWindow, host: FakeHost, until: Until) -> None:
-    first = host.opened[0]
-    window.commands["cluster.close"].trigger()
-    await until(lambda: bool(host.asked))
-    assert host.asked == [("close", first)]
-
-
-# The rail
-
-
-async def test_rail_is_shown_in_a_wide_window_with_several_clusters(window: MainWindow, host: FakeHost) -> None:
-    assert window.rail.isVisible()
-    first, second = window.rail.buttons.values()
-    assert (first.text(), second.text()) == ("prod", "etcd")
-    assert first.accessibleName() == "shop-prod: Healthy"
-    second.click()
-    assert host.asked == [("show", host.opened[1])]
-    host.opened = host.opened[:1]
-    window.pacer.refresh()
-    assert not window.rail.isVisible()
-
-
-async def test_rail_needs_a_wide_window(window: MainWindow) -> None:
-    window.resize(1280, 800)
-    window.pacer.refresh()
-    assert not window.rail.isVisible()
-
-
-@pytest.mark.parametrize(
-    ("names", "short"),
-    [
-        (["shop-prod", "shop-etcd"], ["prod", "etcd"]),
-        (["shop-prod", "bank-prod"], ["shop-prod", "bank-prod"]),
-        (["a", "b"], ["a", "b"]),
-        (["shop-prod"], ["shop-prod"]),
-        (["shop-", "shop-a"], ["shop-", "shop-a"]),
-    ],
-)
-def test_short_names_leave_out_what_all_have_in_common(names: list[str], short: list[str]) -> None:
-    assert short_names(names) == short
-
-
 async def test_space_does_not_pause_a_cluster_behind_the_page_with_all_clusters(window: MainWindow) -> None:
     window.show_all_clusters()
     window.commands["view.hold"].trigger()
@@ -178,45 +113,16 @@ async def test_space_does_not_pause_a_cluster_behind_the_page_with_all_clusters(
     assert not window.view.is_paused
 
 
-# The wall display
-
-
-async def test_wall_display_covers_the_window_until_escape(window: MainWindow) -> None:
-    window.commands["wall.show"].trigger()
-    assert window.wall.isVisible()
-    assert window.isFullScreen()
-    window.pacer.refresh()
-    assert window.wall.accessibleName().startswith("Healthy")
-    assert window.wall.geometry() == window.rect()
-    QTest.keyClick(window.wall, Qt.Key.Key_Escape)
-    assert not window.wall.isVisible()
-    assert not window.isFullScreen()
-
-
-async def test_wall_display_shows_the_present_although_the_view_was_paused(window: MainWindow) -> None:
-    window.pause()
-    window.commands["wall.show"].trigger()
-    assert not window.view.is_paused
-
-
-async def test_window_is_maximized_again_after_the_wall_display(window: MainWindow) -> None:
-    window.showMaximized()
-    window.commands["wall.show"].trigger()
-    assert window.isFullScreen()
-    QTest.keyClick(window.wall, Qt.Key.Key_Escape)
-    assert (window.isMaximized(), window.isFullScreen()) == (True, False)
-    window.commands["window.full"].trigger()
-    window.commands["window.full"].trigger()
-    assert (window.isMaximized(), window.isFullScreen()) == (True, False)
-
-
-@pytest.mark.parametrize("span_s", [60, 90, 200, 900])
-def test_times_on_the_wall_display_differ(span_s: int) -> None:
-    texts = [text for _at_s, text in axis_ticks(1_700_000_000, 1_700_000_000 + span_s, TimeStyle.UTC)]
-    assert 0 < len(texts) == len(set(texts))
-
-
-async def test_wall_display_ends_with_its_cluster(window: MainWindow) -> None:
-    window.wall.toggle()
-    window.show_monitor(None)
-    assert not window.wall.isVisible()
+@pytest.mark.parametrize(("environment", "is_filled"), [("prod", True), ("PRD", True), ("LIVE", True), ("DEV", False)])
+async def test_production_label_is_filled_on_card_and_wall_display(
+    window: MainWindow, host: FakeHost, monkeypatch: pytest.MonkeyPatch, environment: str, is_filled: bool
+) -> None:
+    filled: list[bool] = []
+    for module in ("all_clusters", "wall"):
+        path = f"helios_desktop.qt.window.{module}"
+        monkeypatch.setattr(f"{path}.environment_of", lambda _source: environment)
+        monkeypatch.setattr(f"{path}.draw_label", lambda *arguments: filled.append(arguments[4] is not None))
+    window.all_clusters.refresh()
+    window.all_clusters.cards[host.opened[0]].grab()
+    window.wall.grab()
+    assert filled == [is_filled, is_filled]

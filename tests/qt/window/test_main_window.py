@@ -1,4 +1,4 @@
-"""The window as a whole: choices, hold, keys, themes, and a clean end."""
+"""The window as a whole: start page, pause, shortcuts, themes, and shutdown."""
 
 import asyncio
 import gc
@@ -60,7 +60,7 @@ def open_dialog(window: MainWindow) -> ConnectDialog | None:
 # Choices
 
 
-async def test_the_first_run_offers_what_one_can_do(window: MainWindow, host: FakeHost, until: Until) -> None:
+async def test_first_start_offers_demo_connect_and_open(window: MainWindow, host: FakeHost, until: Until) -> None:
     assert window.pages.currentWidget() is window.start_page
     assert window.windowTitle() == "Helios"
     window.start_page.demo.click()
@@ -85,7 +85,7 @@ async def test_saved_clusters_are_listed_and_ask_for_a_missing_password(
     assert await host.secrets.get("p1", "password") == "pw"
 
 
-async def test_a_cluster_of_several_gateways_is_listed_in_a_few_letters(window: MainWindow, host: FakeHost) -> None:
+async def test_addresses_of_several_gateways_are_abbreviated(window: MainWindow, host: FakeHost) -> None:
     gateways = ("https://a.example.com", "b.example.com:8443", "https://c.example.com")
     host.profiles.save(Profile(id="p1", name="R&D", addresses=gateways, environment="PROD"))
     window.show_monitor(None)
@@ -107,7 +107,7 @@ async def test_the_saved_cluster_that_has_the_focus_keeps_it_while_files_change(
     assert window.focusWidget() is chosen is window.start_page.profiles[0]
 
 
-async def test_a_kept_password_is_used_without_asking(window: MainWindow, host: FakeHost, until: Until) -> None:
+async def test_saved_password_is_used_without_asking(window: MainWindow, host: FakeHost, until: Until) -> None:
     host.profiles.save(Profile(id="p1", name="prod", addresses=("https://gw.example.com",), username="ops"))
     await host.secrets.set("p1", "password", "kept")
     window.show_monitor(None)
@@ -116,7 +116,7 @@ async def test_a_kept_password_is_used_without_asking(window: MainWindow, host: 
     assert (host.targets[0].name, host.targets[0].credentials.password) == ("prod", "kept")
 
 
-async def test_a_token_replaces_the_password_that_was_kept(window: MainWindow, host: FakeHost, until: Until) -> None:
+async def test_token_replaces_the_saved_password(window: MainWindow, host: FakeHost, until: Until) -> None:
     host.profiles.save(Profile(id="p1", name="prod", addresses=("https://gw.example.com",), username="ops"))
     await host.secrets.set("p1", "password", "old")
     window.show_monitor(None)
@@ -138,7 +138,7 @@ async def test_a_token_replaces_the_password_that_was_kept(window: MainWindow, h
     assert (host.targets[0].credentials.token, host.targets[0].credentials.has_login) == ("abc", False)
 
 
-async def test_a_broken_profile_file_is_shown_on_the_first_page(window: MainWindow, host: FakeHost) -> None:
+async def test_invalid_profile_file_is_reported_on_the_start_page(window: MainWindow, host: FakeHost) -> None:
     host.profiles.path.parent.mkdir(parents=True, exist_ok=True)
     host.profiles.path.write_text("nonsense")
     window.show_monitor(None)
@@ -146,9 +146,7 @@ async def test_a_broken_profile_file_is_shown_on_the_first_page(window: MainWind
     assert window.start_page.demo.isEnabled()
 
 
-async def test_one_choice_at_a_time_and_a_dialog_that_is_cancelled_frees_the_next(
-    window: MainWindow, until: Until
-) -> None:
+async def test_start_page_is_disabled_until_the_dialog_is_cancelled(window: MainWindow, until: Until) -> None:
     window.start_page.connect_.click()
     await until(lambda: open_dialog(window) is not None)
     assert not window.start_page.demo.isEnabled()
@@ -174,16 +172,14 @@ async def test_a_link_fills_in_the_address_and_does_not_connect(
     assert host.targets == []
 
 
-async def test_a_hostile_link_is_a_sentence_in_the_window(window: MainWindow) -> None:
+async def test_invalid_link_is_reported_in_the_banner(window: MainWindow) -> None:
     window.follow_link("helios://ada:s3cret@gw1.example:8443")
     assert open_dialog(window) is None
     assert "Invalid link" in window.panels.banner.text
     assert "s3cret" not in window.panels.banner.text
 
 
-async def test_a_failure_of_the_program_is_a_sentence_in_the_window(
-    window: MainWindow, host: FakeHost, until: Until
-) -> None:
+async def test_unexpected_error_is_reported_in_the_banner(window: MainWindow, host: FakeHost, until: Until) -> None:
     host.error = "The demo cannot start: no free port."
     window.start_page.demo.click()
     await until(window.panels.banner.isVisible)
@@ -221,7 +217,7 @@ async def test_gateways_that_are_added_are_watched_and_saved(window: MainWindow,
 # Watching
 
 
-async def test_what_comes_is_shown_at_the_pace(watching: MainWindow, live: Story, until: Until) -> None:
+async def test_new_messages_are_drawn_by_the_pacer(watching: MainWindow, live: Story, until: Until) -> None:
     assert watching.windowTitle() == "Demo [DEMO] · Helios"
     live.status("node2", leader="node2", term=5)
     live.status("node3", leader="node2", term=5)
@@ -238,7 +234,7 @@ async def test_a_banner_appears_by_itself_and_reconnects(watching: MainWindow, l
     assert live.monitor.reconnects == 1
 
 
-async def test_another_monitor_takes_the_place_of_the_first(watching: MainWindow, live: Story, until: Until) -> None:
+async def test_new_monitor_replaces_the_previous_one(watching: MainWindow, live: Story, until: Until) -> None:
     other = Story()
     other.phase("node1", Phase.CONNECTING)
     watching.show_monitor(other.monitor)
@@ -286,7 +282,7 @@ async def test_space_belongs_to_the_control_that_has_the_focus(watching: MainWin
     assert len(live.monitor.asked) == 1
 
 
-async def test_the_button_holds_and_says_how_to_go_back(watching: MainWindow) -> None:
+async def test_pause_button_pauses_and_becomes_go_live(watching: MainWindow) -> None:
     header = watching.panels.header
     header.pause.click()
     assert header.pause.text() == "Go live"
@@ -315,7 +311,7 @@ async def test_choosing_an_event_shows_it_in_the_inspector(watching: MainWindow,
 # Looks and layout
 
 
-async def test_the_theme_is_changed_kept_and_worn_by_all(
+async def test_theme_is_saved_and_applied_to_all_widgets(
     qapp: QApplication, watching: MainWindow, host: FakeHost
 ) -> None:
     watching.commands["theme.light"].trigger()
@@ -324,7 +320,7 @@ async def test_the_theme_is_changed_kept_and_worn_by_all(
     assert host.settings.current.window.theme == "light"
 
 
-async def test_the_time_convention_is_changed_for_all(watching: MainWindow, host: FakeHost) -> None:
+async def test_time_format_is_applied_to_all_widgets(watching: MainWindow, host: FakeHost) -> None:
     watching.pause()
     watching.commands["times.local"].trigger()
     paused = watching.panels.header.live
@@ -334,7 +330,7 @@ async def test_the_time_convention_is_changed_for_all(watching: MainWindow, host
     assert paused.text().endswith("UTC")
 
 
-async def test_a_mistake_in_the_settings_is_shown_by_line_until_it_is_mended(
+async def test_mistake_in_the_settings_is_shown_with_its_line_until_it_is_fixed(
     window: MainWindow, host: FakeHost, live: Story
 ) -> None:
     host.settings.put(("window", "times"), "local")
@@ -399,7 +395,7 @@ async def test_every_control_has_a_name_and_can_be_reached_by_keyboard(
             assert button.focusPolicy() & Qt.FocusPolicy.TabFocus, button.text()
 
 
-async def test_each_action_is_declared_once_with_keys_of_its_own_as_qt_writes_them(window: MainWindow) -> None:
+async def test_actions_have_unique_ids_and_unique_canonical_shortcuts(window: MainWindow) -> None:
     actions = list(window.commands)
     assert len({action.id for action in actions}) == len(actions) > 30
     keys = [action.keys for action in actions if action.keys]
@@ -407,7 +403,7 @@ async def test_each_action_is_declared_once_with_keys_of_its_own_as_qt_writes_th
     assert keys == [QKeySequence(one).toString(QKeySequence.SequenceFormat.PortableText) for one in keys]
 
 
-async def test_each_menu_has_entries_and_each_letter_leads_to_one_of_them(watching: MainWindow) -> None:
+async def test_menus_have_entries_with_unique_mnemonics(watching: MainWindow) -> None:
     for menu in watching.menuBar().findChildren(QMenu):
         letters = re.findall("&([^&])", "".join(action.text() for action in menu.actions()).lower())
         assert len(letters) == len(set(letters)), menu.title()
@@ -451,7 +447,7 @@ async def test_closing_hides_at_once_and_lets_the_program_end(window: MainWindow
         await waiter
 
 
-async def test_closing_ends_a_question_that_is_open(window: MainWindow, until: Until) -> None:
+async def test_closing_the_window_cancels_an_open_dialog(window: MainWindow, until: Until) -> None:
     window.start_page.connect_.click()
     await until(lambda: open_dialog(window) is not None)
     window.close()
@@ -460,7 +456,7 @@ async def test_closing_ends_a_question_that_is_open(window: MainWindow, until: U
 
 
 @pytest.mark.qt_log_ignore(r"raise\(\)", extend=True)
-async def test_all_that_stands_beside_the_window_closes_with_it(watching: MainWindow) -> None:
+async def test_dialogs_close_with_the_window(watching: MainWindow) -> None:
     watching.panels.graph_actions.ask_range()
     for opened in ("settings.show", "clusters.manage", "shortcuts.show"):
         watching.commands[opened].trigger()
@@ -469,7 +465,7 @@ async def test_all_that_stands_beside_the_window_closes_with_it(watching: MainWi
     assert [dialog for dialog in watching.findChildren(QDialog) if dialog.isVisible()] == []
 
 
-async def test_a_window_that_is_gone_leaves_nothing_behind(
+async def test_deleted_window_leaks_nothing(
     qapp: QApplication, host: FakeHost, settings: QSettings, live: Story, until: Until
 ) -> None:
     window = MainWindow(host, qapp, settings, theme=DARK)
@@ -490,7 +486,7 @@ async def test_a_window_that_is_gone_leaves_nothing_behind(
     await until(is_gone)
 
 
-async def test_whoever_looks_for_a_report_finds_that_of_the_incident_first(watching: MainWindow) -> None:
+async def test_search_for_report_lists_the_incident_report_first(watching: MainWindow) -> None:
     titles = [entry.title for entry in action_entries(watching.commands)]
     assert [title for title in titles if "report" in title] == ["Incident report…"]
 

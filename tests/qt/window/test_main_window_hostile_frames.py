@@ -1,4 +1,4 @@
-"""Whatever a server puts into its messages, each part of the window goes on showing the cluster."""
+"""No message from a server stops a part of the window from showing the cluster."""
 
 import asyncio
 import json
@@ -39,7 +39,7 @@ def spoiled(message: Any, rng: random.Random) -> Any:
 
 
 @pytest.mark.parametrize("seed", range(50 if IS_FUZZING else 1))
-async def test_no_message_keeps_a_panel_from_being_drawn(
+async def test_hostile_messages_do_not_break_any_panel(
     seed: int, qapp: QApplication, host: FakeHost, settings: QSettings, story: Story, captures: Path
 ) -> None:
     rng = random.Random(seed)

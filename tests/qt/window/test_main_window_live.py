@@ -22,7 +22,7 @@ from tests.qt.scene import FakeHost
 
 
 @pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
-async def test_a_stopped_leader_is_seen_replaced_and_a_dead_gateway_is_said_in_words(
+async def test_failover_and_lost_gateway_are_shown(
     qapp: QApplication, host: FakeHost, settings: QSettings, until: Until
 ) -> None:
     window = MainWindow(host, qapp, settings, theme=DARK)

@@ -1,4 +1,4 @@
-"""How recording stands, in the window: what is on the disk, or why nothing is."""
+"""The recording status in the window: the size of the journal, or why nothing is recorded."""
 
 from collections.abc import AsyncIterator
 from pathlib import Path
@@ -69,6 +69,6 @@ async def test_live_in_the_header_opens_the_node_with_the_worst_connection(windo
     assert window.panels.side.is_open("node")
 
 
-def test_before_the_file_is_open_and_where_none_is_to_be() -> None:
+def test_recording_status_without_an_open_journal() -> None:
     assert recording_text(recording_monitor(RecordingStatus())).startswith("Opening ")
     assert recording_text(recording_monitor(None)) == "Nothing is recorded."

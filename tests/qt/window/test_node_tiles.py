@@ -1,4 +1,4 @@
-"""The nodes: who is in trouble comes first, and every value that is not valid any more says so."""
+"""Node tiles: nodes with a problem come first, and stale values are marked."""
 
 import pytest
 from PySide6.QtCore import Qt
