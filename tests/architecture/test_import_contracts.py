@@ -12,84 +12,74 @@ import pytest
 
 ROOT = Path(__file__).parents[2]
 CONTRACTS = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["importlinter"]["contracts"]
+CORE = "helios_desktop.core"
+CYCLES = "no cycles"
 
+# The beginning of a contract's name, the folder that gets a file `planted.py`, and what that file imports.
 PLANTS = [
-    ("layers", "helios_desktop.core.sources.helios.codec", "helios_desktop.core.model.observation"),
-    ("layers", "helios_desktop.core.sources.address", "helios_desktop.core.cluster.state"),
-    ("layers", "helios_desktop.core.journal.reader", "helios_desktop.core.cluster.state"),
-    ("layers", "helios_desktop.core.cluster.checkpoint", "helios_desktop.core.journal.chunk"),
-    ("layers", "helios_desktop.core.model.event", "helios_desktop.core.cluster.state"),
-    ("layers", "helios_desktop.core.export.event_json", "helios_desktop.cli.main"),
-    ("layers", "helios_desktop.qt.style.theme", "helios_desktop.cli.main"),
-    ("the rooms of the window", "helios_desktop.qt.widgets.labels", "helios_desktop.qt.graphs.samples"),
-    ("the rooms of the window", "helios_desktop.qt.inspector.node_details", "helios_desktop.qt.alerts.notifications"),
-    ("the rooms of the gateway", "helios_gateway.admission.http_protocol", "helios_gateway.websocket.frame_parser"),
-    ("the rooms of the gateway", "helios_gateway.backend", "helios_gateway.accounts.auth"),
-    ("only qt and app reach Qt", "helios_desktop.cli.commands.tail", "PySide6"),
-    ("only qt and app reach Qt", "helios_desktop.core.journal.writer_thread", "PySide6"),
-    ("only qt and app reach Qt", "helios_gateway.websocket.hub", "qasync"),
-    ("the gateway sees", "helios_gateway.websocket.hub", "helios_desktop.core.model.sentences"),
-    ("the gateway sees", "helios_gateway.websocket.hub", "helios_desktop.core.cluster.state"),
-    ("only app starts", "helios_desktop.core.monitor.monitor", "helios_gateway.gateway"),
-    ("only app starts", "helios_desktop.qt.window.main_window", "helios_gateway.gateway"),
-    ("the pure parts", "helios_desktop.core.cluster.fold", "time"),
-    ("the pure parts", "helios_desktop.core.sources.helios.connection", "asyncio"),
-    ("the pure parts", "helios_gateway.simulation.engine.raft", "time"),
+    ("front ends", "helios_desktop.qt.style", "helios_desktop.cli.main"),
+    ("front ends", "helios_desktop.qt.style", "helios_desktop.api"),
+    ("front ends", "helios_gateway.recorder", "helios_desktop.cli.main"),
+    ("front ends", f"{CORE}.monitor", "helios_gateway.gateway"),
+    ("layers of the core", f"{CORE}.model", f"{CORE}.sources.registry"),
+    ("layers of the core", f"{CORE}.sources", f"{CORE}.cluster.state"),
+    ("layers of the core", f"{CORE}.journal", f"{CORE}.cluster.state"),
+    ("layers of the core", f"{CORE}.recordings", f"{CORE}.monitor.monitor"),
+    ("layers of the window", "helios_desktop.qt.widgets", "helios_desktop.qt.graphs.panel"),
+    ("layers of the window", "helios_desktop.qt.inspector", "helios_desktop.qt.alerts.tray"),
+    ("layers of the gateway", "helios_gateway.admission", "helios_gateway.websocket.hub"),
+    ("layers of the gateway", "helios_gateway.simulation", "helios_gateway.accounts.auth"),
+    ("only the registry imports etcd", f"{CORE}.cluster", f"{CORE}.sources.etcd.reader"),
+    ("only the registry imports etcd", "helios_gateway.recorder", f"{CORE}.sources.etcd.reader"),
+    ("only the registry and the gateway", f"{CORE}.sources.etcd", f"{CORE}.sources.helios.codec"),
+    ("only the window imports Qt", "helios_desktop.cli", "PySide6"),
+    ("only the window imports Qt", f"{CORE}.journal", "qasync"),
+    ("the pure parts", f"{CORE}.model", "socket"),
+    ("the pure parts", f"{CORE}.cluster", "time"),
+    ("the pure parts", "helios_gateway.simulation.engine", "asyncio"),
 ]
 
 
 @pytest.fixture(scope="module")
-def linter_output(tmp_path_factory: pytest.TempPathFactory) -> str:
-    """Run import-linter on a copy of the program with all planted violations."""
+def broken(tmp_path_factory: pytest.TempPathFactory) -> dict[str, str]:
+    """Run import-linter on a copy of the program with all planted violations. Return its report per contract."""
     copy = tmp_path_factory.mktemp("planted")
     for package in ("helios_desktop", "server/helios_gateway", "resources/helios_resources"):
-        shutil.copytree(ROOT / package, copy / package, ignore=shutil.ignore_patterns("__pycache__", "fonts"))
+        shutil.copytree(
+            ROOT / package, copy / Path(package).name, ignore=shutil.ignore_patterns("__pycache__", "fonts")
+        )
     shutil.copy(ROOT / "pyproject.toml", copy)
-    for _contract, importer, imported in PLANTS:
-        folder = copy / "server" if importer.startswith("helios_gateway") else copy
-        with (folder / f"{importer.replace('.', '/')}.py").open("a") as file:
-            file.write(f"\n\nimport {imported}\n")
-    answer = subprocess.run(
+    for _contract, folder, imported in PLANTS:
+        with (copy / folder.replace(".", "/") / "planted.py").open("a") as file:
+            file.write(f"import {imported}\n")
+    # A cycle deep in the tree, half of which is hidden in a function.
+    etcd = copy / "helios_desktop/core/sources/etcd"
+    (etcd / "hen.py").write_text("from . import egg\n")
+    (etcd / "egg.py").write_text("def hatch():\n    from . import hen\n")
+    result = subprocess.run(
         [Path(sys.executable).with_name("lint-imports"), "--no-cache"],
         cwd=copy,
-        env=os.environ | {"PYTHONPATH": os.pathsep.join(str(copy / part) for part in ("", "server", "resources"))},
+        env=os.environ | {"PYTHONPATH": str(copy)},
         capture_output=True,
         text=True,
     )
-    assert answer.returncode == 1, answer.stdout + answer.stderr
-    return answer.stdout
-
-
-@pytest.mark.parametrize(
-    ("contract", "importer", "imported"), PLANTS, ids=[f"{one}: import {other}" for _, one, other in PLANTS]
-)
-def test_a_planted_violation_breaks_its_contract(
-    linter_output: str, contract: str, importer: str, imported: str
-) -> None:
-    _summary, *parts = re.split(r"^(.+)\n-+\n", linter_output.partition("Broken contracts")[2], flags=re.MULTILINE)
-    broken = dict(zip(parts[::2], parts[1::2], strict=True))
-    found = [text for name, text in broken.items() if name.startswith(contract)]
-    assert len(found) == 1, linter_output
+    assert result.returncode == 1, result.stdout + result.stderr
+    _summary, *parts = re.split(r"^(.+)\n-+\n", result.stdout.partition("Broken contracts")[2], flags=re.MULTILINE)
     # Long lines are wrapped.
-    assert re.search(rf"{re.escape(importer)}\s+->\s+{re.escape(imported)}\s+\(l\.", found[0]), found[0]
+    return {name: " ".join(report.split()) for name, report in zip(parts[::2], parts[1::2], strict=True)}
 
 
-@pytest.mark.parametrize(
-    ("contract", "listed", "others"),
-    [
-        ("only qt and app reach Qt", "source_modules", {"__main__", "app", "qt"}),
-        ("only app starts", "source_modules", {"__main__", "app"}),
-        ("the gateway sees", "forbidden_modules", {"protocol", "tasks", "terminal", "root"}),
-    ],
-)
-def test_contract_lists_every_other_module(contract: str, listed: str, others: set[str]) -> None:
-    (modules,) = (item[listed] for item in CONTRACTS if item["name"].startswith(contract))
-    package = ROOT / "helios_desktop"
-    there = {path.stem for path in package.iterdir() if (path / "__init__.py").exists() or path.suffix == ".py"}
-    named = {module.partition(".")[2] for module in modules if module.startswith("helios_desktop.")}
-    assert named == there - others - {"__init__"}
+@pytest.mark.parametrize(("contract", "folder", "imported"), PLANTS)
+def test_planted_import_breaks_its_contract(broken: dict[str, str], contract: str, folder: str, imported: str) -> None:
+    (report,) = (report for name, report in broken.items() if name.startswith(contract))
+    assert f"{folder}.planted -> {imported} (l." in report
 
 
-def test_every_contract_has_a_plant() -> None:
-    unproved = [item["name"] for item in CONTRACTS if not any(item["name"].startswith(plant) for plant, _, _ in PLANTS)]
-    assert unproved == []
+def test_planted_cycle_between_two_files_is_found(broken: dict[str, str]) -> None:
+    (report,) = (report for name, report in broken.items() if name.startswith(CYCLES))
+    assert ".hen -> .egg" in report or ".egg -> .hen" in report
+
+
+def test_every_contract_has_a_planted_violation() -> None:
+    proved = (CYCLES, *(contract for contract, _folder, _imported in PLANTS))
+    assert [contract["name"] for contract in CONTRACTS if not contract["name"].startswith(proved)] == []
