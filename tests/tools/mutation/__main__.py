@@ -43,7 +43,7 @@ AREAS: Final = {
     "connection": Area(
         "helios_desktop/core/sources/helios",
         ("authenticator", "connection", "timers"),
-        "tests/core/sources",
+        "tests/core/sources/helios",
         slow=("connection_properties",),
     ),
     "simulation": Area(
@@ -59,7 +59,7 @@ AREAS: Final = {
             "health", "incidents", "merge", "role_history",
         ),
         "tests/core/cluster",
-        slow=("alerts", "difference", "event_log", "fold_properties", "replication"),
+        slow=("alerts", "diff", "event_log", "fold_properties", "replication"),
     ),
 }  # fmt: skip
 
