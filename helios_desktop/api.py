@@ -19,7 +19,7 @@ from typing import Final
 from helios_desktop.core.cluster.health import ClusterHealth, Health, MemberHealth, Reachability, Reason, assess
 from helios_desktop.core.cluster.state import Role
 from helios_desktop.core.config.resolve import MissingLoginError, ResolveError, SourceOptions, resolve_cluster
-from helios_desktop.core.config.saved_clusters import Profiles
+from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.export.event_json import event_record
 from helios_desktop.core.model.event import Event, Incident, IncidentCause
@@ -65,7 +65,7 @@ class Cluster:
     def __init__(self, monitor: Monitor, running: "asyncio.Task[None]") -> None:
         self._monitor = monitor
         self._running = running
-        self.name = monitor.target.name
+        self.name = monitor.config.name
 
     @property
     def health(self) -> ClusterHealth:
@@ -140,21 +140,21 @@ async def connect(
     given = {"HELIOS_PASSWORD": password, "HELIOS_TOKEN": token}
     environment = {name: secret for name, secret in given.items() if secret}
     try:
-        target = await resolve_cluster(
-            options, profiles=Profiles(), secrets=Secrets(), environment=environment, prompt=None
+        config = await resolve_cluster(
+            options, saved_clusters=SavedClusters(), secrets=Secrets(), environment=environment, prompt=None
         )
     except MissingLoginError:
         raise ConnectError(f"The login at {source} is incomplete: pass username and password, or a token.") from None
     except ResolveError as error:
         raise ConnectError(str(error)) from None
-    monitor = Monitor(target, now_ns=make_clock(), rng=random.SystemRandom(), wall_ns=time.time_ns)
+    monitor = Monitor(config, now_ns=make_clock(), rng=random.SystemRandom(), wall_ns=time.time_ns)
     async with in_background(monitor.run(), "monitor") as running:
         await _wait_until_connected(monitor)
         yield Cluster(monitor, running)
 
 
 async def _wait_until_connected(monitor: Monitor) -> None:
-    first = FirstConnection(needs_status=True, gateways=len(monitor.target.addresses))
+    first = FirstConnection(needs_status=True, gateways=len(monitor.config.addresses))
     done = asyncio.Event()
 
     def listener(_observation: Observation, events: tuple[Event, ...]) -> None:

@@ -22,7 +22,7 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from helios_desktop.core.config.saved_clusters import ProfileError, Profiles
+from helios_desktop.core.config.saved_clusters import SavedClusterError, SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.journal.paths import SUFFIX
@@ -136,7 +136,7 @@ class Machine(Struct, frozen=True):
     probe_qt: Callable[[], QtFacts]
     secrets: Secrets
     settings: SettingsFile
-    profiles: Profiles
+    saved_clusters: SavedClusters
     journals: Path
     log: Path
 
@@ -161,7 +161,7 @@ async def examine(machine: Machine) -> AsyncIterator[DiagnosticResult]:
         DiagnosticStep.FONTS: lambda: _check_fonts(facts[0]),
         DiagnosticStep.DRAWING: lambda: _check_drawing(facts[0]),
         DiagnosticStep.KEYRING: lambda: _check_keyring(machine.secrets),
-        DiagnosticStep.SETTINGS: lambda: _check_settings(machine.settings, machine.profiles),
+        DiagnosticStep.SETTINGS: lambda: _check_settings(machine.settings, machine.saved_clusters),
         DiagnosticStep.FOLDERS: lambda: _check_folders(machine),
         DiagnosticStep.DISK: lambda: _check_disk(machine),
         DiagnosticStep.CLOCK: _check_clock,
@@ -296,7 +296,7 @@ async def _check_keyring(secrets: Secrets) -> Finding:
     )
 
 
-def _check_settings(file: SettingsFile, profiles: Profiles) -> Finding:
+def _check_settings(file: SettingsFile, saved_clusters: SavedClusters) -> Finding:
     _settings, mistakes = file.read()
     if mistakes:
         lines = ", ".join(str(line) for line in sorted({mistake.line for mistake in mistakes}))
@@ -305,10 +305,10 @@ def _check_settings(file: SettingsFile, profiles: Profiles) -> Finding:
             "See Settings… in the desktop app for details.",
         )
     try:
-        count = len(profiles.list())
-    except ProfileError:
+        count = len(saved_clusters.list())
+    except SavedClusterError:
         return _failed(
-            f"Cannot read {profiles.path.name}, so there are no saved clusters.",
+            f"Cannot read {saved_clusters.path.name}, so there are no saved clusters.",
             "The desktop app shows the error and its line.",
         )
     return ok(f"Settings OK, {plural(count, 'saved cluster')}.")

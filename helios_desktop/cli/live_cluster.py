@@ -15,7 +15,7 @@ from helios_desktop.cli.signals import caught_signals
 from helios_desktop.cli.source_options import GivenSource, open_cluster_config
 from helios_desktop.core.cluster.role_history import leaderless_ns, leadership_intervals, unknown_ns
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.config.saved_clusters import Profiles
+from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.settings import AlertSettings
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.export.meta import quality_lines
@@ -62,7 +62,7 @@ Listener = Callable[[Observation, tuple[Event, ...]], None]
 class LiveCluster:
     """A cluster, and how to create its monitor, which passes all it receives to a recorder if there is one."""
 
-    target: ClusterConfig
+    config: ClusterConfig
     now_ns: Callable[[], int]
     make_monitor: Callable[[Recorder | None], Monitor]
 
@@ -74,19 +74,19 @@ async def open_cluster(source: GivenSource, *, notifies: bool = False) -> AsyncI
     notifies: send its alerts to the webhook and the command in the settings
     """
     async with (
-        open_cluster_config(source) as target,
+        open_cluster_config(source) as config,
         notifying(alert_settings(SettingsFile())) if notifies else nullcontext() as alerting,
     ):
         now_ns = make_clock()
 
         def make_monitor(recorder: Recorder | None) -> Monitor:
-            monitor = Monitor(target, now_ns=now_ns, rng=random.SystemRandom(), recorder=recorder, wall_ns=time.time_ns)
-            remember_login_path(monitor, Profiles())
+            monitor = Monitor(config, now_ns=now_ns, rng=random.SystemRandom(), recorder=recorder, wall_ns=time.time_ns)
+            remember_login_path(monitor, SavedClusters())
             if alerting is not None:
                 alerting.follow(monitor)
             return monitor
 
-        yield LiveCluster(target, now_ns, make_monitor)
+        yield LiveCluster(config, now_ns, make_monitor)
 
 
 def alert_settings(file: SettingsFile) -> AlertSettings:
@@ -111,8 +111,8 @@ class Watch:
         self._monitor = monitor
         self._report = report
         self._on_connected = on_connected
-        target = monitor.target
-        gateways = max(1, len(target.first_members)) if target.follows_members else len(target.addresses)
+        config = monitor.config
+        gateways = max(1, len(config.first_members)) if config.follows_members else len(config.addresses)
         self._first_connection = FirstConnection(needs_status=Topic.STATUS in monitor.topics, gateways=gateways)
         self._refusals: set[tuple[str, Phase]] = set()
         self._result: asyncio.Future[CommandResult] = asyncio.get_running_loop().create_future()

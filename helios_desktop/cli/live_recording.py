@@ -71,7 +71,7 @@ async def record_live(
     Data is on the disk within a quarter of a second. Raises `CommandError` and leaves no file if it cannot be written,
     or if the first connection fails.
     """
-    recorder = Recorder(path, describe_run(cluster.target, cluster.now_ns()), limits=lambda: _NO_LIMITS)
+    recorder = Recorder(path, describe_run(cluster.config, cluster.now_ns()), limits=lambda: _NO_LIMITS)
     match await recorder.open():
         case Opening.BUSY:
             raise CommandError(ExitCode.FAILURE, f"{path} is being written by another process. {hint}")

@@ -51,7 +51,7 @@ async def show_overview(monitor: Monitor, *, out: TextIO, err: TextIO, colour: b
             lines = [*_headline(health, is_coloured=colour), *_members(health, state), *incidents]
             if is_terminal:
                 now = time_text(state.now_ns, None)
-                output.write(f"{_CLEAR}{printable(monitor.target.name)}  {now}\n\n" + "\n".join(lines))
+                output.write(f"{_CLEAR}{printable(monitor.config.name)}  {now}\n\n" + "\n".join(lines))
             elif lines != shown:
                 output.write("\n".join(lines) + "\n")
             shown = lines

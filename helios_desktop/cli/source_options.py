@@ -18,7 +18,7 @@ from helios_desktop.cli.prompt import prompt_at
 from helios_desktop.cli.time_options import TimeRange
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.resolve import SourceOptions, resolve_cluster
-from helios_desktop.core.config.saved_clusters import Profiles
+from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX
 from helios_desktop.core.sources.address_parser import is_link
@@ -57,11 +57,13 @@ class GivenSource:
         if self.recording is not None and for_s is not None:
             raise click.UsageError("--for works only with a live cluster; for a recording use --since and --until.")
 
-    async def resolve(self, profiles: Profiles, secrets: Secrets, *, allows_anonymous: bool = False) -> ClusterConfig:
+    async def resolve(
+        self, saved_clusters: SavedClusters, secrets: Secrets, *, allows_anonymous: bool = False
+    ) -> ClusterConfig:
         """Return the cluster, which is not the demo. A missing password is asked for. Raises `ResolveError`."""
         return await resolve_cluster(
             self.cluster,
-            profiles=profiles,
+            saved_clusters=saved_clusters,
             secrets=secrets,
             environment=self.environment,
             prompt=prompt_at(sys.stdin, sys.stderr),
@@ -77,9 +79,9 @@ async def open_cluster_config(source: GivenSource, *, allows_anonymous: bool = F
     """
     if source.cluster.is_demo:
         async with demo_cluster(source.demo) as demo:
-            yield demo.target()
+            yield demo.config()
     else:
-        yield await source.resolve(Profiles(), Secrets(), allows_anonymous=allows_anonymous)
+        yield await source.resolve(SavedClusters(), Secrets(), allows_anonymous=allows_anonymous)
 
 
 def _complete(context: click.Context, _argument: click.Parameter, incomplete: str) -> list[CompletionItem]:

@@ -4,7 +4,7 @@ from pathlib import Path
 from typing import Protocol
 
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
-from helios_desktop.core.config.saved_clusters import Profile, Profiles
+from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.qt.live_settings import LiveSettings
@@ -18,7 +18,7 @@ class AppInterface(Protocol):
     """
 
     @property
-    def profiles(self) -> Profiles:
+    def saved_clusters(self) -> SavedClusters:
         """The saved clusters."""
 
     @property
@@ -29,7 +29,7 @@ class AppInterface(Protocol):
     def settings(self) -> LiveSettings:
         """The user's settings."""
 
-    def journal_of(self, profile: Profile) -> Path:
+    def journal_of(self, saved_cluster: SavedCluster) -> Path:
         """Return the path of the journal of a saved cluster. The file may not exist yet."""
 
     @property
@@ -41,7 +41,7 @@ class AppInterface(Protocol):
         """The cluster that the window shows."""
 
     @property
-    def waiting(self) -> tuple[Profile, ...]:
+    def waiting(self) -> tuple[SavedCluster, ...]:
         """Clusters of the last session that need a login. Without an id if they are not saved."""
 
     @property
@@ -51,7 +51,7 @@ class AppInterface(Protocol):
     async def start_demo(self) -> str | None:
         """Open and show the demo cluster. Return None, or a sentence with the reason for a failure."""
 
-    async def connect(self, target: ClusterConfig) -> str | None:
+    async def connect(self, config: ClusterConfig) -> str | None:
         """Open and show a cluster. Return None once it is connecting, or a sentence with the reason for a failure."""
 
     async def open_recording(self, path: Path) -> str | None:
@@ -69,5 +69,5 @@ class AppInterface(Protocol):
     async def close(self, opened: OpenCluster) -> None:
         """Close a cluster. If it is shown, the window switches to another one."""
 
-    def discard(self, profile: Profile) -> None:
+    def discard(self, saved_cluster: SavedCluster) -> None:
         """Remove a cluster from `waiting`."""

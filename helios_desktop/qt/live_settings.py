@@ -56,7 +56,7 @@ class LiveSettings(QObject):
 
     changed = Signal()
     """`current` or `mistakes` changed."""
-    profiles_changed = Signal()
+    saved_clusters_changed = Signal()
     """The saved clusters may have changed."""
 
     def __init__(self, file: SettingsFile) -> None:
@@ -85,12 +85,12 @@ class LiveSettings(QObject):
         more = f" And {len(self.mistakes) - 1} more." if len(self.mistakes) > 1 else ""
         return f"{self.file.path}, line {first.line}: {first.reason}{more}"
 
-    def watch(self, profiles: Path) -> None:
+    def watch(self, saved_clusters: Path) -> None:
         """Watch the settings file and the file of the saved clusters. Needs a QApplication."""
         if self._watch is None:
-            self._watch = FileWatch((self.file.path, profiles), self)
+            self._watch = FileWatch((self.file.path, saved_clusters), self)
             self._watch.changed.connect(self.reload)
-            self._watch.changed.connect(self.profiles_changed)
+            self._watch.changed.connect(self.saved_clusters_changed)
 
     def reload(self) -> None:
         """Read the file again, and emit `changed` if the settings are different."""

@@ -52,7 +52,7 @@ class ViewContext(QObject):
     def show(self, source: ClusterSource | None) -> None:
         """Show another cluster, or none. This ends a pause."""
         before, self._source, self._frozen = self._source, source, None
-        if source is None or before is None or source.target != before.target:
+        if source is None or before is None or source.config != before.config:
             self._node = None
         self.source_changed.emit()
 

@@ -7,7 +7,7 @@ import pytest
 from msgspec.structs import replace
 
 from helios_desktop.cli.diagnostics import Machine, QtFacts, Screen, Versions
-from helios_desktop.core.config.saved_clusters import Profiles
+from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
 from tests.cli.scripted import OutputStream
@@ -26,7 +26,7 @@ def machine(tmp_path: Path) -> Machine:
         lambda: WINDOWS,
         Secrets(lambda: None),
         SettingsFile(tmp_path / "config"),
-        Profiles(tmp_path / "config"),
+        SavedClusters(tmp_path / "config"),
         tmp_path / "journals",
         tmp_path / "state" / "helios-desktop.log",
     )

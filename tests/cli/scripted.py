@@ -69,8 +69,8 @@ class ScriptedMonitor(Monitor):
         gateways: str,
         recorder: Recorder | None = None,
     ) -> None:
-        target = ClusterConfig("Test", parse_addresses(gateways), Credentials("ops", "hunter2"), topics=topics)
-        super().__init__(target, now_ns=lambda: START_NS, rng=random.Random(1), recorder=recorder)
+        config = ClusterConfig("Test", parse_addresses(gateways), Credentials("ops", "hunter2"), topics=topics)
+        super().__init__(config, now_ns=lambda: START_NS, rng=random.Random(1), recorder=recorder)
         self._script = script
         self.has_played = asyncio.Event()
         self.reconnects = 0
@@ -115,8 +115,8 @@ def cluster_of(*script: Observation | str, gateways: str = OBSERVER) -> Scripted
         object.__setattr__(cluster, "monitor", monitor)
         return monitor
 
-    target = ClusterConfig("Test", parse_addresses(gateways), Credentials("ops", "hunter2"))
-    cluster = ScriptedCluster(target, lambda: START_NS, make_monitor)
+    config = ClusterConfig("Test", parse_addresses(gateways), Credentials("ops", "hunter2"))
+    cluster = ScriptedCluster(config, lambda: START_NS, make_monitor)
     return cluster
 
 

@@ -79,7 +79,7 @@ async def test_settings_errors_have_line_numbers_but_no_content(machine: Machine
     assert result.outcome is Outcome.NOTE
     assert "lines: 2, 3" in result.text
     machine.settings.path.unlink()
-    machine.profiles.path.write_text("[profiles.hunter2]\nname = 3\n")
+    machine.saved_clusters.path.write_text("[profiles.hunter2]\nname = 3\n")
     broken = (await results_by_step(machine))[DiagnosticStep.SETTINGS]
     assert broken.outcome is Outcome.FAILED
     assert "hunter2" not in result.text + result.advice + broken.text + broken.advice

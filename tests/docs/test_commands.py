@@ -15,7 +15,7 @@ import pytest
 
 from helios_desktop.cli.commands import doctor
 from helios_desktop.cli.diagnostics import QtFacts
-from helios_desktop.core.config.saved_clusters import Profile, Profiles
+from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
 from helios_gateway import cli
 from helios_gateway.demo.embedded_gateway import embedded_gateway
 from tests.cli.command_line import parse, run
@@ -62,8 +62,8 @@ async def test_helios_desktop_commands_in_the_docs_work(
     monkeypatch.setattr(doctor, "probe_qt", lambda: QtFacts(missing="PySide6"))
     ran = set()
     async with embedded_gateway(seed=11) as gateway:
-        profile = Profile(id="prod-eu", name="prod-eu", addresses=(gateway.url,), username=gateway.username)
-        Profiles().save(profile)
+        saved_cluster = SavedCluster(id="prod-eu", name="prod-eu", addresses=(gateway.url,), username=gateway.username)
+        SavedClusters().save(saved_cluster)
         for arguments in shown("helios-desktop"):
             command = parse(arguments).command.name
             if command in {"helios-desktop", "replay"}:

@@ -19,8 +19,8 @@ START_NS = 1_700_000_000_000_000_000
 class Recorded:
     """A `ClusterSource` of a file: a live one with a `log`, or a replay."""
 
-    def __init__(self, target: ClusterConfig, history: Path | None, log: EventLog | None = None) -> None:
-        self.target = target
+    def __init__(self, config: ClusterConfig, history: Path | None, log: EventLog | None = None) -> None:
+        self.config = config
         self.state = ClusterState()
         self.log = log or EventLog(1)
         self.series = SeriesStore()

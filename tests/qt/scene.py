@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
-from helios_desktop.core.config.saved_clusters import Profile, Profiles
+from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.journal.recorder import Recorder
@@ -42,8 +42,8 @@ START_S = 1_700_000_000
 class SpyMonitor(Monitor):
     """A monitor that does not run, and records its calls."""
 
-    def __init__(self, target: ClusterConfig, now_ns: Callable[[], int], recorder: Recorder | None = None) -> None:
-        super().__init__(target, now_ns=now_ns, rng=random.Random(1), recorder=recorder)
+    def __init__(self, config: ClusterConfig, now_ns: Callable[[], int], recorder: Recorder | None = None) -> None:
+        super().__init__(config, now_ns=now_ns, rng=random.Random(1), recorder=recorder)
         self.asked: list[frozenset[Topic]] = []
         self.reconnects = 0
         self.disconnects = 0
@@ -78,8 +78,8 @@ class Story:
     ) -> None:
         self.now_s = start_s
         gateways = tuple(parse_address(address) for address in addresses or ("http://127.0.0.1:8080",))
-        target = ClusterConfig(name, gateways, Credentials("admin", "hush"), environment=environment)
-        self.monitor = SpyMonitor(target, lambda: self.now_ns, recorder)
+        config = ClusterConfig(name, gateways, Credentials("admin", "hush"), environment=environment)
+        self.monitor = SpyMonitor(config, lambda: self.now_ns, recorder)
 
     @property
     def now_ns(self) -> int:
@@ -153,32 +153,32 @@ class FakeHost:
     """A program that only writes down what the window asks for; `error` is what it answers."""
 
     def __init__(self, folder: Path) -> None:
-        self.profiles = Profiles(folder)
+        self.saved_clusters = SavedClusters(folder)
         self.secrets = Secrets(lambda: None)
         self.settings = LiveSettings(SettingsFile(folder))
         self._journals = folder / "journals"
         self.demo: DemoAccess | None = None
         self.demos = 0
-        self.targets: list[ClusterConfig] = []
+        self.configs: list[ClusterConfig] = []
         self.recordings: list[Path] = []
         self.error: str | None = None
         self.opened: tuple[OpenCluster, ...] = ()
         self.shown: OpenCluster | None = None
-        self.waiting: tuple[Profile, ...] = ()
-        self.asked: list[tuple[str, OpenCluster | Profile | None]] = []
+        self.waiting: tuple[SavedCluster, ...] = ()
+        self.asked: list[tuple[str, OpenCluster | SavedCluster | None]] = []
 
-    def journal_of(self, profile: Profile) -> Path:
+    def journal_of(self, saved_cluster: SavedCluster) -> Path:
         """Return a file of the test."""
-        return self._journals / f"{profile.id}.journal"
+        return self._journals / f"{saved_cluster.id}.journal"
 
     async def start_demo(self) -> str | None:
         """Count it."""
         self.demos += 1
         return self.error
 
-    async def connect(self, target: ClusterConfig) -> str | None:
+    async def connect(self, config: ClusterConfig) -> str | None:
         """Write it down."""
-        self.targets.append(target)
+        self.configs.append(config)
         return self.error
 
     async def open_recording(self, path: Path) -> str | None:
@@ -188,7 +188,7 @@ class FakeHost:
 
     def open(self, story: Story) -> OpenCluster:
         """Let a cluster be open; the first one is shown."""
-        opened = OpenCluster(story.monitor.target)
+        opened = OpenCluster(story.monitor.config)
         opened.monitor = story.monitor
         self.opened = (*self.opened, opened)
         self.shown = self.shown or opened
@@ -207,9 +207,9 @@ class FakeHost:
         """Write it down."""
         self.asked.append(("close", opened))
 
-    def discard(self, profile: Profile) -> None:
+    def discard(self, saved_cluster: SavedCluster) -> None:
         """Write it down."""
-        self.asked.append(("forget", profile))
+        self.asked.append(("forget", saved_cluster))
 
 
 def view_of(story: Story, times: TimeStyle = TimeStyle.UTC) -> ViewContext:

@@ -19,7 +19,7 @@ from PySide6.QtGui import QPixmap
 from PySide6.QtWidgets import QApplication, QLineEdit
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
-from helios_desktop.core.config.saved_clusters import Profile
+from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.journal.retention import DAY_S, RetentionLimits
 from helios_desktop.core.journal.writer_thread import RecorderRun
@@ -231,7 +231,7 @@ async def all_clusters(window: MainWindow) -> QPixmap:
     assert isinstance(host, FakeHost)
     for name, environment, tell in (("orders", "PROD", no_quorum), ("billing", "PROD", calm)):
         story = await tell(Path())
-        story.monitor.target = replace(story.monitor.target, name=name, environment=environment)
+        story.monitor.config = replace(story.monitor.config, name=name, environment=environment)
         host.open(story)
     window.show_all_clusters()
     await settle(window)
@@ -266,14 +266,14 @@ async def changes(window: MainWindow) -> QPixmap:
 
 async def connect(window: MainWindow) -> QPixmap:
     """The dialog for a new connection."""
-    profile = Profile(
+    saved_cluster = SavedCluster(
         id="prod-eu",
         name="prod-eu",
         addresses=("https://raft1.example.com:8443", "https://raft2.example.com:8443"),
         username="ops",
         environment="PROD",
     )
-    dialog = ConnectDialog(window._host.profiles, window, window._tasks, known=profile)
+    dialog = ConnectDialog(window._host.saved_clusters, window, window._tasks, known=saved_cluster)
     dialog.show()
     await settle(window)
     return dialog.grab()
@@ -342,7 +342,7 @@ async def draw(app: QApplication, picture: DocsPicture, path: Path) -> None:
         settings = QSettings(f"{home}/window.ini", QSettings.Format.IniFormat)
         host, story = FakeHost(Path(home)), await picture.start(Path(home))
         opened = host.open(story)
-        if opened.target.environment == "DEMO":
+        if opened.config.environment == "DEMO":
             opened.demo = host.demo = FakeDemo()
         window = MainWindow(host, app, settings, picture.theme)
         window.resize(*picture.size)

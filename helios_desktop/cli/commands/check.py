@@ -73,14 +73,14 @@ async def command(*, source: GivenSource, watch_s: float, as_json: bool, compare
     """Test the connection to a cluster step by step."""
     options = CheckCommandOptions(watch_s, as_json, compares_data)
     # It also works without credentials, up to the step that needs them.
-    async with open_cluster_config(source, allows_anonymous=True) as target:
-        return await check_all(target, options, now_ns=make_clock(), out=sys.stdout, err=sys.stderr)
+    async with open_cluster_config(source, allows_anonymous=True) as config:
+        return await check_all(config, options, now_ns=make_clock(), out=sys.stdout, err=sys.stderr)
 
 
 async def check_all(
-    target: ClusterConfig, options: CheckCommandOptions, *, now_ns: Callable[[], int], out: TextIO, err: TextIO
+    config: ClusterConfig, options: CheckCommandOptions, *, now_ns: Callable[[], int], out: TextIO, err: TextIO
 ) -> int:
-    """Check all gateways of `target`, one after the other, and write one line per step to `out`.
+    """Check all gateways of `config`, one after the other, and write one line per step to `out`.
 
     Returns the exit code for the first step that failed. Ctrl-C stops the check and closes its connection.
     """
@@ -92,7 +92,7 @@ async def check_all(
         is_done.set()
 
     output = Output(out, stop)
-    checking = asyncio.create_task(_check_gateways(target, options, now_ns, output))
+    checking = asyncio.create_task(_check_gateways(config, options, now_ns, output))
     checking.add_done_callback(lambda _checking: is_done.set())
     with caught_signals(stop):
         await is_done.wait()
@@ -106,13 +106,13 @@ async def check_all(
 
 
 async def _check_gateways(
-    target: ClusterConfig, options: CheckCommandOptions, now_ns: Callable[[], int], output: Output
+    config: ClusterConfig, options: CheckCommandOptions, now_ns: Callable[[], int], output: Output
 ) -> ExitCode:
     code = ExitCode.SUCCESS
-    for address in target.addresses:
+    for address in config.addresses:
         if not options.as_json:
             output.write(printable(address.host_and_port))
-        async with aclosing(check(target, address, now_ns=now_ns, watch_s=options.watch_s)) as results:
+        async with aclosing(check(config, address, now_ns=now_ns, watch_s=options.watch_s)) as results:
             async for result in results:
                 output.write(_check_line(result, output.stream, as_json=options.as_json))
                 if result.outcome is Outcome.FAILED and code is ExitCode.SUCCESS:
@@ -122,7 +122,7 @@ async def _check_gateways(
     if options.compares_data and code is ExitCode.SUCCESS:
         if not options.as_json:
             output.write("Comparing the data of all members. This can take minutes.")
-        monitor = Monitor(target, now_ns=now_ns, rng=random.SystemRandom())
+        monitor = Monitor(config, now_ns=now_ns, rng=random.SystemRandom())
         return await _compare_data(monitor, output, as_json=options.as_json)
     return code
 

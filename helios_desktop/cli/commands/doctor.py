@@ -23,7 +23,7 @@ from helios_desktop.cli.exit_codes import ExitCode
 from helios_desktop.cli.live_cluster import alert_settings
 from helios_desktop.cli.output import json_text, write_all
 from helios_desktop.cli.step_lines import step_lines, step_record
-from helios_desktop.core.config.saved_clusters import Profiles
+from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.journal.paths import journal_folder
@@ -50,7 +50,7 @@ async def command(*, as_json: bool, sends_test_alert: bool, is_probe: bool) -> i
         return ExitCode.SUCCESS
     if sends_test_alert:
         return await send_test_alert(SettingsFile(), as_json=as_json, out=sys.stdout)
-    machine = Machine(versions, probe_qt, Secrets(), SettingsFile(), Profiles(), journal_folder(), log_path())
+    machine = Machine(versions, probe_qt, Secrets(), SettingsFile(), SavedClusters(), journal_folder(), log_path())
     return await doctor(machine, as_json=as_json, out=sys.stdout)
 
 
@@ -67,9 +67,9 @@ async def doctor(machine: Machine, *, as_json: bool, out: TextIO) -> int:
 
 
 async def send_test_alert(file: SettingsFile, *, as_json: bool, out: TextIO) -> int:
-    """Send a test alert to the targets in the settings, and write one line per target to `out`.
+    """Send a test alert to the channels in the settings, and write one line per channel to `out`.
 
-    Returns the exit code, which is 1 if a target failed. Raises `CommandError` if no target is set.
+    Returns the exit code, which is 1 if a channel failed. Raises `CommandError` if no channel is set.
     """
     settings = alert_settings(file)
     results = await Notifier(lambda: settings).send_test()

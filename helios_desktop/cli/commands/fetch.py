@@ -79,11 +79,11 @@ async def command(
     if source.cluster.is_demo:
         raise click.UsageError("the demo cluster has no past: give the address of a gateway.")
     options = FetchOptions(path, TimeRange(since, until), zone, overwrites)
-    async with open_cluster_config(source) as target:
-        return await fetch(target, options, now_ns=make_clock(), err=sys.stderr)
+    async with open_cluster_config(source) as config:
+        return await fetch(config, options, now_ns=make_clock(), err=sys.stderr)
 
 
-async def fetch(target: ClusterConfig, options: FetchOptions, *, now_ns: Callable[[], int], err: TextIO) -> int:
+async def fetch(config: ClusterConfig, options: FetchOptions, *, now_ns: Callable[[], int], err: TextIO) -> int:
     """Save a part of the gateway's recording as a new one, by default the last day. Returns the exit code.
 
     If it is interrupted, the same command continues where it ended. Raises `CommandError`.
@@ -97,7 +97,7 @@ async def fetch(target: ClusterConfig, options: FetchOptions, *, now_ns: Callabl
     folder = path.with_name(f".{path.name}.parts")
     stopped: list[CommandResult] = []
     line = ProgressLine(err)
-    fetching = asyncio.create_task(_fetch_all(target, since_ns, until_ns, folder, line), name="fetch")
+    fetching = asyncio.create_task(_fetch_all(config, since_ns, until_ns, folder, line), name="fetch")
 
     def stop(result: CommandResult) -> None:
         stopped.append(result)
@@ -149,17 +149,17 @@ def find_range(options: FetchOptions, now_ns: int) -> tuple[int, int]:
 
 
 async def _fetch_all(
-    target: ClusterConfig, since_ns: int, until_ns: int, folder: Path, line: ProgressLine
+    config: ClusterConfig, since_ns: int, until_ns: int, folder: Path, line: ProgressLine
 ) -> list[Path]:
     """Return one recording per hour with data. Raises `CallError`, and OSError if they cannot be written."""
     await asyncio.to_thread(folder.mkdir, exist_ok=True)
     check_owner(folder)
-    open_download = SOURCES[target.address.source].open_download
+    open_download = SOURCES[config.address.source].open_download
     if open_download is None:
         raise CallError(Failure(Cause.NOT_FOUND))
     parts: list[Path] = []
     line.show("helios-desktop: connecting")
-    async with open_download(target.endpoint(target.address)) as download:
+    async with open_download(config.endpoint(config.address)) as download:
         async for part in fetch_parts(download, since_ns, until_ns, folder):
             parts.append(part)
             begin = format_timestamp(int(part.stem.partition("-")[0]) // NS * NS)

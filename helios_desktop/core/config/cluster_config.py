@@ -8,7 +8,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Final, Protocol
 
-from helios_desktop.core.config.saved_clusters import Profile
+from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings import RecordingSettings
 from helios_desktop.core.journal.retention import DAY_S, GIB, RetentionLimits
@@ -48,7 +48,7 @@ class ClusterConfig:
     first_members:       the members to start with if `follows_members`
     opaque_token_life_s: the assumed lifetime of tokens that do not contain one
     login_path:          tried first; "" for the usual order
-    profile_id:          the ID of the saved cluster, "" for none
+    saved_id:            the ID of the saved cluster, "" for none
     tls:                 None for the system's certificates
     certificates:        the files that `tls` is from
     tls_server_name:     the name in the certificates, "" for the host of each address
@@ -68,7 +68,7 @@ class ClusterConfig:
     follows_members: bool = False
     first_members: tuple[str, ...] = ()
     login_path: str = ""
-    profile_id: str = ""
+    saved_id: str = ""
 
     @property
     def address(self) -> Address:
@@ -97,17 +97,17 @@ class TrustError(ValueError):
     """The CA file cannot be used. The message is a sentence for the user."""
 
 
-async def load_credentials(profile: Profile, secrets: Secrets) -> Credentials | None:
+async def load_credentials(saved_cluster: SavedCluster, secrets: Secrets) -> Credentials | None:
     """Load the saved credentials of a cluster; None if none are saved, although they are needed."""
-    token = await secrets.get(profile.id, "token")
-    password = await secrets.get(profile.id, "password") if profile.username else None
+    token = await secrets.get(saved_cluster.id, "token")
+    password = await secrets.get(saved_cluster.id, "password") if saved_cluster.username else None
     if password is None and token is None:
         with suppress(AddressError):
-            if not (profile.username or needs_login(parse_addresses("\n".join(profile.addresses)))):
+            if not (saved_cluster.username or needs_login(parse_addresses("\n".join(saved_cluster.addresses)))):
                 return Credentials()
         return None
     # Without the password the user cannot log in, so only the token is used.
-    return Credentials(profile.username if password is not None else "", password or "", token or "")
+    return Credentials(saved_cluster.username if password is not None else "", password or "", token or "")
 
 
 def needs_login(addresses: Sequence[Address]) -> bool:

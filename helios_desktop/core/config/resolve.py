@@ -18,7 +18,7 @@ from helios_desktop.core.config.cluster_config import (
     needs_login,
     with_tls,
 )
-from helios_desktop.core.config.saved_clusters import Profile, ProfileError, Profiles
+from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError, SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.address import Address, AddressError, short_name
@@ -76,7 +76,7 @@ class MissingLoginError(InvalidSourceError):
 async def resolve_cluster(
     source: SourceOptions,
     *,
-    profiles: Profiles,
+    saved_clusters: SavedClusters,
     secrets: Secrets,
     environment: Mapping[str, str],
     prompt: Prompt | None,
@@ -88,23 +88,25 @@ async def resolve_cluster(
     there is none, `prompt` asks for the password; it is None without a terminal. That comes last, when nothing else can
     fail. With `allows_anonymous`, no secret is needed if there is no username. Raises `ResolveError`.
     """
-    profile = _profile(source.name, profiles)
-    if profile is None:
+    saved_cluster = _saved_cluster(source.name, saved_clusters)
+    if saved_cluster is None:
         source, environment = _with_local_access(source, environment)
-    certificates = _certificates(source, profile)
-    addresses = with_tls(_addresses(source.name, profile, profiles), certificates)
-    username = source.username or ("" if profile is None else profile.username)
-    allows_plain_text = source.allows_plain_text or (profile is not None and profile.allows_plain_text)
+    certificates = _certificates(source, saved_cluster)
+    addresses = with_tls(_addresses(source.name, saved_cluster, saved_clusters), certificates)
+    username = source.username or ("" if saved_cluster is None else saved_cluster.username)
+    allows_plain_text = source.allows_plain_text or (saved_cluster is not None and saved_cluster.allows_plain_text)
     tls = _tls(source, addresses, certificates)
-    tls_server_name = _server_name(source.tls_server_name or ("" if profile is None else profile.tls_server_name))
+    tls_server_name = _server_name(
+        source.tls_server_name or ("" if saved_cluster is None else saved_cluster.tls_server_name)
+    )
     if not allows_plain_text and (username or needs_login(addresses)):
         await _refuse_plain_text(addresses)
     # Without a username, secrets in the environment are not for a source that needs no login.
     has_login = bool(username) or needs_login(addresses)
     credentials = _given_credentials(source, username, environment if has_login else {})
     # The keyring has the secrets of the saved user only.
-    if credentials is None and profile is not None and username == profile.username:
-        credentials = await load_credentials(profile, secrets)
+    if credentials is None and saved_cluster is not None and username == saved_cluster.username:
+        credentials = await load_credentials(saved_cluster, secrets)
     if credentials is None:
         is_anonymous = (allows_anonymous or not needs_login(addresses)) and not username
         credentials = Credentials() if is_anonymous else _ask_password(username, short_name(addresses), prompt)
@@ -117,24 +119,24 @@ async def resolve_cluster(
         tls_server_name=tls_server_name,
         allows_plain_text=allows_plain_text,
     )
-    if profile is None:
+    if saved_cluster is None:
         return config
     return replace(
         config,
-        name=profile.name,
-        environment=profile.environment,
-        colour=profile.colour,
-        topics=profile.topics,
-        opaque_token_life_s=profile.opaque_token_life_s,
-        login_path=profile.login_path,
-        profile_id=profile.id,
+        name=saved_cluster.name,
+        environment=saved_cluster.environment,
+        colour=saved_cluster.colour,
+        topics=saved_cluster.topics,
+        opaque_token_life_s=saved_cluster.opaque_token_life_s,
+        login_path=saved_cluster.login_path,
+        saved_id=saved_cluster.id,
     )
 
 
-def _profile(name: str, profiles: Profiles) -> Profile | None:
+def _saved_cluster(name: str, saved_clusters: SavedClusters) -> SavedCluster | None:
     try:
-        return profiles.get(name)
-    except ProfileError as error:
+        return saved_clusters.get(name)
+    except SavedClusterError as error:
         if _looks_like_address(name):
             return None  # a mistake in that file does not matter for an address
         raise ResolveError(str(error)) from None
@@ -144,14 +146,14 @@ def _looks_like_address(name: str) -> bool:
     return any(mark in name for mark in ("://", ":", ".", "@", "?", ",")) or name == "localhost"
 
 
-def _addresses(name: str, profile: Profile | None, profiles: Profiles) -> tuple[Address, ...]:
-    if profile is None and not _looks_like_address(name):
-        names = ", ".join(profile.name for profile in profiles.list())
+def _addresses(name: str, saved_cluster: SavedCluster | None, saved_clusters: SavedClusters) -> tuple[Address, ...]:
+    if saved_cluster is None and not _looks_like_address(name):
+        names = ", ".join(saved_cluster.name for saved_cluster in saved_clusters.list())
         existing = f"Saved clusters: {names}." if names else "There are no saved clusters."
         hint = f"For a host, add a scheme or port: http://{name}:8080."
         raise InvalidSourceError(f"No saved cluster named “{name}”. {existing} {hint}")
     try:
-        return parse_addresses(name if profile is None else "\n".join(profile.addresses))
+        return parse_addresses(name if saved_cluster is None else "\n".join(saved_cluster.addresses))
     except AddressError as error:
         raise InvalidSourceError(str(error)) from None
 
@@ -208,12 +210,12 @@ def _path(text: str) -> Path | None:
     return Path(text) if text else None
 
 
-def _certificates(source: SourceOptions, profile: Profile | None) -> CertificateFiles:
+def _certificates(source: SourceOptions, saved_cluster: SavedCluster | None) -> CertificateFiles:
     if source.key_file and not source.cert_file:
         raise InvalidSourceError("A private key needs its certificate: add --cert FILE.")
     saved = CertificateFiles()
-    if profile is not None:
-        saved = CertificateFiles(profile.ca_file, profile.cert_file, profile.key_file)
+    if saved_cluster is not None:
+        saved = CertificateFiles(saved_cluster.ca_file, saved_cluster.cert_file, saved_cluster.key_file)
     return CertificateFiles(
         str(source.ca_file or saved.ca_file),
         str(source.cert_file or saved.cert_file),

@@ -1,4 +1,4 @@
-"""The saved clusters of the user: `profiles.toml`, which people may edit, too.
+"""The saved clusters of the user: `saved_clusters.toml`, which people may edit, too.
 
     [profiles.prod]
     name = "Production"
@@ -79,13 +79,13 @@ class _ClusterEntry(Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tru
     login_path: LoginPath = ""
 
 
-class Profile(_ClusterEntry, frozen=True, kw_only=True, forbid_unknown_fields=False):
+class SavedCluster(_ClusterEntry, frozen=True, kw_only=True, forbid_unknown_fields=False):
     """A saved cluster. Its `id` never changes, even if the name does, and its secrets are saved under it."""
 
     id: str
 
 
-class ProfileError(Exception):
+class SavedClusterError(Exception):
     """A saved cluster or the file cannot be read or written. The message is a sentence with what to do next."""
 
 
@@ -96,35 +96,35 @@ class FileEdit(Struct, frozen=True):
     after: str
 
 
-class Profiles:
+class SavedClusters:
     """The saved clusters in one folder. Each call reads the file again, since people can edit it at any time.
 
-    Each call raises `ProfileError` if the file has a mistake or cannot be written. The file is unchanged then.
+    Each call raises `SavedClusterError` if the file has a mistake or cannot be written. The file is unchanged then.
     """
 
     def __init__(self, folder: Path | None = None) -> None:
         self.path = config_path(FILE, folder)
 
-    def list(self) -> tuple[Profile, ...]:
+    def list(self) -> tuple[SavedCluster, ...]:
         """Return all saved clusters, in the order of the file."""
-        return read_profiles(self._read(), self.path)
+        return read_saved_clusters(self._read(), self.path)
 
-    def get(self, name: str) -> Profile | None:
+    def get(self, name: str) -> SavedCluster | None:
         """Find a saved cluster by its name, then by its name in any case, then by its id."""
-        profiles = self.list()
+        saved_clusters = self.list()
         folded = name.casefold()
-        by_name = (profile for profile in profiles if profile.name == name)
-        by_case = (profile for profile in profiles if profile.name.casefold() == folded)
-        by_id = (profile for profile in profiles if profile.id == name)
+        by_name = (saved_cluster for saved_cluster in saved_clusters if saved_cluster.name == name)
+        by_case = (saved_cluster for saved_cluster in saved_clusters if saved_cluster.name.casefold() == folded)
+        by_id = (saved_cluster for saved_cluster in saved_clusters if saved_cluster.id == name)
         return next(by_name, None) or next(by_case, None) or next(by_id, None)
 
-    def by_id(self, profile_id: str) -> Profile | None:
+    def by_id(self, saved_id: str) -> SavedCluster | None:
         """Find a saved cluster by its id, even if it was renamed."""
-        return next((profile for profile in self.list() if profile.id == profile_id), None)
+        return next((saved_cluster for saved_cluster in self.list() if saved_cluster.id == saved_id), None)
 
     def new_id(self, name: str) -> str:
         """Return an unused id for a new saved cluster, made from its name."""
-        taken = {profile.id for profile in self.list()}
+        taken = {saved_cluster.id for saved_cluster in self.list()}
         ascii_name = unicodedata.normalize("NFKD", name).encode("ascii", "ignore").decode().lower()
         slug = re.sub(r"[^a-z0-9]+", "-", ascii_name).strip("-") or "profile"
         number, new = 1, slug
@@ -133,43 +133,49 @@ class Profiles:
             new = f"{slug}-{number}"
         return new
 
-    def save(self, profile: Profile) -> None:
+    def save(self, saved_cluster: SavedCluster) -> None:
         """Add a saved cluster, or replace the one with the same id. Its name must be unique."""
         with file_lock(self.path, self._write_error):
-            self._save(profile)
+            self._save(saved_cluster)
 
-    def remove(self, profile_id: str) -> FileEdit:
+    def remove(self, saved_id: str) -> FileEdit:
         """Remove a saved cluster with the comment above it. `restore` reverts that."""
         with file_lock(self.path, self._write_error):
             self.list()  # raises an error if the file is invalid
-            return self._edit(lambda text: without_table(text, _SECTION, profile_id))
+            return self._edit(lambda text: without_table(text, _SECTION, saved_id))
 
-    def restore(self, profile: Profile, removal: FileEdit) -> None:
+    def restore(self, saved_cluster: SavedCluster, removal: FileEdit) -> None:
         """Put a removed cluster back: exactly as it was, or at the end if the file was changed since."""
         with file_lock(self.path, self._write_error):
             if self._read() == removal.after:
                 write_atomically(self.path, removal.before)
-            elif self.by_id(profile.id) is None:
-                self._save(profile)
+            elif self.by_id(saved_cluster.id) is None:
+                self._save(saved_cluster)
             else:
-                raise ProfileError(f"Cannot restore “{profile.name}”: a new cluster has its id. Remove that one first.")
+                raise SavedClusterError(
+                    f"Cannot restore “{saved_cluster.name}”: a new cluster has its id. Remove that one first."
+                )
 
-    def _save(self, profile: Profile) -> None:
+    def _save(self, saved_cluster: SavedCluster) -> None:
         known = self.list()
-        if profile in known:
+        if saved_cluster in known:
             return
         # Only this name is checked, so that duplicates from an editor do not block changes to other clusters.
-        if any(profile.name.casefold() == other.name.casefold() for other in known if other.id != profile.id):
-            raise ProfileError(f"A saved cluster named “{profile.name}” already exists. Choose another name.")
-        changes = dict.fromkeys(_ClusterEntry.__struct_fields__) | table_of(profile)
-        self._edit(lambda text: with_changes(text, (_SECTION, profile.id), changes))
+        if any(
+            saved_cluster.name.casefold() == other.name.casefold() for other in known if other.id != saved_cluster.id
+        ):
+            raise SavedClusterError(
+                f"A saved cluster named “{saved_cluster.name}” already exists. Choose another name."
+            )
+        changes = dict.fromkeys(_ClusterEntry.__struct_fields__) | table_of(saved_cluster)
+        self._edit(lambda text: with_changes(text, (_SECTION, saved_cluster.id), changes))
 
     def _edit(self, change: Callable[[str], str]) -> FileEdit:
         text = self._read()
         try:
             changed = change(text)
         except EditError as error:
-            raise ProfileError(
+            raise SavedClusterError(
                 f"Cannot change {self.path}: {error}. The file was not changed; edit it in an editor."
             ) from None
         write_atomically(self.path, changed)
@@ -179,15 +185,15 @@ class Profiles:
         try:
             return read_config_text(self.path)
         except FileError as error:
-            raise ProfileError(str(error)) from None
+            raise SavedClusterError(str(error)) from None
 
-    def _write_error(self, reason: str) -> ProfileError:
+    def _write_error(self, reason: str) -> SavedClusterError:
         sentence = f"Cannot write {self.path}: {reason}. The saved clusters were not changed; check the permissions."
-        return ProfileError(sentence)
+        return SavedClusterError(sentence)
 
 
-def read_profiles(text: str, path: Path) -> tuple[Profile, ...]:
-    """Return the clusters in the text of the file at `path`. Raises `ProfileError` with the line of a mistake."""
+def read_saved_clusters(text: str, path: Path) -> tuple[SavedCluster, ...]:
+    """Return the clusters in the text of the file at `path`. Raises `SavedClusterError` with the line of a mistake."""
     try:
         root = parse(text)
     except TomlSyntaxError as error:
@@ -198,25 +204,25 @@ def read_profiles(text: str, path: Path) -> tuple[Profile, ...]:
     tables = root.get(_SECTION, {})
     if not isinstance(tables, dict):
         raise _line_error(path, line_of(text, (_SECTION,)), "“profiles” must be a table, like [profiles.prod]")
-    return tuple(_read_profile(profile_id, table, text, path) for profile_id, table in tables.items())
+    return tuple(_read_saved_cluster(saved_id, table, text, path) for saved_id, table in tables.items())
 
 
-def _read_profile(profile_id: str, table: object, text: str, path: Path) -> Profile:
+def _read_saved_cluster(saved_id: str, table: object, text: str, path: Path) -> SavedCluster:
     if isinstance(table, dict):
         # Clusters once had groups. The key stays in the file, and is ignored.
         table = {key: value for key, value in table.items() if key != "group"}
     try:
         entry = msgspec.convert(table, _ClusterEntry)
     except msgspec.ValidationError as error:
-        key, reason = _explain(str(error), profile_id)
-        raise _line_error(path, line_of(text, (_SECTION, profile_id, key)), reason) from None
+        key, reason = _explain(str(error), saved_id)
+        raise _line_error(path, line_of(text, (_SECTION, saved_id, key)), reason) from None
     if not entry.addresses:
-        line = line_of(text, (_SECTION, profile_id, "addresses"))
+        line = line_of(text, (_SECTION, saved_id, "addresses"))
         raise _line_error(path, line, "“addresses” needs at least one address")
-    return Profile(id=profile_id, **msgspec.structs.asdict(entry))
+    return SavedCluster(id=saved_id, **msgspec.structs.asdict(entry))
 
 
-def _explain(message: str, profile_id: str) -> tuple[str, str]:
+def _explain(message: str, saved_id: str) -> tuple[str, str]:
     """Return the key that a validation error is about, "" if it is the whole table, and the error as a sentence."""
     unknown = _UNKNOWN_FIELD.match(message)
     if unknown is not None:
@@ -225,23 +231,23 @@ def _explain(message: str, profile_id: str) -> tuple[str, str]:
     key = "" if at is None else at["key"]
     reason = _ERROR_PATH.sub("", message)
     if not key:
-        return "", f"[profiles.{profile_id}]: {reason}"
-    return key, f"“{key}” in [profiles.{profile_id}]: {reason}"
+        return "", f"[profiles.{saved_id}]: {reason}"
+    return key, f"“{key}” in [profiles.{saved_id}]: {reason}"
 
 
-def _line_error(path: Path, line: int, reason: str) -> ProfileError:
+def _line_error(path: Path, line: int, reason: str) -> SavedClusterError:
     sentence = reason if reason.endswith(("?", ".")) else f"{reason}."
-    return ProfileError(f"{path}, line {line}: {sentence} Fix this line; the file was not changed.")
+    return SavedClusterError(f"{path}, line {line}: {sentence} Fix this line; the file was not changed.")
 
 
-def table_of(profile: Profile) -> dict[str, object]:
-    """Return a cluster as a table of the file, without default values. Raises `ProfileError`."""
-    values = msgspec.structs.asdict(profile)
+def table_of(saved_cluster: SavedCluster) -> dict[str, object]:
+    """Return a cluster as a table of the file, without default values. Raises `SavedClusterError`."""
+    values = msgspec.structs.asdict(saved_cluster)
     del values["id"]
     try:
         entry = msgspec.convert(msgspec.to_builtins(values), _ClusterEntry)
     except msgspec.ValidationError as error:
-        raise ProfileError(f"Cannot save the cluster “{profile.name}”: {error}.") from None
+        raise SavedClusterError(f"Cannot save the cluster “{saved_cluster.name}”: {error}.") from None
     defaults = {field.name: field.default for field in msgspec.structs.fields(_ClusterEntry)}
     table = {key: value for key, value in msgspec.structs.asdict(entry).items() if value != defaults[key]}
     if "topics" in table:
@@ -252,7 +258,7 @@ def table_of(profile: Profile) -> dict[str, object]:
 
 @dataclass(frozen=True)
 class _Removal:
-    profile: Profile
+    saved_cluster: SavedCluster
     edit: FileEdit
     secrets: dict[SecretKind, str] = field(default_factory=dict, repr=False)
 
@@ -260,31 +266,31 @@ class _Removal:
 class Trash:
     """Removes saved clusters so that it can be undone. Their secrets stay in memory for that, and nowhere else."""
 
-    def __init__(self, profiles: Profiles, secrets: Secrets) -> None:
-        self._profiles = profiles
+    def __init__(self, saved_clusters: SavedClusters, secrets: Secrets) -> None:
+        self._saved_clusters = saved_clusters
         self._secrets = secrets
         self._removals: list[_Removal] = []
         self._lock = asyncio.Lock()
 
     @property
-    def last(self) -> Profile | None:
+    def last(self) -> SavedCluster | None:
         """The cluster that `undo` would restore."""
-        return self._removals[-1].profile if self._removals else None
+        return self._removals[-1].saved_cluster if self._removals else None
 
-    async def remove(self, profile: Profile) -> None:
-        """Remove a cluster and its secrets. If this raises `ProfileError`, nothing changed."""
+    async def remove(self, saved_cluster: SavedCluster) -> None:
+        """Remove a cluster and its secrets. If this raises `SavedClusterError`, nothing changed."""
         async with self._lock:
-            removal = _Removal(profile, self._profiles.remove(profile.id))
+            removal = _Removal(saved_cluster, self._saved_clusters.remove(saved_cluster.id))
             self._removals.append(removal)
-            removal.secrets.update(await self._secrets.pop_all(profile.id))
+            removal.secrets.update(await self._secrets.pop_all(saved_cluster.id))
 
     async def undo(self) -> None:
-        """Restore the cluster that was removed last. If this raises `ProfileError`, it can be tried again."""
+        """Restore the cluster that was removed last. If this raises `SavedClusterError`, it can be tried again."""
         async with self._lock:
             if not self._removals:
                 return
             removal = self._removals[-1]
-            self._profiles.restore(removal.profile, removal.edit)
+            self._saved_clusters.restore(removal.saved_cluster, removal.edit)
             self._removals.pop()
             for kind, secret in removal.secrets.items():
-                await self._secrets.set(removal.profile.id, kind, secret)
+                await self._secrets.set(removal.saved_cluster.id, kind, secret)

@@ -116,23 +116,23 @@ class Secrets:
         async with self._lock:
             await self._prepare()
 
-    async def get(self, profile_id: str, kind: SecretKind) -> str | None:
+    async def get(self, saved_id: str, kind: SecretKind) -> str | None:
         """Return a secret, or None if there is none or the keyring remains locked."""
         async with self._lock:
-            secret = self._memory.get((profile_id, kind))
+            secret = self._memory.get((saved_id, kind))
             if secret is not None:
                 return secret
             keyring = await self._prepare()
             if keyring is None:
                 return None
-            name = _name(profile_id, kind)
+            name = _name(saved_id, kind)
             return await _call_in_thread(lambda: keyring.get_password(SERVICE, name), None)
 
-    async def set(self, profile_id: str, kind: SecretKind, secret: str) -> None:
+    async def set(self, saved_id: str, kind: SecretKind, secret: str) -> None:
         """Save a secret in the keyring, or in memory if that fails. `is_persistent` then says which."""
         async with self._lock:
             keyring = await self._prepare()
-            name = _name(profile_id, kind)
+            name = _name(saved_id, kind)
 
             def save() -> bool:
                 if keyring is not None:
@@ -142,27 +142,27 @@ class Secrets:
             is_saved = await _call_in_thread(save, False)
             self._has_write_failed = keyring is not None and not is_saved
             if is_saved:
-                self._memory.pop((profile_id, kind), None)
+                self._memory.pop((saved_id, kind), None)
             else:
-                self._memory[profile_id, kind] = secret
+                self._memory[saved_id, kind] = secret
 
-    async def delete(self, profile_id: str, kind: SecretKind) -> None:
+    async def delete(self, saved_id: str, kind: SecretKind) -> None:
         """Delete a secret, if there is one."""
         async with self._lock:
-            self._memory.pop((profile_id, kind), None)
+            self._memory.pop((saved_id, kind), None)
             keyring = await self._prepare()
             if keyring is not None:
-                name = _name(profile_id, kind)
+                name = _name(saved_id, kind)
                 await _call_in_thread(lambda: keyring.delete_password(SERVICE, name), None)
 
-    async def pop_all(self, profile_id: str) -> dict[SecretKind, str]:
+    async def pop_all(self, saved_id: str) -> dict[SecretKind, str]:
         """Delete all secrets of a saved cluster, and return them."""
         removed: dict[SecretKind, str] = {}
         for kind in KINDS:
-            secret = await self.get(profile_id, kind)
+            secret = await self.get(saved_id, kind)
             if secret is not None:
                 removed[kind] = secret
-            await self.delete(profile_id, kind)
+            await self.delete(saved_id, kind)
         return removed
 
     async def _prepare(self) -> Keyring | None:
@@ -172,8 +172,8 @@ class Secrets:
         return self._keyring
 
 
-def _name(profile_id: str, kind: SecretKind) -> str:
-    return f"{profile_id}/{kind}"
+def _name(saved_id: str, kind: SecretKind) -> str:
+    return f"{saved_id}/{kind}"
 
 
 async def _call_in_thread(call: Callable[[], T], default: T) -> T:

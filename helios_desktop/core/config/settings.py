@@ -179,9 +179,9 @@ class AlertSettings(Struct, frozen=True, forbid_unknown_fields=True):
         fields = (name for name in self.__struct_fields__ if name not in {"webhook", "command"})
         return f"AlertSettings({', '.join(f'{name}={getattr(self, name)!r}' for name in fields)})"
 
-    def notifies(self, kind: AlertKind, profile_id: str) -> bool:
-        """Return whether the user wants this alert. `profile_id` is "" for a cluster that is not saved."""
-        return kind in self.clusters.get(profile_id, self.kinds)
+    def notifies(self, kind: AlertKind, saved_id: str) -> bool:
+        """Return whether the user wants this alert. `saved_id` is "" for a cluster that is not saved."""
+        return kind in self.clusters.get(saved_id, self.kinds)
 
     def is_quiet(self, now: datetime) -> bool:
         """Return whether this local time is within the quiet hours, which can span midnight."""

@@ -121,16 +121,16 @@ def source_of(cluster: ClusterSource) -> EventSource:
 
     Call it in the event loop's thread.
     """
-    target, history, recording, log = cluster.target, cluster.history, cluster.recording, cluster.log
-    addresses = tuple(str(address) for address in target.addresses)
+    config, history, recording, log = cluster.config, cluster.history, cluster.recording, cluster.log
+    addresses = tuple(str(address) for address in config.addresses)
     if history is None or (recording is not None and not history.exists()):
         events = log.events(log.first)
-        return EventSource(None, events, log.first, cluster.state, target.name, addresses, dropped=log.dropped)
+        return EventSource(None, events, log.first, cluster.state, config.name, addresses, dropped=log.dropped)
     if recording is None:
         # A replay shows the state at another time, so the state at the end is read from the file.
-        return EventSource(history, cluster=target.name, addresses=addresses)
+        return EventSource(history, cluster=config.name, addresses=addresses)
     first = max(log.first, recording.last_event + 1)
-    return EventSource(history, log.events(first), first, cluster.state, target.name, addresses)
+    return EventSource(history, log.events(first), first, cluster.state, config.name, addresses)
 
 
 def _matches(event_filter: EventFilter, matcher: TextMatcher, event: Event) -> bool:

@@ -42,7 +42,7 @@ class ClusterAlerting:
         """`on_change` is called after each change of `all`."""
         self._settings = settings
         self._notify = notify
-        self._profile_id = ""
+        self._saved_id = ""
         self._on_change = on_change
         self._now = now
         # Numbers start at the current time, so that none is reused after a restart or after reopening the cluster.
@@ -67,7 +67,7 @@ class ClusterAlerting:
             self.stop()
             self.source = source
             if source is not None:
-                self._profile_id = source.target.profile_id
+                self._saved_id = source.config.saved_id
                 self._remove_listener = source.listen(self._on_observation)
 
     def stop(self) -> None:
@@ -77,7 +77,7 @@ class ClusterAlerting:
         self.source = None
 
     def _is_wanted(self, alert: Alert) -> bool:
-        return self._settings().notifies(alert.kind, self._profile_id)
+        return self._settings().notifies(alert.kind, self._saved_id)
 
     def _on_observation(self, observation: Observation, events: tuple[Event, ...]) -> None:
         if observation.kind is not Kind.TICK or self.source is None:
@@ -133,10 +133,10 @@ def send_alert(notifier: Notifier, source: ClusterSource, alert: Alert) -> None:
     """Send a notification that an alert of this cluster is active or resolved."""
     notifier.send(
         Notification(
-            source.target.name,
+            source.config.name,
             environment_of(source),
             # Not the number of the alert: another gateway, with other numbers, may report that it is resolved.
-            "-".join(filter(None, (source.target.name, alert.kind, alert.subject))),
+            "-".join(filter(None, (source.config.name, alert.kind, alert.subject))),
             alert.until_ns is not None,
             alert.severity,
             alert.text,

@@ -21,7 +21,7 @@ class ClusterSource(Protocol):
     """
 
     @property
-    def target(self) -> ClusterConfig:
+    def config(self) -> ClusterConfig:
         """Return how to connect to the cluster."""
 
     @property
@@ -56,7 +56,7 @@ class ClusterSource(Protocol):
 
 def environment_of(cluster: ClusterSource) -> str:
     """Return the environment label: DEMO for simulated data, otherwise the one that the user chose, which can be ""."""
-    return "DEMO" if cluster.state.is_simulated else cluster.target.environment
+    return "DEMO" if cluster.state.is_simulated else cluster.config.environment
 
 
 def opened_recording(shown: ClusterSource | None, live: ClusterSource | None) -> Replay | None:

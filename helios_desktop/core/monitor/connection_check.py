@@ -30,14 +30,14 @@ _REQUIRED: Final = {
 
 
 async def check(
-    target: ClusterConfig,
+    config: ClusterConfig,
     address: Address,
     *,
     now_ns: Callable[[], int],
     watch_s: float = WATCH_S,
     status_within_s: float = STATUS_WITHIN_S,
 ) -> AsyncGenerator[CheckResult, None]:
-    """Check one gateway of `target`. Yield the result of each step as soon as it is known.
+    """Check one gateway of `config`. Yield the result of each step as soon as it is known.
 
     If a step fails, those that require it are skipped. Failures of the gateway and the network raise no exception. A
     caller that stops early must close the generator (`contextlib.aclosing`). That, or a cancellation, closes the
@@ -53,7 +53,7 @@ async def check(
     gateway = address.host_and_port
     failed_steps: dict[CheckStep, CheckStep] = {}
     """The step because of which each one failed or was skipped."""
-    async with prepare_steps(target.endpoint(address), now_ns, watch_s=watch_s, status_s=status_within_s) as steps:
+    async with prepare_steps(config.endpoint(address), now_ns, watch_s=watch_s, status_s=status_within_s) as steps:
         for step, run in steps:
             failed_step = failed_steps.get(_REQUIRED.get(step, step))
             if failed_step is not None:

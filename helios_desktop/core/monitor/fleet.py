@@ -26,15 +26,15 @@ ServeDemo = Callable[[], AbstractAsyncContextManager[tuple[ClusterConfig, DemoAc
 class OpenCluster:
     """One open cluster. Only its fleet changes it.
 
-    target:   how to connect at present
+    config:   how to connect at present
     monitor:  what to show; None at first. After an error it is no longer updated
     message:  why there is nothing to show, or nothing new; "" if there is no problem
     demo:     access to fault injection if this program serves the cluster
     is_ready: set as soon as there is a monitor or a message
     """
 
-    def __init__(self, target: ClusterConfig, demo: DemoAccess | None = None) -> None:
-        self.target = target
+    def __init__(self, config: ClusterConfig, demo: DemoAccess | None = None) -> None:
+        self.config = config
         self.monitor: Monitor | None = None
         self.message = ""
         self.demo = demo
@@ -74,21 +74,21 @@ class Fleet:
 
         return stop
 
-    async def open(self, target: ClusterConfig) -> OpenCluster:
+    async def open(self, config: ClusterConfig) -> OpenCluster:
         """Watch a cluster, and return it as soon as there is a monitor or a message.
 
         If it is already open, it is returned as it is. With other settings, such as a new password, it reconnects.
         """
-        is_retry = target.credentials.is_typed and self.refused.allow(target.credentials)
+        is_retry = config.credentials.is_typed and self.refused.allow(config.credentials)
         opened = next(
-            (other for other in self._opened if other.demo is None and is_same_cluster(other.target, target)), None
+            (other for other in self._opened if other.demo is None and is_same_cluster(other.config, config)), None
         )
         if opened is None:
-            opened = OpenCluster(target)
+            opened = OpenCluster(config)
             self._start_watching(opened)
-        elif is_retry or not (self._is_running(opened) and _has_same_settings(opened.target, target)):
+        elif is_retry or not (self._is_running(opened) and _has_same_settings(opened.config, config)):
             self._cancel(opened)
-            opened.target = target
+            opened.config = config
             opened.is_ready.clear()
             self._start_watching(opened)
         await opened.is_ready.wait()
@@ -111,7 +111,7 @@ class Fleet:
             if opened.monitor is not None:
                 opened.monitor.reconnect_now()
         elif opened.demo is None:
-            await self.open(opened.target)
+            await self.open(opened.config)
         else:
             await self.open_demo()
 
@@ -143,22 +143,22 @@ class Fleet:
         return task is not None and not task.done()
 
     def _start_watching(self, opened: OpenCluster) -> None:
-        task = self._create_task(self._run(opened, self._previous_tasks(opened.target)), opened.target)
+        task = self._create_task(self._run(opened, self._previous_tasks(opened.config)), opened.config)
         task.add_done_callback(partial(self._on_stopped, opened))
         self._opened[opened] = task
         self._notify()
 
-    def _create_task(self, coroutine: Coroutine[Any, Any, None], target: ClusterConfig | None) -> asyncio.Task[None]:
+    def _create_task(self, coroutine: Coroutine[Any, Any, None], config: ClusterConfig | None) -> asyncio.Task[None]:
         task = self._running.start(coroutine, "monitor")
-        self._tasks[task] = target
+        self._tasks[task] = config
         task.add_done_callback(self._tasks.pop)
         return task
 
-    def _previous_tasks(self, target: ClusterConfig | None) -> set[asyncio.Task[None]]:
+    def _previous_tasks(self, config: ClusterConfig | None) -> set[asyncio.Task[None]]:
         """Return the tasks that watched this cluster before, and still use its journal."""
-        if target is None:
+        if config is None:
             return {task for task, other in self._tasks.items() if other is None}
-        return {task for task, other in self._tasks.items() if other is not None and is_same_cluster(other, target)}
+        return {task for task, other in self._tasks.items() if other is not None and is_same_cluster(other, config)}
 
     async def _run(self, opened: OpenCluster, previous: set[asyncio.Task[None]]) -> None:
         if previous:
@@ -174,15 +174,15 @@ class Fleet:
             opened.is_ready.set()
             self._notify()
 
-        await self._watch(opened.target, on_monitor, on_message)
+        await self._watch(opened.config, on_monitor, on_message)
 
     async def _run_demo(self, demo: asyncio.Future[OpenCluster], previous: set[asyncio.Task[None]]) -> None:
         """Serve and watch the demo cluster. Set the result of `demo` when it is served, or its exception."""
         try:
             if previous:
                 await asyncio.wait(previous)
-            async with self._serve_demo() as (target, access):
-                opened = OpenCluster(target, access)
+            async with self._serve_demo() as (config, access):
+                opened = OpenCluster(config, access)
                 task = asyncio.current_task()
                 if task is not None:
                     task.add_done_callback(partial(self._on_stopped, opened))
@@ -219,14 +219,14 @@ class Fleet:
 
 def is_same_cluster(one: ClusterConfig, other: ClusterConfig) -> bool:
     """Return whether both are the same saved cluster, or have the same gateways if at most one of them is saved."""
-    if one.profile_id and other.profile_id:
-        return one.profile_id == other.profile_id
+    if one.saved_id and other.saved_id:
+        return one.saved_id == other.saved_id
     return set(one.addresses) == set(other.addresses)
 
 
 def _has_same_settings(one: ClusterConfig, other: ClusterConfig) -> bool:
     # The login path may have been learnt since, and each reading of a CA file creates a new context.
-    plain, other_plain = (replace(target, tls=None, login_path="") for target in (one, other))
+    plain, other_plain = (replace(config, tls=None, login_path="") for config in (one, other))
     return plain == other_plain and _trusted_certificates(one.tls) == _trusted_certificates(other.tls)
 
 

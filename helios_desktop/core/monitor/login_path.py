@@ -4,19 +4,19 @@ import contextlib
 
 from msgspec import structs
 
-from helios_desktop.core.config.saved_clusters import ProfileError, Profiles
+from helios_desktop.core.config.saved_clusters import SavedClusterError, SavedClusters
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.monitor.monitor import Monitor
 
 
-def remember_login_path(monitor: Monitor, profiles: Profiles) -> None:
+def remember_login_path(monitor: Monitor, saved_clusters: SavedClusters) -> None:
     """Save the path of each successful login in the saved cluster that `monitor` watches, so that it is tried first.
 
     If the gateways have different paths, the first one stays. If the file cannot be written, the next login only
     takes longer.
     """
-    profile_id, known = monitor.target.profile_id, monitor.target.login_path
+    saved_id, known = monitor.config.saved_id, monitor.config.login_path
 
     def save_new_path(observation: Observation, _events: tuple[Event, ...]) -> None:
         nonlocal known
@@ -25,10 +25,10 @@ def remember_login_path(monitor: Monitor, profiles: Profiles) -> None:
         paths = {observer.login_path for observer in monitor.state.observers.values()} - {""}
         if len(paths) == 1 and known not in paths:
             (known,) = paths
-            with contextlib.suppress(ProfileError):
-                profile = profiles.by_id(profile_id)
-                if profile is not None and profile.login_path != known:
-                    profiles.save(structs.replace(profile, login_path=known))
+            with contextlib.suppress(SavedClusterError):
+                saved_cluster = saved_clusters.by_id(saved_id)
+                if saved_cluster is not None and saved_cluster.login_path != known:
+                    saved_clusters.save(structs.replace(saved_cluster, login_path=known))
 
-    if profile_id:
+    if saved_id:
         monitor.listen(save_new_path)

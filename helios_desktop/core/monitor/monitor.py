@@ -88,13 +88,13 @@ class Monitor:
 
     All methods must be called on the event loop of `run`.
 
-    target: how to connect
+    config: how to connect
     topics: the current subscription
     """
 
     def __init__(
         self,
-        target: ClusterConfig,
+        config: ClusterConfig,
         *,
         now_ns: Callable[[], int],
         rng: random.Random,
@@ -113,8 +113,8 @@ class Monitor:
         fetch_history: adds to the recording what a gateway has recorded before; None to fetch nothing
         relay:         runs instead of sessions, and calls `apply_relayed` with what another process observes
         """
-        self.target = target
-        self.topics = target.topics
+        self.config = config
+        self.topics = config.topics
         self._steady_ns = now_ns
         self._wall_ns = wall_ns or now_ns
         self._clock_shift_ns = 0
@@ -193,11 +193,11 @@ class Monitor:
             try:
                 if self._relay is not None:
                     group.create_task(self._relay(self), name="relay")
-                elif self.target.follows_members:
-                    for member in self.target.first_members:
-                        self._start_session(group, member, self.target.address, member)
+                elif self.config.follows_members:
+                    for member in self.config.first_members:
+                        self._start_session(group, member, self.config.address, member)
                 else:
-                    for address in self.target.addresses:
+                    for address in self.config.addresses:
                         self._start_session(group, address.name, address, None)
                 while True:
                     await asyncio.sleep(TICK_S)
@@ -259,7 +259,7 @@ class Monitor:
     @property
     def can_compare_data(self) -> bool:
         """Return whether `compare_data` works with this source."""
-        return any(SOURCES[address.source].compares_data for address in self.target.addresses)
+        return any(SOURCES[address.source].compares_data for address in self.config.addresses)
 
     async def compare_data(self) -> ComparisonResult:
         """Request the hash of the data from one member at a time, and compare the hashes.
@@ -311,10 +311,10 @@ class Monitor:
             epoch=0 if before is None else before.epoch,
             refused=self._refused,
             on_members=self._watch_members,
-            relay_protocol=PROTOCOL if len(self.target.addresses) == 1 and not self.target.follows_members else "",
+            relay_protocol=PROTOCOL if len(self.config.addresses) == 1 and not self.config.follows_members else "",
             on_relayed=self._on_relayed,
         )
-        return SOURCES[address.source].open_session(self.target.endpoint(address), options)
+        return SOURCES[address.source].open_session(self.config.endpoint(address), options)
 
     def _update_sessions(self) -> None:
         """Start a session for each new member of the cluster, and stop those of removed members."""
@@ -322,7 +322,7 @@ class Monitor:
         if not members or self._group is None:
             return
         for member in sorted(members - self._sessions.keys()):
-            self._start_session(self._group, member, self.target.address, member)
+            self._start_session(self._group, member, self.config.address, member)
         for removed in self._sessions.keys() - members:
             self._sessions.pop(removed).stop()
 
@@ -417,7 +417,7 @@ class Monitor:
             for event in recorded.events:
                 if event.type == "node_reachable":
                     self._reconnect_to(event.node)
-        if self.target.follows_members and nodes is not projection.state.nodes:
+        if self.config.follows_members and nodes is not projection.state.nodes:
             self._update_sessions()
 
     # A gateway that passes on its observations

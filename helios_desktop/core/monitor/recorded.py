@@ -28,12 +28,12 @@ from helios_desktop.core.system.threads import in_thread
 from helios_desktop.core.system.version import program_version
 
 
-def describe_run(target: ClusterConfig, now_ns: int) -> RecorderRun:
+def describe_run(config: ClusterConfig, now_ns: int) -> RecorderRun:
     """Return the description of a recording session that starts now."""
     about = {
-        "cluster": target.name,
-        "environment": target.environment,
-        "sources": "\n".join(str(address) for address in target.addresses),
+        "cluster": config.name,
+        "environment": config.environment,
+        "sources": "\n".join(str(address) for address in config.addresses),
     }
     return RecorderRun(now_ns, program_version(), FOLD_VERSION, about)
 
@@ -46,7 +46,7 @@ LOCK_POLL_S: Final = 1.0
 
 
 async def watch(
-    target: ClusterConfig,
+    config: ClusterConfig,
     folder: Path,
     now_ns: Callable[[], int],
     on_monitor: Callable[[Monitor], None],
@@ -63,14 +63,14 @@ async def watch(
     relay:      see `Monitor`
     """
     refused = refused or RefusedPasswords()
-    path = journal_of(target, folder, now_ns())
-    if _is_own_demo(target):
+    path = journal_of(config, folder, now_ns())
+    if _is_own_demo(config):
         await in_thread(partial(remove_old_demos, folder))
     while True:
         steady_ns = make_clock(now_ns)
         make_monitor = partial(
             Monitor,
-            target,
+            config,
             now_ns=steady_ns,
             rng=random.SystemRandom(),
             wall_ns=now_ns,
@@ -78,7 +78,7 @@ async def watch(
             fetch_history=fetch_history,
             relay=relay,
         )
-        recorder = Recorder(path, describe_run(target, steady_ns()), limits=limits)
+        recorder = Recorder(path, describe_run(config, steady_ns()), limits=limits)
         try:
             if await recorder.open() is not Opening.BUSY:
                 monitor = make_monitor(recorder=recorder)
@@ -104,22 +104,22 @@ async def _run_until_unlocked(monitor: Monitor, path: Path) -> None:
             await asyncio.sleep(LOCK_POLL_S)
 
 
-def saved_journal(profile_id: str, folder: Path) -> Path:
+def saved_journal(saved_id: str, folder: Path) -> Path:
     """Return the journal of a saved cluster."""
-    return journal_path(f"profile-{profile_id}", folder)
+    return journal_path(f"profile-{saved_id}", folder)
 
 
-def journal_of(target: ClusterConfig, folder: Path, now_ns: int = 0) -> Path:
+def journal_of(config: ClusterConfig, folder: Path, now_ns: int = 0) -> Path:
     """Return the journal of a cluster: named by the id of a saved cluster, otherwise by all its addresses.
 
     Each start of the demo is another cluster, so its journal is named by the present time.
     """
-    if target.profile_id:
-        return saved_journal(target.profile_id, folder)
-    if _is_own_demo(target):
+    if config.saved_id:
+        return saved_journal(config.saved_id, folder)
+    if _is_own_demo(config):
         start = time.strftime("%Y%m%d-%H%M%S", time.localtime(now_ns // NS))
-        return journal_path(f"{DEMO}-{start}-{target.address.port}", folder)
-    addresses = (f"{address.scheme}-{address.host}-{address.port}{address.path}" for address in target.addresses)
+        return journal_path(f"{DEMO}-{start}-{config.address.port}", folder)
+    addresses = (f"{address.scheme}-{address.host}-{address.port}{address.path}" for address in config.addresses)
     return journal_path("+".join(addresses), folder)
 
 
@@ -141,5 +141,5 @@ def _may_have_notes(path: Path) -> bool:
         return isinstance(error.__cause__, EarlierFormatError)
 
 
-def _is_own_demo(target: ClusterConfig) -> bool:
-    return target.follows_members and not target.profile_id
+def _is_own_demo(config: ClusterConfig) -> bool:
+    return config.follows_members and not config.saved_id

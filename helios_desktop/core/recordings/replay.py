@@ -67,13 +67,13 @@ class Replay:
     def __init__(
         self,
         reader: JournalReader,
-        target: ClusterConfig,
+        config: ClusterConfig,
         position: ReplayPosition,
         at_ns: int,
         first_ns: int,
         last_ns: int,
     ) -> None:
-        self.target = target
+        self.config = config
         self.first_ns = first_ns
         self.last_ns = last_ns
         self.speed = 1.0
@@ -251,7 +251,7 @@ class Replay:
         self.moved()
 
 
-async def open_replay(path: Path, target: ClusterConfig, at_ns: int | None = None) -> Replay:
+async def open_replay(path: Path, config: ClusterConfig, at_ns: int | None = None) -> Replay:
     """Open a recording, or a journal that is still being written, at a time; by default at its beginning.
 
     Raises `EmptyError`, and as `JournalReader` does.
@@ -270,7 +270,7 @@ async def open_replay(path: Path, target: ClusterConfig, at_ns: int | None = Non
         return reader, position, span_ns[0], max(span_ns)
 
     reader, position, first_ns, last_ns = await in_thread(load)
-    return Replay(reader, target, position, first_ns if at_ns is None else at_ns, first_ns, last_ns)
+    return Replay(reader, config, position, first_ns if at_ns is None else at_ns, first_ns, last_ns)
 
 
 def _span_of(reader: JournalReader) -> tuple[int, int]:

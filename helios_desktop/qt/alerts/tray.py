@@ -98,7 +98,7 @@ class Tray(QObject):
 
 
 def _line(opened: OpenCluster, level: Health, headline: str) -> str:
-    return f"{LEVEL_GLYPHS[level]} {opened.target.name}: {headline}"
+    return f"{LEVEL_GLYPHS[level]} {opened.config.name}: {headline}"
 
 
 def level_icon(level: Health) -> QIcon:

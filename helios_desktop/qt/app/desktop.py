@@ -19,7 +19,7 @@ from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.config.cluster_config import ClusterConfig, retention_limits
 from helios_desktop.core.config.resolve import ResolveError, resolve_cluster
-from helios_desktop.core.config.saved_clusters import Profiles
+from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.journal.files import RecordingError
@@ -79,7 +79,7 @@ class StartOptions:
     """
 
     request: OpenRequest
-    resolve: Callable[[Profiles, Secrets], Awaitable[ClusterConfig]]
+    resolve: Callable[[SavedClusters, Secrets], Awaitable[ClusterConfig]]
     theme: str | None
     screenshot: Screenshot | None
     print_events: Callable[[Monitor], Awaitable[int]]
@@ -119,7 +119,7 @@ async def _main(
         program = Program(
             start.request.demo,
             time.time_ns,
-            Profiles(),
+            SavedClusters(),
             Secrets(),
             journals=journals,
             scratch=Path(folder),
@@ -136,7 +136,7 @@ async def _main(
         opened(window)
         window.show()
         await first_paint(window)
-        settings.watch(program.profiles.path)
+        settings.watch(program.saved_clusters.path)
         if instance is not None:
             notifications.begin()
             instance.serve(lambda request: requests.start(_open_request(request, program, host)))
@@ -197,18 +197,18 @@ async def _open_request(request: OpenRequest, program: Program, host: WindowHost
             host.show(await program.fleet.open_demo())
         elif request.source.name:
             # The user is not at the terminal of this process, so missing credentials are entered in the window.
-            target = await resolve_cluster(
+            config = await resolve_cluster(
                 request.source,
-                profiles=program.profiles,
+                saved_clusters=program.saved_clusters,
                 secrets=program.secrets,
                 environment={},
                 prompt=lambda _question: "",
                 allows_anonymous=True,
             )
-            if target.lacks_login:
-                window.sign_in(target)
+            if config.lacks_login:
+                window.sign_in(config)
             else:
-                host.show(await program.fleet.open(target))
+                host.show(await program.fleet.open(config))
         elif request.link:
             window.follow_link(request.link)
     except OSError as error:
@@ -233,7 +233,7 @@ async def _open(start: StartOptions, host: WindowHost) -> None:
     if start.request.source.is_demo:
         problem = await host.start_demo()
     else:
-        problem = await host.connect(await start.resolve(host.profiles, host.secrets))
+        problem = await host.connect(await start.resolve(host.saved_clusters, host.secrets))
     if problem is not None:
         host.window.say(problem)
 
@@ -246,9 +246,9 @@ async def _run_without_display(start: StartOptions, program: Program, window: Ma
     )
     async with demo_cluster(start.request.demo) as demo, in_background(_keep_drawing(window), "pictures"):
         # `print_events` runs the monitor, and nothing is recorded.
-        opened = OpenCluster(demo.target(), demo.access)
+        opened = OpenCluster(demo.config(), demo.access)
         opened.monitor = monitor = Monitor(
-            opened.target, now_ns=make_clock(), rng=random.SystemRandom(), wall_ns=program.now_ns
+            opened.config, now_ns=make_clock(), rng=random.SystemRandom(), wall_ns=program.now_ns
         )
         program.fleet.add(opened)
         return await start.print_events(monitor)

@@ -5,7 +5,7 @@ from contextlib import asynccontextmanager
 from pathlib import Path
 
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
-from helios_desktop.core.config.saved_clusters import Profiles
+from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.journal.retention import RetentionLimits
 from helios_desktop.core.monitor.fleet import Fleet, OnMessage, OnMonitor
@@ -29,14 +29,14 @@ class Program:
         self,
         demo_options: DemoOptions,
         now_ns: Callable[[], int],
-        profiles: Profiles,
+        saved_clusters: SavedClusters,
         secrets: Secrets,
         *,
         journals: Path,
         scratch: Path,
         limits: Callable[[], RetentionLimits] = RetentionLimits,
     ) -> None:
-        self.profiles = profiles
+        self.saved_clusters = saved_clusters
         self.secrets = secrets
         self.now_ns = now_ns
         self.fleet = Fleet(self._watch, self._serve_demo)
@@ -49,14 +49,14 @@ class Program:
         """Open a recording like `Opener.open`. The caller closes the replay."""
         return await self._opener.open(path, self.now_ns())
 
-    async def _watch(self, target: ClusterConfig, show: OnMonitor, say: OnMessage) -> None:
+    async def _watch(self, config: ClusterConfig, show: OnMonitor, say: OnMessage) -> None:
         def show_monitor(monitor: Monitor) -> None:
-            remember_login_path(monitor, self.profiles)
+            remember_login_path(monitor, self.saved_clusters)
             show(monitor)
 
-        await watch(target, self.journals, self.now_ns, show_monitor, say, self._limits, self.fleet.refused)
+        await watch(config, self.journals, self.now_ns, show_monitor, say, self._limits, self.fleet.refused)
 
     @asynccontextmanager
     async def _serve_demo(self) -> AsyncIterator[tuple[ClusterConfig, DemoAccess]]:
         async with demo_cluster(self.demo_options) as demo:
-            yield demo.target(), demo.access
+            yield demo.config(), demo.access

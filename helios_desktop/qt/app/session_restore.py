@@ -12,13 +12,13 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from helios_desktop.core.config.cluster_config import ClusterConfig, load_credentials
-from helios_desktop.core.config.saved_clusters import Profile, ProfileError
+from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError
 from helios_desktop.core.config.toml_file import write_atomically
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.system.tasks import report_error
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.qt.app.program import Program
-from helios_desktop.qt.connect.targets import TargetError, make_target, unsaved_profile
+from helios_desktop.qt.connect.targets import TargetError, make_config, unsaved_cluster
 from helios_gateway.demo.demo_cluster import why_no_demo
 
 SUCCESS_AFTER_S: Final = 10.0
@@ -31,11 +31,11 @@ FIRST_CLUSTER_S: Final = 1.0
 class LastCluster(Struct, frozen=True, omit_defaults=True):
     """A cluster of the last session.
 
-    profile:  how to reach it; if it is saved, only the id is used. None for the demo cluster
-    is_shown: whether the window showed it last
+    saved_cluster: how to connect; if it has an id, only that is used. None for the demo cluster
+    is_shown:      whether the window showed it last
     """
 
-    profile: Profile | None = None
+    saved_cluster: SavedCluster | None = msgspec.field(name="profile", default=None)
     is_shown: bool = False
 
 
@@ -71,12 +71,12 @@ class SessionFile:
 class SessionRestore:
     """Restores and saves the session while `run` runs.
 
-    waiting: clusters that need the user to sign in, because their secret is not saved or their profile has a mistake
+    waiting: clusters that need the user to sign in, because their secret is not saved or their settings are invalid
     shown:   the cluster that the window showed last; set by `WindowHost`
     """
 
     def __init__(self, program: Program, file: SessionFile) -> None:
-        self.waiting: tuple[Profile, ...] = ()
+        self.waiting: tuple[SavedCluster, ...] = ()
         self.shown: OpenCluster | None = None
         self._program = program
         self._file = file
@@ -97,9 +97,9 @@ class SessionRestore:
             self._attempts = 0
             self._file.write(self._session())
 
-    def discard(self, profile: Profile) -> None:
+    def discard(self, saved_cluster: SavedCluster) -> None:
         """Remove a cluster from `waiting`."""
-        self.waiting = tuple(other for other in self.waiting if other != profile)
+        self.waiting = tuple(other for other in self.waiting if other != saved_cluster)
         self._changed.set()
 
     async def _restore(self, show_error: Callable[[str], None]) -> None:
@@ -121,10 +121,10 @@ class SessionRestore:
 
     async def _open(self, cluster: LastCluster, say: Callable[[str], None]) -> None:
         try:
-            if cluster.profile is None:
+            if cluster.saved_cluster is None:
                 await self._program.fleet.open_demo()
             else:
-                await self._open_profile(cluster.profile)
+                await self._open_saved(cluster.saved_cluster)
         except OSError as error:
             say(why_no_demo(error))
         except Exception as error:  # noqa: BLE001 - an error in one cluster must not prevent the others from opening
@@ -133,19 +133,19 @@ class SessionRestore:
         self._remaining = tuple(other for other in self._remaining if other is not cluster)
         self._changed.set()
 
-    async def _open_profile(self, profile: Profile) -> None:
+    async def _open_saved(self, saved_cluster: SavedCluster) -> None:
         try:
-            saved = self._program.profiles.by_id(profile.id) if profile.id else profile
+            saved = self._program.saved_clusters.by_id(saved_cluster.id) if saved_cluster.id else saved_cluster
             if saved is None:
                 return  # the user has deleted it
             credentials = await load_credentials(saved, self._program.secrets) if saved.id else None
-            target = None if credentials is None else make_target(saved, credentials)
-        except (ProfileError, TargetError):
-            target = None
-        if target is None:
-            self.waiting = (*self.waiting, profile)
+            config = None if credentials is None else make_config(saved, credentials)
+        except (SavedClusterError, TargetError):
+            config = None
+        if config is None:
+            self.waiting = (*self.waiting, saved_cluster)
         else:
-            await self._program.fleet.open(target)
+            await self._program.fleet.open(config)
 
     async def _reset_attempts(self) -> None:
         await asyncio.sleep(SUCCESS_AFTER_S)
@@ -153,9 +153,11 @@ class SessionRestore:
         self._changed.set()
 
     def _on_fleet_changed(self) -> None:
-        targets = [opened.target for opened in self._program.fleet.opened]
+        configs = [opened.config for opened in self._program.fleet.opened]
         self.waiting = tuple(
-            profile for profile in self.waiting if not any(_is_same_cluster(profile, target) for target in targets)
+            saved_cluster
+            for saved_cluster in self.waiting
+            if not any(_is_same_cluster(saved_cluster, config) for config in configs)
         )
         self._changed.set()
 
@@ -170,20 +172,22 @@ class SessionRestore:
                 saved = session
 
     def _session(self) -> LastSession:
-        opened = [LastCluster(_profile_of(cluster), cluster is self.shown) for cluster in self._program.fleet.opened]
-        waiting = (LastCluster(profile) for profile in self.waiting)
+        opened = [
+            LastCluster(_saved_cluster_of(cluster), cluster is self.shown) for cluster in self._program.fleet.opened
+        ]
+        waiting = (LastCluster(saved_cluster) for saved_cluster in self.waiting)
         return LastSession((*opened, *self._remaining, *waiting), self._attempts)
 
 
-def _profile_of(opened: OpenCluster) -> Profile | None:
+def _saved_cluster_of(opened: OpenCluster) -> SavedCluster | None:
     """Return how to reach an open cluster, without credentials; None for the demo cluster."""
     if opened.demo is not None:
         return None
-    target = opened.target
-    return replace(unsaved_profile(target), id=target.profile_id, name=target.name if target.profile_id else "")
+    config = opened.config
+    return replace(unsaved_cluster(config), id=config.saved_id, name=config.name if config.saved_id else "")
 
 
-def _is_same_cluster(profile: Profile, target: ClusterConfig) -> bool:
-    if profile.id and profile.id == target.profile_id:
+def _is_same_cluster(saved_cluster: SavedCluster, config: ClusterConfig) -> bool:
+    if saved_cluster.id and saved_cluster.id == config.saved_id:
         return True
-    return set(profile.addresses) == {str(address) for address in target.addresses}
+    return set(saved_cluster.addresses) == {str(address) for address in config.addresses}

@@ -6,7 +6,7 @@ from PySide6.QtCore import QSettings
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
-from helios_desktop.core.config.saved_clusters import Profile, Profiles
+from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.monitor.fleet import OpenCluster
@@ -52,18 +52,18 @@ class WindowHost:
         self.window.deleteLater()
 
     @property
-    def profiles(self) -> Profiles:
+    def saved_clusters(self) -> SavedClusters:
         """The saved clusters."""
-        return self._program.profiles
+        return self._program.saved_clusters
 
     @property
     def secrets(self) -> Secrets:
         """The saved passwords and tokens."""
         return self._program.secrets
 
-    def journal_of(self, profile: Profile) -> Path:
+    def journal_of(self, saved_cluster: SavedCluster) -> Path:
         """Return where a saved cluster is recorded."""
-        return saved_journal(profile.id, self._program.journals)
+        return saved_journal(saved_cluster.id, self._program.journals)
 
     @property
     def opened(self) -> tuple[OpenCluster, ...]:
@@ -76,7 +76,7 @@ class WindowHost:
         return self._shown
 
     @property
-    def waiting(self) -> tuple[Profile, ...]:
+    def waiting(self) -> tuple[SavedCluster, ...]:
         """The clusters of the last session that need the user to sign in."""
         return self._session.waiting
 
@@ -93,9 +93,9 @@ class WindowHost:
             return why_no_demo(error)
         return None
 
-    async def connect(self, target: ClusterConfig) -> str | None:
+    async def connect(self, config: ClusterConfig) -> str | None:
         """Open a cluster and show it. The window shows whether it can be reached."""
-        self.show(await self._program.fleet.open(target))
+        self.show(await self._program.fleet.open(config))
         return None
 
     async def open_recording(self, path: Path) -> str | None:
@@ -134,9 +134,9 @@ class WindowHost:
         """Stop watching a cluster."""
         await self._program.fleet.close(opened)
 
-    def discard(self, profile: Profile) -> None:
+    def discard(self, saved_cluster: SavedCluster) -> None:
         """Remove a cluster from `waiting`."""
-        self._session.discard(profile)
+        self._session.discard(saved_cluster)
 
     def _select(self, opened: OpenCluster | None) -> None:
         self._shown = self._session.shown = opened

@@ -9,7 +9,7 @@ from PySide6.QtGui import QAction, QFontMetricsF, QPainter, QPaintEvent
 from PySide6.QtWidgets import QAbstractButton, QMenu, QSizePolicy, QVBoxLayout, QWidget
 
 from helios_desktop.core.cluster.health import Health, assess
-from helios_desktop.core.config.saved_clusters import Profile
+from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_live_cluster
@@ -66,7 +66,7 @@ class Rail(QWidget):
             return
         for gone in self.buttons.keys() - set(opened):
             self.buttons.pop(gone).deleteLater()
-        names = short_names([one.target.name for one in opened])
+        names = short_names([one.config.name for one in opened])
         for number, (one, name) in enumerate(zip(opened, names, strict=True)):
             if one not in self.buttons:
                 button = self.buttons[one] = RailButton(self._view, "question", name)
@@ -74,7 +74,7 @@ class Rail(QWidget):
                 self._column.insertWidget(number, button)
             level, text = state_of(one)
             self.buttons[one].show_state(
-                name, level, f"{one.target.name}: {text}", is_shown=self.has_page and one is self._host.shown
+                name, level, f"{one.config.name}: {text}", is_shown=self.has_page and one is self._host.shown
             )
 
     def paintEvent(self, _event: QPaintEvent) -> None:
@@ -160,7 +160,7 @@ class ClusterMenu:
         self._tasks = tasks
         self._show = show
         self._show_all = show_all
-        self.saved: tuple[Profile, ...] = ()
+        self.saved: tuple[SavedCluster, ...] = ()
 
     def create_actions(self) -> tuple[Action, ...]:
         """Return the actions for all clusters, and for the shown one."""
@@ -187,7 +187,7 @@ class ClusterMenu:
         colours = {Health.DEGRADED: theme.warning, Health.CRITICAL: theme.critical}
         for opened in self._host.opened:
             level, headline = state_of(opened)
-            text = f"{opened.target.name}\t{headline}".replace("&", "&&")
+            text = f"{opened.config.name}\t{headline}".replace("&", "&&")
             icon = line_icon(LEVEL_SYMBOLS[level], colours.get(level, theme.text_secondary))
             action = menu.addAction(icon, text, partial(self._show, opened))
             if opened is self._host.shown:
@@ -196,10 +196,12 @@ class ClusterMenu:
                 action.setFont(font)
         menu.addAction(commands["clusters.all"])
         menu.addSeparator()
-        known = {opened.target.profile_id for opened in self._host.opened}
-        for profile in [profile for profile in self.saved if profile.id not in known][:_MAX_SAVED]:
-            text = f"{profile.name}\t{gateways_text(profile)}".replace("&", "&&")
-            menu.addAction(text, partial(self._connect_controller.open_profile, profile))
+        known = {opened.config.saved_id for opened in self._host.opened}
+        for saved_cluster in [saved_cluster for saved_cluster in self.saved if saved_cluster.id not in known][
+            :_MAX_SAVED
+        ]:
+            text = f"{saved_cluster.name}\t{gateways_text(saved_cluster)}".replace("&", "&&")
+            menu.addAction(text, partial(self._connect_controller.open_saved, saved_cluster))
         menu.addSeparator()
         menu.addActions([commands[name] for name in ("cluster.connect", "cluster.demo", "recording.open")])
         menu.addSeparator()

@@ -9,7 +9,7 @@ from PySide6.QtCore import QPointF, QRectF, QSettings, Qt
 from PySide6.QtGui import QPainter, QPaintEvent
 
 from helios_desktop.core.cluster.health import Health, assess
-from helios_desktop.core.config.saved_clusters import Profile
+from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.journal.files import RecordingError, opened
 from helios_desktop.core.journal.manifest import read_manifest
 from helios_desktop.core.journal.paths import SUFFIX
@@ -132,14 +132,14 @@ class SavedClusterRow(RowButton):
     needs_login: it was open in the last session, and its password is not saved
     """
 
-    def __init__(self, view: ViewContext, profile: Profile, *, is_first: bool, needs_login: bool) -> None:
+    def __init__(self, view: ViewContext, saved_cluster: SavedCluster, *, is_first: bool, needs_login: bool) -> None:
         super().__init__(_CLUSTER_PX)
         self._view = view
-        self.profile = profile
+        self.saved_cluster = saved_cluster
         self._is_first = is_first
         self.needs_login = needs_login
         self.setContextMenuPolicy(Qt.ContextMenuPolicy.CustomContextMenu)
-        place, count = gateways_text(profile), len(profile.addresses)
+        place, count = gateways_text(saved_cluster), len(saved_cluster.addresses)
         if count > 1:
             place = f"{plural(count, 'gateway')}, {place}"
         self._place = place
@@ -167,8 +167,8 @@ class SavedClusterRow(RowButton):
 
     def _update(self) -> None:
         """Set the whole row as the text for screen readers, and repaint it."""
-        profile = self.profile
-        words = (profile.name, profile.environment, self._place, *self._state, *self._opened)
+        saved_cluster = self.saved_cluster
+        words = (saved_cluster.name, saved_cluster.environment, self._place, *self._state, *self._opened)
         self.setAccessibleName(", ".join(word for word in words if word))
         self.update()
 
@@ -181,7 +181,7 @@ class SavedClusterRow(RowButton):
 
     def paintEvent(self, _event: QPaintEvent) -> None:
         """Draw the name, the last state and the button."""
-        painter, theme, profile = QPainter(self), self._view.theme, self.profile
+        painter, theme, saved_cluster = QPainter(self), self._view.theme, self.saved_cluster
         is_selected = self.is_selected
         if is_selected or self.underMouse():
             fills = QRectF(self.rect()).adjusted(MARGIN - OUTDENT, 0, OUTDENT - MARGIN, 0)
@@ -190,9 +190,9 @@ class SavedClusterRow(RowButton):
         quiet = theme.text_secondary if is_selected else theme.text_tertiary
         state_at, opened_at = width * _STATE_AT, width * _OPENED_AT
         room = state_at - 2 * MARGIN - 80
-        name = profile.name or gateways_text(profile)
+        name = saved_cluster.name or gateways_text(saved_cluster)
         right = draw_text(painter, QPointF(MARGIN, 21), name, theme.text, 17, SEMIBOLD, room)
-        draw_environment(painter, QPointF(right + 8, 21), profile.environment, theme, profile.colour)
+        draw_environment(painter, QPointF(right + 8, 21), saved_cluster.environment, theme, saved_cluster.colour)
         room = state_at - 2 * MARGIN
         draw_text(painter, QPointF(MARGIN, 43), self._place, theme.text_secondary, width=room)
         if self._symbol:

@@ -7,7 +7,7 @@ import msgspec
 from PySide6.QtCore import QSettings
 from PySide6.QtWidgets import QMainWindow
 
-from helios_desktop.core.config.saved_clusters import Profile
+from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.qt.commands.actions import Action, MenuSection
 from helios_desktop.qt.commands.commands import Commands, Menus
 from helios_desktop.qt.commands.palette import Palette
@@ -31,7 +31,7 @@ class CommandController:
         settings: QSettings,
         theme: Theme,
         actions: Iterable[Action],
-        open_profile: Callable[[Profile], None],
+        open_saved: Callable[[SavedCluster], None],
         sources: Sequence[Source],
     ) -> None:
         self._window = window
@@ -39,7 +39,7 @@ class CommandController:
         self.palette = Palette(window, theme, (lambda: action_entries(self.commands), *sources), _recent(settings))
         self.palette.used.connect(lambda used: settings.setValue(_RECENT, msgspec.json.encode(used).decode()))
         self.commands = Commands(window, (*actions, *self._own_actions()))
-        self.menus = Menus(window, self.commands, open_profile)
+        self.menus = Menus(window, self.commands, open_saved)
         self.shortcuts: ShortcutsDialog | None = None
 
     def set_theme(self, theme: Theme) -> None:
@@ -49,9 +49,9 @@ class CommandController:
         if self.shortcuts is not None:
             self.shortcuts.set_theme(theme)
 
-    def show_profiles(self, profiles: tuple[Profile, ...]) -> None:
+    def show_saved_clusters(self, saved_clusters: tuple[SavedCluster, ...]) -> None:
         """List the saved clusters."""
-        self.menus.show_profiles(profiles)
+        self.menus.show_saved_clusters(saved_clusters)
 
     def _own_actions(self) -> tuple[Action, ...]:
         tip = "Search all actions, nodes, saved clusters and bookmarks"

@@ -20,7 +20,7 @@ from PySide6.QtWidgets import (
     QWidget,
 )
 
-from helios_desktop.core.config.saved_clusters import Profile
+from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.qt.commands.actions import Action, ActionContext, MenuSection, plain_title
 from helios_desktop.qt.widgets.labels import show_tip
 from helios_desktop.qt.wording.connection_text import gateways_text
@@ -188,9 +188,9 @@ def is_taken(keys: str, focused: QWidget | None) -> bool:
 class Menus:
     """Fills the menu bar of a window."""
 
-    def __init__(self, window: QMainWindow, commands: Commands, open_profile: Callable[[Profile], None]) -> None:
+    def __init__(self, window: QMainWindow, commands: Commands, open_saved: Callable[[SavedCluster], None]) -> None:
         self._commands = commands
-        self._open_profile = open_profile
+        self._open_saved = open_saved
         for name, sections in MENUS.items():
             menu = window.menuBar().addMenu(name)
             menu.setToolTipsVisible(True)
@@ -204,13 +204,13 @@ class Menus:
                 self._fill(menu, place)
                 menu.addSeparator()
 
-    def show_profiles(self, profiles: Iterable[Profile]) -> None:
+    def show_saved_clusters(self, saved_clusters: Iterable[SavedCluster]) -> None:
         """List the saved clusters."""
         self.saved.clear()
-        for profile in profiles:
+        for saved_cluster in saved_clusters:
             # Qt right-aligns the text after a tab, like a shortcut.
-            title = f"{profile.name}\t{gateways_text(profile)}"
-            self.saved.addAction(title.replace("&", "&&"), partial(self._open_profile, profile))
+            title = f"{saved_cluster.name}\t{gateways_text(saved_cluster)}"
+            self.saved.addAction(title.replace("&", "&&"), partial(self._open_saved, saved_cluster))
         self.saved.setEnabled(not self.saved.isEmpty())
 
     def _fill(self, menu: QMenu, place: MenuSection) -> None:

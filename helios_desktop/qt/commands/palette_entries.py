@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Final, NamedTuple
 
-from helios_desktop.core.config.saved_clusters import Profile
+from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.model.formatting import TimeStyle, date_time_text
 from helios_desktop.core.monitor.cluster_source import ClusterSource
@@ -165,29 +165,29 @@ def node_entries(
 def cluster_entries(
     opened: Iterable[OpenCluster],
     shown: OpenCluster | None,
-    profiles: Iterable[Profile],
+    saved_clusters: Iterable[SavedCluster],
     show: Callable[[OpenCluster], None],
-    open_: Callable[[Profile], None],
+    open_: Callable[[SavedCluster], None],
 ) -> Iterator[PaletteEntry]:
     """Yield an entry per open cluster, which shows it, and per saved cluster, which connects to it."""
     ids = set()
     for one in opened:
-        target = one.target
-        ids.add(target.profile_id)
-        name = f"cluster.open.{target.profile_id or target.name}"
+        config = one.config
+        ids.add(config.saved_id)
+        name = f"cluster.open.{config.saved_id or config.name}"
         run = partial(show, one)
         detail = "this window" if one is shown else ""
-        yield PaletteEntry(name, target.name, "Clusters", run, detail, symbol="dot", label=target.environment)
-    for profile in profiles:
-        if profile.id not in ids:
+        yield PaletteEntry(name, config.name, "Clusters", run, detail, symbol="dot", label=config.environment)
+    for saved_cluster in saved_clusters:
+        if saved_cluster.id not in ids:
             yield PaletteEntry(
-                f"cluster.saved.{profile.id}",
-                profile.name,
+                f"cluster.saved.{saved_cluster.id}",
+                saved_cluster.name,
                 "Clusters",
-                partial(open_, profile),
-                gateways_text(profile),
+                partial(open_, saved_cluster),
+                gateways_text(saved_cluster),
                 symbol="dot_outline",
-                label=profile.environment,
+                label=saved_cluster.environment,
             )
 
 

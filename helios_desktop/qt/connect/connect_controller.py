@@ -9,7 +9,7 @@ from PySide6.QtWidgets import QWidget
 from shiboken6 import isValid
 
 from helios_desktop.core.config.cluster_config import ClusterConfig, load_credentials
-from helios_desktop.core.config.saved_clusters import Profile, ProfileError
+from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address import AddressError
 from helios_desktop.core.sources.address_parser import parse_addresses
@@ -18,7 +18,7 @@ from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_connection, needs_data_hashes
 from helios_desktop.qt.connect.compare_dialog import CompareDialog
 from helios_desktop.qt.connect.connect_dialog import Answer, ConnectDialog
-from helios_desktop.qt.connect.targets import TargetError, make_target, unsaved_profile
+from helios_desktop.qt.connect.targets import TargetError, make_config, unsaved_cluster
 from helios_desktop.qt.host import AppInterface
 from helios_desktop.qt.widgets.dialogs import show_dialog
 
@@ -42,14 +42,14 @@ class ConnectController:
         *,
         say: Callable[[str], None],
         show_busy: Callable[[bool], None],
-        list_profiles: Callable[[], None],
+        list_saved_clusters: Callable[[], None],
     ) -> None:
         self._host = host
         self._window = window
         self._tasks = tasks
         self._say = say
         self._show_busy = show_busy
-        self._list_profiles = list_profiles
+        self._list_saved_clusters = list_saved_clusters
         self._is_busy = False
 
     def create_actions(self) -> tuple[Action, ...]:
@@ -84,31 +84,31 @@ class ConnectController:
     def ask_about(self, address: str) -> None:
         """Open the dialog for an address from a link. Only the address is filled in."""
         reason = "This address came from a link. Sign in only if you trust this gateway."
-        self._start(partial(self._ask_and_connect, Profile(id="", name="", addresses=(address,)), reason))
+        self._start(partial(self._ask_and_connect, SavedCluster(id="", name="", addresses=(address,)), reason))
 
-    def open_profile(self, profile: Profile) -> None:
+    def open_saved(self, saved_cluster: SavedCluster) -> None:
         """Connect to a saved cluster. Ask for the password or token if none is stored."""
-        self._start(partial(self._open, profile))
+        self._start(partial(self._open, saved_cluster))
 
-    def open_all(self, profiles: Sequence[Profile]) -> None:
+    def open_all(self, saved_clusters: Sequence[SavedCluster]) -> None:
         """Watch several saved clusters, one after the other."""
-        self._start(partial(self._open_each, profiles))
+        self._start(partial(self._open_each, saved_clusters))
 
-    def sign_in_again(self, target: ClusterConfig) -> None:
+    def sign_in_again(self, config: ClusterConfig) -> None:
         """Ask for the credentials again, with the other fields filled in."""
-        self._start(partial(self._ask_and_connect, self._profile_of(target)))
+        self._start(partial(self._ask_and_connect, self._saved_cluster_of(config)))
 
-    def add_gateways(self, target: ClusterConfig, addresses: str) -> None:
+    def add_gateways(self, config: ClusterConfig, addresses: str) -> None:
         """Watch a cluster through these gateways as well, with the same credentials."""
-        self._start(partial(self._add_gateways, target, addresses))
+        self._start(partial(self._add_gateways, config, addresses))
 
     def compare_data(self, monitor: Monitor) -> None:
         """Open the dialog that compares the data of all members."""
         CompareDialog(self._window, monitor, self._tasks).open()
 
-    def edit(self, profile: Profile) -> None:
+    def edit(self, saved_cluster: SavedCluster) -> None:
         """Ask what to change in a saved cluster, without connecting."""
-        self._start(partial(self._edit, profile))
+        self._start(partial(self._edit, saved_cluster))
 
     def _start(self, command: Command) -> None:
         if not self._is_busy:
@@ -125,26 +125,26 @@ class ConnectController:
         if sentence:
             self._say(sentence)
 
-    async def _open(self, profile: Profile) -> str | None:
-        credentials = await load_credentials(profile, self._host.secrets)
+    async def _open(self, saved_cluster: SavedCluster) -> str | None:
+        credentials = await load_credentials(saved_cluster, self._host.secrets)
         if credentials is None:
-            return await self._ask_and_connect(profile)
+            return await self._ask_and_connect(saved_cluster)
         try:
-            target = make_target(profile, credentials)
+            config = make_config(saved_cluster, credentials)
         except TargetError as error:
-            return await self._ask_and_connect(profile, str(error))
-        return await self._host.connect(target)
+            return await self._ask_and_connect(saved_cluster, str(error))
+        return await self._host.connect(config)
 
-    async def _add_gateways(self, target: ClusterConfig, addresses: str) -> str | None:
-        known = self._profile_of(target)
+    async def _add_gateways(self, config: ClusterConfig, addresses: str) -> str | None:
+        known = self._saved_cluster_of(config)
         try:
             added = (str(address) for address in parse_addresses(addresses))
-            profile = replace(known, addresses=tuple(dict.fromkeys((*known.addresses, *added))))
-            extended = make_target(profile, target.credentials)
-            if profile.id:
-                self._host.profiles.save(profile)
-                self._list_profiles()
-        except (AddressError, TargetError, ProfileError) as error:
+            saved_cluster = replace(known, addresses=tuple(dict.fromkeys((*known.addresses, *added))))
+            extended = make_config(saved_cluster, config.credentials)
+            if saved_cluster.id:
+                self._host.saved_clusters.save(saved_cluster)
+                self._list_saved_clusters()
+        except (AddressError, TargetError, SavedClusterError) as error:
             return str(error)
         before = self._host.shown
         sentence = await self._host.connect(extended)
@@ -152,40 +152,42 @@ class ConnectController:
             await self._host.close(before)
         return sentence
 
-    async def _open_each(self, profiles: Sequence[Profile]) -> str | None:
-        sentences = [await self._open(profile) for profile in profiles]
+    async def _open_each(self, saved_clusters: Sequence[SavedCluster]) -> str | None:
+        sentences = [await self._open(saved_cluster) for saved_cluster in saved_clusters]
         return " ".join(sentence for sentence in sentences if sentence) or None
 
-    async def _ask_and_connect(self, known: Profile | None, reason: str = "") -> str | None:
-        dialog = ConnectDialog(self._host.profiles, self._window, self._tasks, known=known, reason=reason)
+    async def _ask_and_connect(self, known: SavedCluster | None, reason: str = "") -> str | None:
+        dialog = ConnectDialog(self._host.saved_clusters, self._window, self._tasks, known=known, reason=reason)
         answer = await self._run_dialog(dialog)
         if answer is None:
             return None
-        if answer.profile_id:
-            await self._store_secrets(answer.profile_id, answer.target.credentials)
-        return await self._host.connect(answer.target)
+        if answer.saved_id:
+            await self._store_secrets(answer.saved_id, answer.config.credentials)
+        return await self._host.connect(answer.config)
 
-    async def _store_secrets(self, profile_id: str, credentials: Credentials) -> None:
+    async def _store_secrets(self, saved_id: str, credentials: Credentials) -> None:
         """Store exactly what was typed, so that an old password is never used beside a new token."""
         secrets = self._host.secrets
         if credentials.has_login:
-            await secrets.set(profile_id, "password", credentials.password)
+            await secrets.set(saved_id, "password", credentials.password)
         else:
-            await secrets.delete(profile_id, "password")
+            await secrets.delete(saved_id, "password")
         if credentials.token:
-            await secrets.set(profile_id, "token", credentials.token)
+            await secrets.set(saved_id, "token", credentials.token)
         else:
-            await secrets.delete(profile_id, "token")
+            await secrets.delete(saved_id, "token")
 
-    async def _edit(self, profile: Profile) -> str | None:
-        dialog = ConnectDialog(self._host.profiles, self._window, self._tasks, known=profile, only_saves=True)
+    async def _edit(self, saved_cluster: SavedCluster) -> str | None:
+        dialog = ConnectDialog(
+            self._host.saved_clusters, self._window, self._tasks, known=saved_cluster, only_saves=True
+        )
         answer = await self._run_dialog(dialog)
         if answer is None:
             return None
-        typed = answer.target.credentials
-        if answer.profile_id and (typed.password or typed.token):
-            await self._store_secrets(answer.profile_id, typed)
-        self._list_profiles()
+        typed = answer.config.credentials
+        if answer.saved_id and (typed.password or typed.token):
+            await self._store_secrets(answer.saved_id, typed)
+        self._list_saved_clusters()
         return None
 
     async def _run_dialog(self, dialog: ConnectDialog) -> Answer | None:
@@ -203,12 +205,12 @@ class ConnectController:
         if isValid(dialog) and dialog.isVisible():
             dialog.show_secret_store(secrets.where, is_persistent=secrets.is_persistent)
 
-    def _profile_of(self, target: ClusterConfig) -> Profile:
+    def _saved_cluster_of(self, config: ClusterConfig) -> SavedCluster:
         try:
-            known = self._host.profiles.by_id(target.profile_id)
-        except ProfileError:
+            known = self._host.saved_clusters.by_id(config.saved_id)
+        except SavedClusterError:
             known = None
-        return known or unsaved_profile(target)
+        return known or unsaved_cluster(config)
 
 
 class ConnectionActions:
@@ -269,9 +271,9 @@ class ConnectionActions:
     def add_gateways(self, addresses: str) -> None:
         """Watch the cluster through these gateways as well."""
         if self._monitor is not None:
-            self._connect_controller.add_gateways(self._monitor.target, addresses)
+            self._connect_controller.add_gateways(self._monitor.config, addresses)
 
     def sign_in(self) -> None:
         """Ask for the credentials again."""
         if self._monitor is not None:
-            self._connect_controller.sign_in_again(self._monitor.target)
+            self._connect_controller.sign_in_again(self._monitor.config)

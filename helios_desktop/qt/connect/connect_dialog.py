@@ -7,7 +7,7 @@ from msgspec.structs import replace
 from PySide6.QtWidgets import QCheckBox, QHBoxLayout, QLabel, QLineEdit, QPushButton, QVBoxLayout, QWidget
 
 from helios_desktop.core.config.cluster_config import ClusterConfig, needs_login
-from helios_desktop.core.config.saved_clusters import Profile, ProfileError, Profiles
+from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError, SavedClusters
 from helios_desktop.core.sources.address import Address, AddressError
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.check_results import CheckStep
@@ -15,7 +15,7 @@ from helios_desktop.core.sources.credentials import Credentials, clean_token
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.connect.connection_test import INDENT, Check, ConnectionTest, check_briefly
 from helios_desktop.qt.connect.fields import AddressField, AdvancedFields
-from helios_desktop.qt.connect.targets import TargetError, make_target, plain_text_warning
+from helios_desktop.qt.connect.targets import TargetError, make_config, plain_text_warning
 from helios_desktop.qt.widgets.dialogs import GUTTER, PADDING, ModalDialog, add_row, make_form, stacked
 from helios_desktop.qt.widgets.fields import Segments
 from helios_desktop.qt.widgets.labels import make_note, show_text, show_tip
@@ -30,8 +30,8 @@ _TEST_OUTDENT: Final = 16
 class Answer:
     """The result: the cluster, and the id under which to save its secrets ("" for not saving them)."""
 
-    target: ClusterConfig
-    profile_id: str = ""
+    config: ClusterConfig
+    saved_id: str = ""
 
 
 class ConnectDialog(ModalDialog):
@@ -45,17 +45,17 @@ class ConnectDialog(ModalDialog):
 
     def __init__(
         self,
-        profiles: Profiles,
+        saved_clusters: SavedClusters,
         parent: QWidget,
         tasks: Tasks,
         *,
-        known: Profile | None = None,
+        known: SavedCluster | None = None,
         reason: str = "",
         only_saves: bool = False,
         check_one: Check = check_briefly,
     ) -> None:
         super().__init__("Edit a saved cluster" if only_saves else "Connect to a cluster", parent)
-        self._profiles = profiles
+        self._saved_clusters = saved_clusters
         self._known = known
         self._only_saves = only_saves
         self.answer: Answer | None = None
@@ -95,48 +95,48 @@ class ConnectDialog(ModalDialog):
 
         If there is a mistake, show it and stay open.
         """
-        profile = self._profile()
-        target = self._target(profile)
-        if target is None or not (self._only_saves or self._check_login(target)):
+        saved_cluster = self._saved_cluster()
+        config = self._config(saved_cluster)
+        if config is None or not (self._only_saves or self._check_login(config)):
             return
-        if self._only_saves and not profile.name:
+        if self._only_saves and not saved_cluster.name:
             self._show_error(self.error, "Enter a name for the saved cluster.", self.name)
             return
-        if profile.name:
+        if saved_cluster.name:
             try:
-                self._profiles.save(profile)
-            except ProfileError as error:
+                self._saved_clusters.save(saved_cluster)
+            except SavedClusterError as error:
                 self._show_error(self.error, str(error), self.name)
                 return
-        keeps = self.keep.isChecked() and bool(profile.name)
-        self.answer = Answer(target, profile.id if keeps else "")
+        keeps = self.keep.isChecked() and bool(saved_cluster.name)
+        self.answer = Answer(config, saved_cluster.id if keeps else "")
         super().accept()
 
     def _start_test(self) -> None:
         """Test what is typed, without saving it."""
-        target = self._target(self._profile())
-        if target is None or not self._check_login(target):
+        config = self._config(self._saved_cluster())
+        if config is None or not self._check_login(config):
             return
-        if self._only_saves and target.lacks_login:
+        if self._only_saves and config.lacks_login:
             sentence = "To test the connection, enter the password or a token. The saved one is not used here."
             self._show_error(self.error, sentence, self.password)
             return
-        self.test.start(target)
+        self.test.start(config)
 
-    def _target(self, profile: Profile) -> ClusterConfig | None:
+    def _config(self, saved_cluster: SavedCluster) -> ClusterConfig | None:
         """Return the configuration that was entered; None if there is a mistake, which is then shown."""
         for label in (self.address_error, self.error):
             label.setVisible(False)
         self.more.show_error(self.more.ca_error, "")
         self.more.show_error(self.more.name_error, "")
         try:
-            return make_target(profile, self._credentials())
+            return make_config(saved_cluster, self._credentials())
         except TargetError as error:
             self._show_target_error(error)
             return None
 
-    def _check_login(self, target: ClusterConfig) -> bool:
-        if target.credentials.username or target.credentials.token or not needs_login(target.addresses):
+    def _check_login(self, config: ClusterConfig) -> bool:
+        if config.credentials.username or config.credentials.token or not needs_login(config.addresses):
             return True
         self._show_error(self.error, "Enter a username or a token.", self.username)
         return False
@@ -147,19 +147,19 @@ class ConnectDialog(ModalDialog):
         token = clean_token(self.more.token.text())
         return Credentials(username if password or not token else "", password, token, is_typed=True)
 
-    def _profile(self) -> Profile:
+    def _saved_cluster(self) -> SavedCluster:
         name = self.name.text().strip()
         known = self._known
         # Connecting under another name creates a new profile; editing the name does not.
         is_known = known is not None and bool(known.id) and (self._only_saves or known.name == name)
-        profile_id = known.id if known is not None and is_known else ""
-        if name and not profile_id:
-            profile_id = self._new_id(name)
+        saved_id = known.id if known is not None and is_known else ""
+        if name and not saved_id:
+            saved_id = self._new_id(name)
         # Keys that this dialog does not show stay as they are.
         base = (
             known
-            if known is not None and known.id == profile_id
-            else Profile(id=profile_id, name=name, addresses=("",))
+            if known is not None and known.id == saved_id
+            else SavedCluster(id=saved_id, name=name, addresses=("",))
         )
         return replace(
             base,
@@ -178,8 +178,8 @@ class ConnectDialog(ModalDialog):
 
     def _new_id(self, name: str) -> str:
         try:
-            return self._profiles.new_id(name)
-        except ProfileError:
+            return self._saved_clusters.new_id(name)
+        except SavedClusterError:
             return ""  # `save` reports a broken file
 
     def _show_target_error(self, error: TargetError) -> None:
@@ -224,25 +224,25 @@ class ConnectDialog(ModalDialog):
         except AddressError:
             return ()
 
-    def _fill(self, profile: Profile) -> None:
-        self.address.setText("\n".join(profile.addresses))
-        self.username.setText(profile.username)
-        self.name.setText(profile.name)
-        self.environment.show_value(profile.environment)
-        self.more.colour.show_colour(profile.colour)
-        self.more.ca_file.setText(profile.ca_file)
-        self.more.cert_file.setText(profile.cert_file)
-        self.more.key_file.setText(profile.key_file)
-        self.more.server_name.setText(profile.tls_server_name)
-        self.more.show_lifetime(profile.opaque_token_life_s)
+    def _fill(self, saved_cluster: SavedCluster) -> None:
+        self.address.setText("\n".join(saved_cluster.addresses))
+        self.username.setText(saved_cluster.username)
+        self.name.setText(saved_cluster.name)
+        self.environment.show_value(saved_cluster.environment)
+        self.more.colour.show_colour(saved_cluster.colour)
+        self.more.ca_file.setText(saved_cluster.ca_file)
+        self.more.cert_file.setText(saved_cluster.cert_file)
+        self.more.key_file.setText(saved_cluster.key_file)
+        self.more.server_name.setText(saved_cluster.tls_server_name)
+        self.more.show_lifetime(saved_cluster.opaque_token_life_s)
         self.more.expand_if_used()
-        self.plain_text.setChecked(profile.allows_plain_text)
+        self.plain_text.setChecked(saved_cluster.allows_plain_text)
         if self._only_saves:
             unchanged = "Leave blank to keep the saved one"
             self.password.setPlaceholderText(unchanged)
             self.more.token.setPlaceholderText(unchanged)
         else:
-            (self.password if profile.username else self.username).setFocus()
+            (self.password if saved_cluster.username else self.username).setFocus()
 
     def _connect(self) -> None:
         """Connect the signals. Changing a field clears the results of the test, which no longer apply."""

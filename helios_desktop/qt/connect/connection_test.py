@@ -30,9 +30,9 @@ INDENT: Final = 40
 _SYMBOLS: Final = {Outcome.OK: "check", Outcome.FAILED: "cross", Outcome.NOTE: "warning"}
 
 
-def check_briefly(target: ClusterConfig, address: Address) -> AsyncIterator[CheckResult]:
+def check_briefly(config: ClusterConfig, address: Address) -> AsyncIterator[CheckResult]:
     """Test a gateway while the user waits: long enough for a first response, but not for all types of messages."""
-    return check(target, address, now_ns=make_clock(), watch_s=_WATCH_S)
+    return check(config, address, now_ns=make_clock(), watch_s=_WATCH_S)
 
 
 class ConnectionTest(QWidget):
@@ -88,10 +88,10 @@ class ConnectionTest(QWidget):
                 lines.append(line.rstrip())
         return "\n".join(lines)
 
-    def start(self, target: ClusterConfig) -> None:
-        """Test all gateways of `target`, one after the other. Needs the running loop."""
+    def start(self, config: ClusterConfig) -> None:
+        """Test all gateways of `config`, one after the other. Needs the running loop."""
         self.clear()
-        self._task = self._tasks.start(self._run(target))
+        self._task = self._tasks.start(self._run(config))
         self._update_button()
 
     def stop(self) -> None:
@@ -111,25 +111,25 @@ class ConnectionTest(QWidget):
         self.summary.show_line("")
         self._update_button()
 
-    async def _run(self, target: ClusterConfig) -> None:
+    async def _run(self, config: ClusterConfig) -> None:
         try:
-            failed = [address for address in target.addresses if not await self._test_gateway(target, address)]
+            failed = [address for address in config.addresses if not await self._test_gateway(config, address)]
         except BaseException:
             # After `stop`, the message is already shown, and the widget may be deleted.
             if self._task is asyncio.current_task():
                 self._end("The test did not finish.")
             raise
-        self._end(self._summary(target.addresses, failed))
+        self._end(self._summary(config.addresses, failed))
         if failed:
             self._show(failed[0].name)
             first = next(one for one in self.results[failed[0].name] if one.outcome is Outcome.FAILED)
             self.failed.emit(first.step)
 
-    async def _test_gateway(self, target: ClusterConfig, address: Address) -> bool:
+    async def _test_gateway(self, config: ClusterConfig, address: Address) -> bool:
         """Return whether no step failed."""
         results = self.results[address.name] = []
         self._show(address.name)
-        async for result in self._check(target, address):
+        async for result in self._check(config, address):
             results.append(result)
             self._show(address.name)
         return all(result.outcome is not Outcome.FAILED for result in results)

@@ -14,7 +14,7 @@ from helios_desktop.core.config.cluster_config import (
     needs_login,
     with_tls,
 )
-from helios_desktop.core.config.saved_clusters import Profile
+from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.sources.address import Address, AddressError, short_name
 from helios_desktop.core.sources.address_parser import parse_addresses, parse_server_name
 from helios_desktop.core.sources.credentials import Credentials
@@ -30,19 +30,19 @@ class TargetError(ValueError):
         self.field: Field = field
 
 
-def make_target(profile: Profile, credentials: Credentials) -> ClusterConfig:
+def make_config(saved_cluster: SavedCluster, credentials: Credentials) -> ClusterConfig:
     """Return the configuration of a profile; without a name, it is named after its gateways. Reads the CA file.
 
     Raises `TargetError`.
     """
-    certificates = CertificateFiles(profile.ca_file, profile.cert_file, profile.key_file)
+    certificates = CertificateFiles(saved_cluster.ca_file, saved_cluster.cert_file, saved_cluster.key_file)
     try:
-        addresses = with_tls(parse_addresses("\n".join(profile.addresses)), certificates)
+        addresses = with_tls(parse_addresses("\n".join(saved_cluster.addresses)), certificates)
     except AddressError as error:
         raise TargetError("address", str(error)) from None
     sends_secrets = needs_login(addresses) or credentials.has_login
     for address in addresses if sends_secrets else ():
-        if not (address.is_encrypted or address.is_loopback or profile.allows_plain_text):
+        if not (address.is_encrypted or address.is_loopback or saved_cluster.allows_plain_text):
             raise TargetError("plain_text", plain_text_warning(address.host))
     token = credentials.token
     if not (token.isascii() and token.isprintable() and " " not in token):
@@ -54,43 +54,43 @@ def make_target(profile: Profile, credentials: Credentials) -> ClusterConfig:
     except TrustError as error:
         raise TargetError("ca_file", str(error)) from None
     try:
-        tls_server_name = parse_server_name(profile.tls_server_name)
+        tls_server_name = parse_server_name(saved_cluster.tls_server_name)
     except AddressError:
         sentence = "Invalid TLS server name: enter the host name in the gateway's certificate."
         raise TargetError("tls_server_name", sentence) from None
     return ClusterConfig(
-        profile.name or short_name(addresses),
+        saved_cluster.name or short_name(addresses),
         addresses,
         credentials,
-        environment=profile.environment,
-        colour=profile.colour,
-        topics=profile.topics,
+        environment=saved_cluster.environment,
+        colour=saved_cluster.colour,
+        topics=saved_cluster.topics,
         tls=tls,
         certificates=certificates,
         tls_server_name=tls_server_name,
-        allows_plain_text=profile.allows_plain_text,
-        opaque_token_life_s=profile.opaque_token_life_s,
-        login_path=profile.login_path,
-        profile_id=profile.id,
+        allows_plain_text=saved_cluster.allows_plain_text,
+        opaque_token_life_s=saved_cluster.opaque_token_life_s,
+        login_path=saved_cluster.login_path,
+        saved_id=saved_cluster.id,
     )
 
 
-def unsaved_profile(target: ClusterConfig) -> Profile:
+def unsaved_cluster(config: ClusterConfig) -> SavedCluster:
     """Return the saved form of a configuration without a saved cluster: no secret, name or id."""
-    return Profile(
+    return SavedCluster(
         id="",
         name="",
-        addresses=tuple(str(address) for address in target.addresses),
-        username=target.credentials.username,
-        environment=target.environment,
-        colour=target.colour,
-        ca_file=target.certificates.ca_file,
-        cert_file=target.certificates.cert_file,
-        key_file=target.certificates.key_file,
-        tls_server_name=target.tls_server_name,
-        allows_plain_text=target.allows_plain_text,
-        topics=target.topics,
-        opaque_token_life_s=target.opaque_token_life_s,
+        addresses=tuple(str(address) for address in config.addresses),
+        username=config.credentials.username,
+        environment=config.environment,
+        colour=config.colour,
+        ca_file=config.certificates.ca_file,
+        cert_file=config.certificates.cert_file,
+        key_file=config.certificates.key_file,
+        tls_server_name=config.tls_server_name,
+        allows_plain_text=config.allows_plain_text,
+        topics=config.topics,
+        opaque_token_life_s=config.opaque_token_life_s,
     )
 
 

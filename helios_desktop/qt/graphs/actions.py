@@ -278,7 +278,7 @@ class GraphActions:
         painter.drawPixmap(0, round(whole.height()), parts[1])
         times = clock_style(view.times)
         first, last = (date_time_text(at_ns, times) for at_ns in panel.visible_ns())
-        name = "" if view.source is None else view.source.target.name
+        name = "" if view.source is None else view.source.config.name
         caption = f"{name}   {first} \N{EN DASH} {last} {zone_label(times, panel.visible_ns()[1])}"
         draw_text(painter, 0, height - _CAPTION_PX / 2, caption, view.theme.text_secondary, BODY)
         painter.end()

@@ -278,7 +278,7 @@ class HistoryBar(QWidget):
         step_ns, page_ns = (round(part * self.scale.span_ns) for part in (_STEP, _PAGE))
         is_range = bool(event.modifiers() & Qt.KeyboardModifier.ShiftModifier)
         edge_ns = self._edge() if is_range else self._view.now_ns
-        targets = {
+        configs = {
             Qt.Key.Key_Left: edge_ns - step_ns,
             Qt.Key.Key_Down: edge_ns - step_ns,
             Qt.Key.Key_Right: edge_ns + step_ns,
@@ -289,12 +289,12 @@ class HistoryBar(QWidget):
             Qt.Key.Key_End: self.whole[1],
         }
         key = Qt.Key(event.key())
-        if key in targets and self.overview is not None:
+        if key in configs and self.overview is not None:
             if is_range:
-                self._extend(min(max(targets[key], self.whole[0]), self.whole[1]))
+                self._extend(min(max(configs[key], self.whole[0]), self.whole[1]))
             else:
                 self._range_from = None
-                self._seek(targets[key])
+                self._seek(configs[key])
         elif key in (Qt.Key.Key_Plus, Qt.Key.Key_Equal):
             self._set_scale(self.scale.zoomed(ZOOM, self._view.now_ns, self.whole))
         elif key == Qt.Key.Key_Minus:

@@ -148,7 +148,7 @@ class ReplayController:
                 await self._follow_end(replay)
                 await replay.seek(at_ns)
             elif live is not None and live.history is not None:
-                opened = await open_replay(live.history, live.target, at_ns)
+                opened = await open_replay(live.history, live.config, at_ns)
                 if generation == self._generation:
                     later = self._next
                     self._show(opened)

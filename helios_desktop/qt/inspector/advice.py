@@ -108,9 +108,9 @@ def incident_steps(incident: Incident, state: ClusterState, times: TimeStyle) ->
             side = {node, *(one.node for one in others if one.cause is IncidentCause.PARTITIONED)}
             rest = sorted(state.nodes.keys() - side - {one.node for one in others})
             source = names_text([hosts.get(one, one) for one in sorted(side)])
-            target = side_text([hosts.get(one, one) for one in rest]) if rest else "the other members"
+            config = side_text([hosts.get(one, one) for one in rest]) if rest else "the other members"
             yield (
-                f"Check the network from {source} to {target},",
+                f"Check the network from {source} to {config},",
                 "in both directions: firewall rules, routes, a switch.",
             )
             yield "", f"Do not restart {node}. Its process runs, and it catches up by itself."

@@ -171,7 +171,7 @@ class NodeDetails(DetailsPage):
         own = observers_by_node(self._view.state.observers.values()).get(self.title)
         if source is None or own is None:
             return None
-        addresses = source.target.addresses
+        addresses = source.config.addresses
         if own.is_member and addresses:
             # The other members come from the member list.
             return replace(parse_address(own.name), scheme=addresses[0].scheme, source=addresses[0].source)
@@ -193,10 +193,10 @@ class NodeDetails(DetailsPage):
         source, address = self._view.source, self._address()
         if source is not None and address is not None and (self._test is None or self._test.done()):
             self._results = []
-            self._test = self._tasks.start(self._run_test(source.target, address))
+            self._test = self._tasks.start(self._run_test(source.config, address))
 
-    async def _run_test(self, target: ClusterConfig, address: Address) -> None:
-        async for result in check(target, address, now_ns=make_clock(), watch_s=_TEST_S):
+    async def _run_test(self, config: ClusterConfig, address: Address) -> None:
+        async for result in check(config, address, now_ns=make_clock(), watch_s=_TEST_S):
             self._results.append(result)
             self.redraw()
 

@@ -19,7 +19,7 @@ from PySide6.QtWidgets import (
     QWidget,
 )
 
-from helios_desktop.core.config.saved_clusters import Profile, ProfileError, Profiles, Trash
+from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError, SavedClusters, Trash
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.style.style_sheet import PAD, SPACE
@@ -45,13 +45,13 @@ _ROW_PX: Final = 24
 _WIDTHS_PX: Final = {ProfileColumn.NAME: 230, ProfileColumn.ENVIRONMENT: 110, ProfileColumn.USER: 110}
 
 
-class ProfilesModel(TableModel[Profile]):
+class ProfilesModel(TableModel[SavedCluster]):
     """One row per saved cluster."""
 
     def __init__(self) -> None:
         super().__init__("Name", "Environment", "Gateways", "User")
 
-    def cell(self, row: Profile, column: int, role: int) -> Any:
+    def cell(self, row: SavedCluster, column: int, role: int) -> Any:
         """Return what a cell shows."""
         match role:
             case Qt.ItemDataRole.DisplayRole:
@@ -92,18 +92,18 @@ class ProfilesDialog(ModalDialog):
     """Call `refresh` if the saved clusters were changed elsewhere."""
 
     open_requested = Signal(object)
-    """The user wants to connect to this `Profile`."""
+    """The user wants to connect to this `SavedCluster`."""
     edit_requested = Signal(object)
-    """The user wants to edit this `Profile`."""
+    """The user wants to edit this `SavedCluster`."""
     changed = Signal()
     """The saved clusters changed."""
 
     def __init__(
-        self, profiles: Profiles, secrets: Secrets, tasks: Tasks, theme: Theme, parent: QWidget | None = None
+        self, saved_clusters: SavedClusters, secrets: Secrets, tasks: Tasks, theme: Theme, parent: QWidget | None = None
     ) -> None:
         super().__init__("Saved clusters", parent, height=_HEIGHT_PX)
-        self._profiles = profiles
-        self._trash = Trash(profiles, secrets)
+        self._saved_clusters = saved_clusters
+        self._trash = Trash(saved_clusters, secrets)
         self._tasks = tasks
         self.model = ProfilesModel()
         self.table = QTreeView()
@@ -126,23 +126,23 @@ class ProfilesDialog(ModalDialog):
     def refresh(self) -> None:
         """Read the clusters again; the selected one stays selected."""
         try:
-            profiles, problem = self._profiles.list(), ""
-        except ProfileError as error:
-            profiles, problem = (), str(error)
+            saved_clusters, problem = self._saved_clusters.list(), ""
+        except SavedClusterError as error:
+            saved_clusters, problem = (), str(error)
         self._show_problem(problem)
-        self._show(profiles)
-        self.empty.setVisible(not profiles and not problem)
+        self._show(saved_clusters)
+        self.empty.setVisible(not saved_clusters and not problem)
 
     # What the user does
 
     @property
-    def _selected(self) -> Profile | None:
+    def _selected(self) -> SavedCluster | None:
         return self.model.row_at(self.table.currentIndex())
 
     def _connect_to_selected(self) -> None:
-        if (profile := self._selected) is not None:
+        if (saved_cluster := self._selected) is not None:
             self.accept()
-            self.open_requested.emit(profile)
+            self.open_requested.emit(saved_cluster)
 
     def _edit(self) -> None:
         if self._selected is not None:
@@ -152,13 +152,13 @@ class ProfilesDialog(ModalDialog):
         if self._selected is not None:
             self._tasks.start(self._change(partial(self._save_copy, self._selected)))
 
-    async def _save_copy(self, profile: Profile) -> None:
-        names = {other.name.casefold() for other in self._profiles.list()}
+    async def _save_copy(self, saved_cluster: SavedCluster) -> None:
+        names = {other.name.casefold() for other in self._saved_clusters.list()}
         number = 2
-        while (name := f"{profile.name} ({number})").casefold() in names:
+        while (name := f"{saved_cluster.name} ({number})").casefold() in names:
             number += 1
-        copy = replace(profile, id=self._profiles.new_id(name), name=name)
-        self._profiles.save(copy)
+        copy = replace(saved_cluster, id=self._saved_clusters.new_id(name), name=name)
+        self._saved_clusters.save(copy)
         self.refresh()
         self._select(copy.id)
 
@@ -172,7 +172,7 @@ class ProfilesDialog(ModalDialog):
     async def _change(self, change: Callable[[], Awaitable[None]]) -> None:
         try:
             await change()
-        except ProfileError as error:
+        except SavedClusterError as error:
             self._show_problem(str(error))
             return
         self.refresh()
@@ -184,20 +184,20 @@ class ProfilesDialog(ModalDialog):
         show_text(self.problem, sentence)
         self.problem.setVisible(bool(sentence))
 
-    def _show(self, profiles: Sequence[Profile]) -> None:
+    def _show(self, saved_clusters: Sequence[SavedCluster]) -> None:
         selected = self._selected
-        if tuple(profiles) != self.model.rows:
-            self.model.set_rows(tuple(profiles))
+        if tuple(saved_clusters) != self.model.rows:
+            self.model.set_rows(tuple(saved_clusters))
         self._select("" if selected is None else selected.id)
         last = self._trash.last
         self.undo.setText("Undo" if last is None else f"Undo: remove “{last.name}”")
         self.undo.setEnabled(last is not None)
         for button in (self.open_, self.edit, self.copy, self.remove):
-            button.setEnabled(bool(profiles))
+            button.setEnabled(bool(saved_clusters))
 
-    def _select(self, profile_id: str) -> None:
+    def _select(self, saved_id: str) -> None:
         """Select the cluster with this id, or else the first one."""
-        row = next((row for row, profile in enumerate(self.model.rows) if profile.id == profile_id), 0)
+        row = next((row for row, saved_cluster in enumerate(self.model.rows) if saved_cluster.id == saved_id), 0)
         self.table.setCurrentIndex(self.model.index(row, 0))
 
     def _build(self) -> None:

@@ -31,7 +31,7 @@ class SettingsController:
         tasks: Tasks,
         theme: Theme,
         connect_controller: ConnectController,
-        list_profiles: Callable[[], None],
+        list_saved_clusters: Callable[[], None],
         say: Callable[[str], None],
     ) -> None:
         self._host = host
@@ -39,24 +39,30 @@ class SettingsController:
         self._tasks = tasks
         self._theme = theme
         self._connect_controller = connect_controller
-        self._list_profiles = list_profiles
+        self._list_saved_clusters = list_saved_clusters
         self._say = say
         self._reported_problem = ""
         self.names_for: Callable[[tuple[str, ...]], Mapping[str, str]] = lambda _path: {}
         """Returns the possible keys of a setting that is a table, with their titles."""
         self.settings: SettingsDialog | None = None
-        self.profiles: ProfilesDialog | None = None
+        self.saved_clusters: ProfilesDialog | None = None
 
     def set_theme(self, theme: Theme) -> None:
         """Apply a theme."""
         self._theme = theme
-        if self.profiles is not None:
-            self.profiles.set_theme(theme)
+        if self.saved_clusters is not None:
+            self.saved_clusters.set_theme(theme)
 
     def create_actions(self) -> tuple[Action, ...]:
         """Return the actions that open the dialogs."""
         return (
-            Action("clusters.manage", "&Manage saved clusters…", self.show_profiles, MenuSection.SAVED, "Ctrl+Shift+S"),
+            Action(
+                "clusters.manage",
+                "&Manage saved clusters…",
+                self.show_saved_clusters,
+                MenuSection.SAVED,
+                "Ctrl+Shift+S",
+            ),
             Action(
                 "settings.show",
                 "Se&ttings…",
@@ -69,8 +75,8 @@ class SettingsController:
 
     def refresh(self) -> None:
         """Show the saved clusters again after a change."""
-        if self.profiles is not None and self.profiles.isVisible():
-            self.profiles.refresh()
+        if self.saved_clusters is not None and self.saved_clusters.isVisible():
+            self.saved_clusters.refresh()
 
     def show_mistakes(self) -> None:
         """Show the errors in the settings file, which can be edited while the app runs."""
@@ -93,16 +99,16 @@ class SettingsController:
             )
         bring_up(self.settings)
 
-    def show_profiles(self) -> None:
+    def show_saved_clusters(self) -> None:
         """Show the saved clusters."""
-        if self.profiles is None:
+        if self.saved_clusters is None:
             from helios_desktop.qt.manage.profiles_dialog import ProfilesDialog  # noqa: PLC0415 - see above
 
-            self.profiles = ProfilesDialog(
-                self._host.profiles, self._host.secrets, self._tasks, self._theme, self._window
+            self.saved_clusters = ProfilesDialog(
+                self._host.saved_clusters, self._host.secrets, self._tasks, self._theme, self._window
             )
-            self.profiles.open_requested.connect(self._connect_controller.open_profile)
-            self.profiles.edit_requested.connect(self._connect_controller.edit)
-            self.profiles.changed.connect(self._list_profiles)
-        self.profiles.refresh()
-        bring_up(self.profiles)
+            self.saved_clusters.open_requested.connect(self._connect_controller.open_saved)
+            self.saved_clusters.edit_requested.connect(self._connect_controller.edit)
+            self.saved_clusters.changed.connect(self._list_saved_clusters)
+        self.saved_clusters.refresh()
+        bring_up(self.saved_clusters)

@@ -194,6 +194,6 @@ def default_path(source: ClusterSource, suffix: str) -> Path:
     """Return a path in the user's documents, named after the cluster and the shown time."""
     documents = Path(QStandardPaths.writableLocation(QStandardPaths.StandardLocation.DocumentsLocation))
     folder = documents if documents.is_dir() else Path.home()
-    name = _NOT_IN_NAMES.sub("-", source.target.name).strip("-.") or "helios"
+    name = _NOT_IN_NAMES.sub("-", source.config.name).strip("-.") or "helios"
     at = moment(source.now_ns(), TimeStyle.LOCAL)
     return folder / f"{name}-{at:%Y-%m-%d-%H%M}{suffix}"

@@ -204,7 +204,7 @@ class IncidentButton(RowButton):
         self._view = view
         self._listed = listed
         self.setText(listed.incident.sentence)
-        self.setAccessibleName(f"{listed.opened.target.name}: {self.text()}")
+        self.setAccessibleName(f"{listed.opened.config.name}: {self.text()}")
         self.setParent(parent)
 
     def paintEvent(self, _event: QPaintEvent) -> None:
@@ -224,7 +224,7 @@ class IncidentButton(RowButton):
         is_planned, symbol = incident.cause is IncidentCause.TRANSFERRED, symbol_of(incident.cause)
         colour = theme.text_tertiary if is_over else theme.warning if symbol == "warning" else theme.critical
         draw_symbol(painter, symbol, QPointF(152, middle), colour)
-        draw_text(painter, QPointF(168, middle), opened.target.name, theme.text_secondary, width=88)
+        draw_text(painter, QPointF(168, middle), opened.config.name, theme.text_secondary, width=88)
         lasted = until_ns - incident.since_ns
         duration = "" if is_planned or lasted < NS else age_text(lasted)
         right = draw_text_before(painter, QPointF(width - MARGIN, middle), duration, theme.text_secondary)
@@ -351,12 +351,12 @@ def summary_of(opened: OpenCluster, problems: ProblemTracker, view: ViewContext)
     source = opened.monitor
     if source is None:
         headline = Headline("Unknown", "", opened.message or "Connecting…")
-        return ClusterSummary(opened.target.name, opened.target.environment, Health.UNKNOWN, headline)
+        return ClusterSummary(opened.config.name, opened.config.environment, Health.UNKNOWN, headline)
     state, now_ns = source.state, source.now_ns()
     health = assess(state, now_ns)
     problem = problems.update(active_observers(state), now_ns)
     return ClusterSummary(
-        opened.target.name,
+        opened.config.name,
         environment_of(source),
         health.level,
         headline_of(health, state, problem, now_ns),

@@ -138,7 +138,7 @@ class Banner(QWidget):
     def _ask_for_gateways(self) -> bool:
         """Ask for the other gateways if a single one reports, and only about its own node."""
         view, source = self._view, self._view.source
-        if not isinstance(source, Monitor) or len(source.target.addresses) > 1:
+        if not isinstance(source, Monitor) or len(source.config.addresses) > 1:
             return False
         only = next((one for one in active_observers(view.state) if one.node and not one.is_simulated), None)
         others = [node.id for node in view.state.nodes.values() if not node.is_direct]
@@ -146,7 +146,7 @@ class Banner(QWidget):
             return False
         if only.name != self._only_gateway:
             self._only_gateway = only.name
-            guessed = guess_gateways(source.target.addresses[0], only.node, view.state)
+            guessed = guess_gateways(source.config.addresses[0], only.node, view.state)
             self.addresses.setText(", ".join(str(address) for address in guessed))
         cause = f"You see only {only.node}."
         step = f"Add the gateways of {names_text(others)}:"

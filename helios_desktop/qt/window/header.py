@@ -116,8 +116,8 @@ class Header(QWidget):
         view, source = self._view, self._view.source
         if source is None:
             return
-        self.cluster.show_parts(source.target.name, "")
-        show_tip(self.cluster, "\n".join(str(address) for address in source.target.addresses))
+        self.cluster.show_parts(source.config.name, "")
+        show_tip(self.cluster, "\n".join(str(address) for address in source.config.addresses))
         environment = environment_of(source)
         is_wide = self.width() >= _WORDS_FROM_PX
         self.time.setVisible(view.is_replay)
@@ -144,8 +144,8 @@ class Header(QWidget):
         show_tip(self.live, "" if view.is_replay else recording_text(source))
         if not view.is_replay:
             band = self._band
-            if source.target.colour:
-                self.badge.show_text(environment, *environment_colours(view.theme, environment, source.target.colour))
+            if source.config.colour:
+                self.badge.show_text(environment, *environment_colours(view.theme, environment, source.config.colour))
             elif is_production(environment):
                 fill = view.theme.mark if band.button == view.theme.surface else band.button
                 self.badge.show_text(

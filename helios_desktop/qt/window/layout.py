@@ -31,7 +31,7 @@ def window_title(source: ClusterSource | None, alerts: int = 0) -> str:
     if source is None:
         return "Helios"
     environment = environment_of(source)
-    name = source.target.name + (f" [{environment}]" if environment else "")
+    name = source.config.name + (f" [{environment}]" if environment else "")
     if isinstance(source, Replay):
         return f"REPLAY · {name} · Helios"
     return f"{name} · Helios"

@@ -21,7 +21,7 @@ from PySide6.QtWidgets import (
 )
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.config.saved_clusters import ProfileError
+from helios_desktop.core.config.saved_clusters import SavedClusterError
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.monitor.fleet import OpenCluster
@@ -88,7 +88,7 @@ class MainWindow(QMainWindow):
         self.view = ViewContext(theme, self.appearance.times)
         self.view.setParent(self)  # so that its connections to functions end with the window
         self._start_controller = StartController(
-            host, self.view, settings, self._tasks, say=self.say, list_profiles=self._list_profiles
+            host, self.view, settings, self._tasks, say=self.say, list_saved_clusters=self._list_saved_clusters
         )
         self.start_page = self._start_controller.page
         self.all_clusters = AllClusters(self.view, host)
@@ -98,13 +98,18 @@ class MainWindow(QMainWindow):
         self.pages = QStackedWidget()
         self._central = QWidget()
         self._connect_controller = ConnectController(
-            host, self, self._tasks, say=self.say, show_busy=self.start_page.set_busy, list_profiles=self._list_profiles
+            host,
+            self,
+            self._tasks,
+            say=self.say,
+            show_busy=self.start_page.set_busy,
+            list_saved_clusters=self._list_saved_clusters,
         )
         self.clusters = ClusterMenu(
             host, self._connect_controller, self._tasks, show=self.show_cluster, show_all=self.show_all_clusters
         )
         self.settings_controller = SettingsController(
-            host, self, self._tasks, theme, self._connect_controller, self._list_profiles, self.say
+            host, self, self._tasks, theme, self._connect_controller, self._list_saved_clusters, self.say
         )
         self._connection_actions = ConnectionActions(self._connect_controller, self.pacer.refresh)
         self.history_controller = HistoryController(
@@ -125,7 +130,7 @@ class MainWindow(QMainWindow):
             settings,
             theme,
             self._all_actions(),
-            self._connect_controller.open_profile,
+            self._connect_controller.open_saved,
             self._sources(),
         )
         self.commands = self.command_controller.commands
@@ -219,9 +224,9 @@ class MainWindow(QMainWindow):
         self.rail.has_page = True
         self.rail.refresh()
 
-    def sign_in(self, target: ClusterConfig) -> None:
+    def sign_in(self, config: ClusterConfig) -> None:
         """Ask for the credentials of a cluster, and then show it."""
-        self._connect_controller.sign_in_again(target)
+        self._connect_controller.sign_in_again(config)
 
     def follow_link(self, link: str) -> None:
         """Ask whether to connect to the address in a link. If the link is invalid, show why."""
@@ -281,7 +286,7 @@ class MainWindow(QMainWindow):
             )
         )
         self.panels.timeline.set_instant(None if replay is None else replay.now_ns())
-        self._list_profiles()
+        self._list_saved_clusters()
         self.show_page()
         self._show_title()
         # Nothing has the focus at first, so that Space pauses the view; Tab goes to the first control.
@@ -401,14 +406,14 @@ class MainWindow(QMainWindow):
             event.acceptProposedAction()
             self.history_controller.replay_controller.open(path)
 
-    def _list_profiles(self) -> None:
+    def _list_saved_clusters(self) -> None:
         try:
-            profiles, problem = self._host.profiles.list(), ""
-        except ProfileError as error:
-            profiles, problem = (), str(error)
-        self._start_controller.show_profiles(profiles, problem)
-        self.clusters.saved = profiles
-        self.command_controller.show_profiles(profiles)
+            saved_clusters, problem = self._host.saved_clusters.list(), ""
+        except SavedClusterError as error:
+            saved_clusters, problem = (), str(error)
+        self._start_controller.show_saved_clusters(saved_clusters, problem)
+        self.clusters.saved = saved_clusters
+        self.command_controller.show_saved_clusters(saved_clusters)
         self.settings_controller.refresh()
 
     def _apply_theme(self, theme: Theme) -> None:
@@ -421,7 +426,7 @@ class MainWindow(QMainWindow):
     def _names_for(self, setting: tuple[str, ...]) -> Mapping[str, str]:
         """Return the possible keys of a setting that is a table, with their titles."""
         clusters = self.clusters.saved if setting == ("alerts", "clusters") else ()
-        return {profile.id: profile.name for profile in clusters}
+        return {saved_cluster.id: saved_cluster.name for saved_cluster in clusters}
 
     def _apply_time_style(self, style: TimeStyle) -> None:
         self.view.set_appearance(self.view.theme, style)
@@ -457,7 +462,7 @@ class MainWindow(QMainWindow):
         self.appearance.failed.connect(self.say)
         self._host.settings.changed.connect(self.settings_controller.show_mistakes)
         self.settings_controller.names_for = self._names_for
-        self._host.settings.profiles_changed.connect(self._list_profiles)
+        self._host.settings.saved_clusters_changed.connect(self._list_saved_clusters)
         header = self.panels.header
         header.pause.clicked.connect(
             lambda: self.go_live() if self.view.is_paused or self.view.is_replay else self.pause()
@@ -523,7 +528,7 @@ class MainWindow(QMainWindow):
                 self._host.shown,
                 self.clusters.saved,
                 self.show_cluster,
-                self._connect_controller.open_profile,
+                self._connect_controller.open_saved,
             ),
             lambda: node_entries(self._shown, self.view.open_node, self.panels.timeline.show_only_node),
             lambda: note_entries(

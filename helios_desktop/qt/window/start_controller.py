@@ -7,7 +7,7 @@ from pathlib import Path
 
 from PySide6.QtCore import QSettings
 
-from helios_desktop.core.config.saved_clusters import Profile
+from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.clusters.saved_clusters import add_recording
 from helios_desktop.qt.connect.connect_controller import ConnectController
@@ -34,13 +34,13 @@ class StartController:
         tasks: Tasks,
         *,
         say: Callable[[str], None],
-        list_profiles: Callable[[], None],
+        list_saved_clusters: Callable[[], None],
     ) -> None:
         self._host = host
         self._settings = settings
         self._tasks = tasks
         self._say = say
-        self._list_profiles = list_profiles
+        self._list_saved_clusters = list_saved_clusters
         self._waiting = host.waiting
         self._example: tempfile.TemporaryDirectory[str] | None = None
         self.page = StartPage(view, settings, tasks, host.journal_of)
@@ -55,7 +55,7 @@ class StartController:
         page = self.page
         page.demo_requested.connect(connect_controller.start_demo)
         page.connect_requested.connect(connect_controller.ask)
-        page.profile_requested.connect(connect_controller.open_profile)
+        page.saved_cluster_requested.connect(connect_controller.open_saved)
         page.all_requested.connect(connect_controller.open_all)
         page.edit_requested.connect(connect_controller.edit)
         page.discard_requested.connect(self._discard)
@@ -64,15 +64,15 @@ class StartController:
         page.example_requested.connect(self._open_example)
         page.settings.clicked.connect(settings_controller.show_settings)
 
-    def show_profiles(self, profiles: tuple[Profile, ...], problem: str) -> None:
+    def show_saved_clusters(self, saved_clusters: tuple[SavedCluster, ...], problem: str) -> None:
         """List the saved clusters, or why they cannot be read."""
         self._waiting = self._host.waiting
-        self.page.show_profiles(profiles, problem, self._waiting)
+        self.page.show_saved_clusters(saved_clusters, problem, self._waiting)
 
     def refresh(self) -> None:
         """Update the list if other clusters wait for the user to sign in."""
         if self._host.waiting != self._waiting:
-            self._list_profiles()
+            self._list_saved_clusters()
 
     def add_recording(self, path: Path) -> None:
         """List this recording, unless it is the example."""
@@ -88,9 +88,9 @@ class StartController:
         if self._example is not None:
             self._example.cleanup()
 
-    def _discard(self, profile: Profile) -> None:
-        self._host.discard(profile)
-        self._list_profiles()
+    def _discard(self, saved_cluster: SavedCluster) -> None:
+        self._host.discard(saved_cluster)
+        self._list_saved_clusters()
 
     def _open_example(self) -> None:
         self._example = self._example or tempfile.TemporaryDirectory(prefix="helios-")

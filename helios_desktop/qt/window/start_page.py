@@ -10,7 +10,7 @@ from PySide6.QtCore import QPoint, QPointF, QRectF, QSettings, Signal
 from PySide6.QtGui import QPainter, QPaintEvent, QResizeEvent, QShowEvent
 from PySide6.QtWidgets import QHBoxLayout, QMenu, QVBoxLayout, QWidget
 
-from helios_desktop.core.config.saved_clusters import Profile
+from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.qt.clusters.saved_clusters import (
@@ -57,18 +57,18 @@ class StartPage(QWidget):
     recording_requested = Signal()
     example_requested = Signal()
     all_requested = Signal(object)
-    """The user wants to connect to these `Profile`s."""
-    profile_requested = Signal(object)
-    """A `Profile` was chosen."""
+    """The user wants to connect to these `SavedCluster`s."""
+    saved_cluster_requested = Signal(object)
+    """A `SavedCluster` was chosen."""
     edit_requested = Signal(object)
-    """The user wants to edit this `Profile`."""
+    """The user wants to edit this `SavedCluster`."""
     discard_requested = Signal(object)
-    """The user does not want to restore this `Profile` of the last session."""
+    """The user does not want to restore this `SavedCluster` of the last session."""
     file_requested = Signal(object)
     """The user wants to open the recording at this path."""
 
     def __init__(
-        self, view: ViewContext, settings: QSettings, tasks: Tasks, journal_of: Callable[[Profile], Path]
+        self, view: ViewContext, settings: QSettings, tasks: Tasks, journal_of: Callable[[SavedCluster], Path]
     ) -> None:
         super().__init__()
         self._view = view
@@ -100,54 +100,56 @@ class StartPage(QWidget):
         )
         self.example = Example(view)
         self.problem = make_note(kind="problem")
-        self.profiles: list[SavedClusterRow] = []
+        self.saved_clusters: list[SavedClusterRow] = []
         self.recordings: list[RecordingRow] = []
         self._content = QWidget()
         self._scroll = scroll_area(self._content)
         self._files_head = QWidget()
         self._open = FlatButton("Open…", "document")
         self._build()
-        self.show_profiles(())
+        self.show_saved_clusters(())
 
     @property
     def headline(self) -> tuple[str, str]:
         """The headline, and the sentence below it."""
-        if self.profiles:
+        if self.saved_clusters:
             return "Saved clusters", "You are not connected. Each cluster shows its last known state."
         sentence = "See who is leader, what happened, and why. Start with the demo, or with your own cluster."
         return "Watch a Raft cluster", sentence
 
     def take_focus(self) -> None:
         """Give the focus to the default choice."""
-        (self.profiles[0] if self.profiles else self.demo).setFocus()
+        (self.saved_clusters[0] if self.saved_clusters else self.demo).setFocus()
 
     def set_busy(self, is_busy: bool) -> None:
         """Disable all choices while one is being carried out."""
-        for button in (*self._choices, self.connect_all, self.example.replay, *self.profiles, *self.recordings):
+        for button in (*self._choices, self.connect_all, self.example.replay, *self.saved_clusters, *self.recordings):
             button.setEnabled(not is_busy)
 
-    def show_profiles(
-        self, profiles: tuple[Profile, ...], problem: str = "", waiting: tuple[Profile, ...] = ()
+    def show_saved_clusters(
+        self, saved_clusters: tuple[SavedCluster, ...], problem: str = "", waiting: tuple[SavedCluster, ...] = ()
     ) -> None:
         """List the saved clusters, and those that are `waiting` for the user to sign in, saved or not.
 
         `problem` says why the saved ones cannot be read.
         """
-        if (profiles, problem, waiting) == self._listed:
+        if (saved_clusters, problem, waiting) == self._listed:
             return  # so that the focused row keeps the focus
-        self._listed = profiles, problem, waiting
-        had_focus = any(row.hasFocus() for row in self.profiles)
-        awaited = {profile.id for profile in waiting}
-        rows = (*profiles, *(one for one in waiting if not one.id))
-        for row in self.profiles:
+        self._listed = saved_clusters, problem, waiting
+        had_focus = any(row.hasFocus() for row in self.saved_clusters)
+        awaited = {saved_cluster.id for saved_cluster in waiting}
+        rows = (*saved_clusters, *(one for one in waiting if not one.id))
+        for row in self.saved_clusters:
             row.deleteLater()
-        self.profiles = []
-        for number, profile in enumerate(rows):
-            row = SavedClusterRow(self._view, profile, is_first=not number, needs_login=profile.id in awaited)
-            row.clicked.connect(partial(self._choose, profile))
+        self.saved_clusters = []
+        for number, saved_cluster in enumerate(rows):
+            row = SavedClusterRow(
+                self._view, saved_cluster, is_first=not number, needs_login=saved_cluster.id in awaited
+            )
+            row.clicked.connect(partial(self._choose, saved_cluster))
             row.customContextMenuRequested.connect(partial(self._open_menu, row))
             self._rows.insertWidget(number, row)
-            self.profiles.append(row)
+            self.saved_clusters.append(row)
         show_text(self.problem, problem)
         self._arrange()
         if had_focus:
@@ -192,11 +194,11 @@ class StartPage(QWidget):
     # Reading files
 
     async def _read_histories(self) -> None:
-        for row in tuple(self.profiles):
-            if not row.profile.id:
+        for row in tuple(self.saved_clusters):
+            if not row.saved_cluster.id:
                 continue
-            history = await in_thread(partial(read_history, self._journal_of(row.profile)))
-            if row in self.profiles:
+            history = await in_thread(partial(read_history, self._journal_of(row.saved_cluster)))
+            if row in self.saved_clusters:
                 row.show_history(history, time.time_ns())
 
     async def _read_recordings(self) -> None:
@@ -224,8 +226,8 @@ class StartPage(QWidget):
     def _choices(self) -> tuple["StartChoice", ...]:
         return self.demo, self.connect_, self.recording
 
-    def _choose(self, profile: Profile, _is_checked: bool = False) -> None:
-        self.profile_requested.emit(profile)
+    def _choose(self, saved_cluster: SavedCluster, _is_checked: bool = False) -> None:
+        self.saved_cluster_requested.emit(saved_cluster)
 
     def _open_menu(self, row: SavedClusterRow, at: QPoint) -> None:
         self.menu(row).popup(row.mapToGlobal(at))
@@ -235,10 +237,10 @@ class StartPage(QWidget):
         menu = QMenu(self)
         menu.aboutToHide.connect(menu.deleteLater)
         menu.addAction("Connect", row.click)
-        if row.profile.id:
-            menu.addAction("Edit…", partial(self.edit_requested.emit, row.profile))
+        if row.saved_cluster.id:
+            menu.addAction("Edit…", partial(self.edit_requested.emit, row.saved_cluster))
         if row.needs_login:
-            menu.addAction("Do not restore this cluster", partial(self.discard_requested.emit, row.profile))
+            menu.addAction("Do not restore this cluster", partial(self.discard_requested.emit, row.saved_cluster))
         return menu
 
     def _open_file(self, path: Path, _is_checked: bool = False) -> None:
@@ -246,10 +248,10 @@ class StartPage(QWidget):
 
     def _arrange(self) -> None:
         """Show the layout with saved clusters, or the one for the first start."""
-        has_saved, has_files = bool(self.profiles), bool(self.recordings)
+        has_saved, has_files = bool(self.saved_clusters), bool(self.recordings)
         self._scroll.setVisible(has_saved or has_files)
         self._files_head.setVisible(has_files)
-        self.connect_all.setVisible(len(self.profiles) > 1)
+        self.connect_all.setVisible(len(self.saved_clusters) > 1)
         for choice in self._choices:
             choice.show_small(has_saved)
         self._place()
@@ -269,7 +271,7 @@ class StartPage(QWidget):
         top = measures.header + _TOP_PX
         self.problem.setVisible(bool(self.problem.text()))
         self.problem.setGeometry(MARGIN, measures.header - 42, width - 2 * MARGIN, 36)
-        has_saved = bool(self.profiles)
+        has_saved = bool(self.saved_clusters)
         shown = [self.demo, self.connect_, self.recording]
         if has_saved:
             # The list of recordings has a button that opens one.
@@ -328,7 +330,9 @@ class StartPage(QWidget):
         for button in (self.recording, self._open):
             button.clicked.connect(self.recording_requested)
         self.example.replay.clicked.connect(self.example_requested)
-        self.connect_all.clicked.connect(lambda: self.all_requested.emit(tuple(row.profile for row in self.profiles)))
+        self.connect_all.clicked.connect(
+            lambda: self.all_requested.emit(tuple(row.saved_cluster for row in self.saved_clusters))
+        )
 
 
 class StartChoice(RowButton):

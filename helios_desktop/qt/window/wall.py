@@ -141,7 +141,7 @@ class WallDisplay(QWidget):
         level, headline = view.health.level, self.headline
         band = theme.band(level)
         painter.fillRect(QRectF(0, 0, width, 336), band.fill)
-        end = draw_text(painter, QPointF(_MARGIN, 54), source.target.name, band.text, _TEXT, SEMIBOLD)
+        end = draw_text(painter, QPointF(_MARGIN, 54), source.config.name, band.text, _TEXT, SEMIBOLD)
         word = "REPLAY" if view.is_replay else environment_of(source)
         fill = band.button if is_production(word) else None
         draw_label(painter, QPointF(end + 18, 54), word, band.text, fill, 24)

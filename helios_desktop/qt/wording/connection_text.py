@@ -9,7 +9,7 @@ from msgspec import Struct
 from helios_desktop.core.cluster.connection_stats import is_reported_down, missing_status_cause
 from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.cluster.state import STALE_AFTER_NS, ClusterState, NodeState, ObserverState, Role
-from helios_desktop.core.config.saved_clusters import Profile
+from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.model.formatting import age_text, size_text
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.timestamps import NS
@@ -39,13 +39,13 @@ def node_name_of(name: str, state: ClusterState) -> str:
     return name if observer is None or observer.node is None else observer.node
 
 
-def gateways_text(profile: Profile) -> str:
+def gateways_text(saved_cluster: SavedCluster) -> str:
     """Return a short text for the gateways of a saved cluster, even if they are invalid."""
-    first, *others = profile.addresses
+    first, *others = saved_cluster.addresses
     if not others:
         return first
     try:
-        return short_name(parse_addresses("\n".join(profile.addresses)))
+        return short_name(parse_addresses("\n".join(saved_cluster.addresses)))
     except AddressError:
         return f"{first} + {len(others)}"
 

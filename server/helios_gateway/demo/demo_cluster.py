@@ -34,7 +34,7 @@ class DemoCluster:
     gateway: "EmbeddedGateway"
     access: DemoAccess
 
-    def target(self) -> ClusterConfig:
+    def config(self) -> ClusterConfig:
         """Return the connection settings for the current members of the cluster."""
         return ClusterConfig(
             "Demo",

@@ -20,7 +20,7 @@ from helios_desktop.core.cluster.series import split_samples
 from helios_desktop.core.cluster.state import ObserverState, observers_by_node
 from helios_desktop.core.config.cluster_config import ClusterConfig, retention_limits
 from helios_desktop.core.config.resolve import MissingLoginError, ResolveError, SourceOptions, resolve_cluster
-from helios_desktop.core.config.saved_clusters import Profiles
+from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.journal.files import NothingRecordedError, RecordingError
@@ -83,13 +83,17 @@ async def open_clusters(settings: ClusterSettings, environment: Mapping[str, str
     """
     if not settings.sources:
         return {"": _simulated(settings)}
-    profiles, secrets = Profiles(), Secrets()
+    saved_clusters, secrets = SavedClusters(), Secrets()
     nats = await _find_nats(settings.nats, secrets) if settings.nats else None
     clusters: dict[str, ClusterBackend] = {}
     for source in settings.sources:
         try:
-            target = await resolve_cluster(
-                SourceOptions(name=source), profiles=profiles, secrets=secrets, environment=environment, prompt=None
+            config = await resolve_cluster(
+                SourceOptions(name=source),
+                saved_clusters=saved_clusters,
+                secrets=secrets,
+                environment=environment,
+                prompt=None,
             )
         except MissingLoginError:
             raise SourceError(
@@ -98,9 +102,9 @@ async def open_clusters(settings: ClusterSettings, environment: Mapping[str, str
             ) from None
         except ResolveError as error:
             raise SourceError(str(error)) from None
-        if target.name in clusters:
-            raise SourceError(f"two clusters are called {target.name}: save one of them under another name")
-        clusters[target.name] = ObservedCluster(target, SettingsFile(), nats)
+        if config.name in clusters:
+            raise SourceError(f"two clusters are called {config.name}: save one of them under another name")
+        clusters[config.name] = ObservedCluster(config, SettingsFile(), nats)
     return clusters
 
 
@@ -135,11 +139,11 @@ class ObservedCluster:
     observations_protocol = PROTOCOL
     admin = None
 
-    def __init__(self, target: ClusterConfig, settings: SettingsFile, nats: NatsAccess | None = None) -> None:
+    def __init__(self, config: ClusterConfig, settings: SettingsFile, nats: NatsAccess | None = None) -> None:
         """With `nats`, all gateways of the cluster share what one of them observes."""
-        self.description = f"{target.name}: {', '.join(map(str, target.addresses))}"
-        self._target = target
-        self._overview = Overview(target.name, target.environment)
+        self.description = f"{config.name}: {', '.join(map(str, config.addresses))}"
+        self._config = config
+        self._overview = Overview(config.name, config.environment)
         self._settings = settings
         self._monitor: Monitor | None = None
         self._listeners: list[Callable[[Notice], None]] = []
@@ -152,7 +156,7 @@ class ObservedCluster:
         if nats is not None:
             from helios_gateway.recorder.nats import stream as shared_stream  # noqa: PLC0415 - needs an extra
 
-            self._stream = shared_stream.SharedStream(nats, target, self._apply_shared)
+            self._stream = shared_stream.SharedStream(nats, config, self._apply_shared)
 
     async def run(self) -> None:
         """Watch and record the cluster until cancelled. After an error, start again: other clusters continue."""
@@ -179,8 +183,8 @@ class ObservedCluster:
             def on_failure(error: Exception, pause_s: float) -> None:
                 """Show the error instead of the last state. The idle monitor ticks, so that there is an alert."""
                 nonlocal idle_task
-                idle = Monitor(self._target, now_ns=time.time_ns, rng=random.SystemRandom(), relay=_relay_nothing)
-                idle.cut_off(self._target.name, internal_error(error, idle.now_ns(), pause_s))
+                idle = Monitor(self._config, now_ns=time.time_ns, rng=random.SystemRandom(), relay=_relay_nothing)
+                idle.cut_off(self._config.name, internal_error(error, idle.now_ns(), pause_s))
                 follow(idle)
                 self._has_failed, self._last_tick_s = True, math.inf
                 self._update_members()
@@ -189,9 +193,9 @@ class ObservedCluster:
             try:
                 await keep_running(
                     lambda: watch(
-                        self._target, journal_folder(), time.time_ns, follow, _log.warning, self._limits, relay=relay
+                        self._config, journal_folder(), time.time_ns, follow, _log.warning, self._limits, relay=relay
                     ),
-                    f"watching {self._target.name}",
+                    f"watching {self._config.name}",
                     on_failure,
                 )
             finally:

@@ -36,7 +36,7 @@ class ScriptedCheck:
         self.closed: list[str] = []
 
     async def __call__(
-        self, _target: ClusterConfig, address: Address, *, now_ns: Callable[[], int], watch_s: float
+        self, _config: ClusterConfig, address: Address, *, now_ns: Callable[[], int], watch_s: float
     ) -> AsyncGenerator[CheckResult, None]:
         """Yield the results of one gateway."""
         assert now_ns() == START_NS
@@ -62,9 +62,9 @@ def run(monkeypatch: pytest.MonkeyPatch) -> Run:
         script: ScriptedCheck, gateways: Sequence[str], out: OutputStream, err: OutputStream, *, as_json: bool = False
     ) -> int:
         monkeypatch.setattr(command, "check", script)
-        target = ClusterConfig("Test", tuple(map(parse_address, gateways)), Credentials("ops", "hunter2"))
+        config = ClusterConfig("Test", tuple(map(parse_address, gateways)), Credentials("ops", "hunter2"))
         options = CheckCommandOptions(2.5, as_json)
-        return await command.check_all(target, options, now_ns=lambda: START_NS, out=out, err=err)
+        return await command.check_all(config, options, now_ns=lambda: START_NS, out=out, err=err)
 
     return running
 

@@ -201,7 +201,7 @@ async def failure_of(cluster: LiveCluster, path: Path, err: io.StringIO, spoil: 
         monitor.close_recording = close_and_spoil  # type: ignore[method-assign]
         return monitor
 
-    spoiled = LiveCluster(cluster.target, cluster.now_ns, make_spoiled)
+    spoiled = LiveCluster(cluster.config, cluster.now_ns, make_spoiled)
     with pytest.raises(CommandError) as caught:
         await run(spoiled, path, err, overwrites=True)
     assert caught.value.code == ExitCode.FAILURE

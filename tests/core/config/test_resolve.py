@@ -10,12 +10,12 @@ from msgspec.structs import replace
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.resolve import InvalidSourceError, Prompt, ResolveError, SourceOptions, resolve_cluster
-from helios_desktop.core.config.saved_clusters import Profile, Profiles
+from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.credentials import Credentials
 
-PROD = Profile(
+PROD = SavedCluster(
     id="prod",
     name="Production",
     addresses=("https://raft.example.com:8443",),
@@ -30,7 +30,7 @@ class User:
     """A user without saved clusters and secrets. `questions` are the prompts that were shown."""
 
     def __init__(self, folder: Path) -> None:
-        self.profiles = Profiles(folder)
+        self.saved_clusters = SavedClusters(folder)
         self.secrets = Secrets(lambda: None)
         self.environment: dict[str, str] = {}
         self.questions: list[str] = []
@@ -47,7 +47,7 @@ class User:
         prompt: Prompt | None = self.answer if self.has_terminal else None
         return await resolve_cluster(
             SourceOptions(name=name, **options),
-            profiles=self.profiles,
+            saved_clusters=self.saved_clusters,
             secrets=self.secrets,
             environment=self.environment,
             prompt=prompt,
@@ -76,7 +76,7 @@ async def test_url_with_username_prompts_for_password(user: User) -> None:
 
 
 async def test_saved_cluster_provides_settings_and_password(user: User) -> None:
-    user.profiles.save(PROD)
+    user.saved_clusters.save(PROD)
     await user.secrets.set("prod", "password", "kept")
     found = await user.find("Production")
     assert (found.name, found.environment, found.topics) == ("Production", "PROD", frozenset({Topic.STATUS}))
@@ -87,12 +87,12 @@ async def test_saved_cluster_provides_settings_and_password(user: User) -> None:
 
 
 async def test_saved_cluster_takes_precedence_over_address(user: User) -> None:
-    user.profiles.save(Profile(id="x", name="localhost:1", addresses=("localhost:2",), username="ops"))
+    user.saved_clusters.save(SavedCluster(id="x", name="localhost:1", addresses=("localhost:2",), username="ops"))
     assert (await user.find("localhost:1")).address.port == 2
 
 
 async def test_precedence_of_password_sources(user: User, tmp_path: Path) -> None:
-    user.profiles.save(PROD)
+    user.saved_clusters.save(PROD)
     await user.secrets.set("prod", "password", "kept")
     user.environment["HELIOS_PASSWORD"] = "from the environment"
     assert (await user.find("Production")).credentials.password == "from the environment"
@@ -107,7 +107,7 @@ async def test_password_in_the_environment_is_not_for_an_etcd_cluster_without_a_
 
 
 async def test_saved_password_is_not_used_for_another_user(user: User) -> None:
-    user.profiles.save(PROD)
+    user.saved_clusters.save(PROD)
     await user.secrets.set("prod", "password", "kept")
     found = await user.find("Production", username="guest")
     assert (found.credentials.username, found.credentials.password) == ("guest", "typed")
@@ -143,7 +143,7 @@ async def test_token_file_without_token_is_refused(user: User, tmp_path: Path) -
 
 
 async def test_the_tls_server_name_comes_from_the_option_or_the_saved_cluster(user: User) -> None:
-    user.profiles.save(replace(PROD, tls_server_name="saved.example.com"))
+    user.saved_clusters.save(replace(PROD, tls_server_name="saved.example.com"))
     assert (await user.find("Production")).tls_server_name == "saved.example.com"
     found = await user.find("Production", tls_server_name="https://GW.example.com:8443/")
     assert found.tls_server_name == "gw.example.com"
@@ -213,25 +213,27 @@ async def test_unencrypted_secret_needs_permission(user: User, monkeypatch: pyte
     assert "--allow-plain-text" in str(refusal)
     assert user.questions == []
     assert (await user.find(url, username="ops", allows_plain_text=True)).allows_plain_text
-    user.profiles.save(Profile(id="lab", name="Lab", addresses=(url,), username="ops", allows_plain_text=True))
+    user.saved_clusters.save(
+        SavedCluster(id="lab", name="Lab", addresses=(url,), username="ops", allows_plain_text=True)
+    )
     assert (await user.find("Lab")).allows_plain_text
 
 
 async def test_unknown_saved_cluster_lists_the_existing_ones(user: User) -> None:
     assert "There are no saved clusters" in str(await user.refusal("Prodction"))
-    user.profiles.save(PROD)
+    user.saved_clusters.save(PROD)
     refusal = await user.refusal("Prodction")
     assert isinstance(refusal, InvalidSourceError)
     assert "Saved clusters: Production" in str(refusal)
 
 
 async def test_invalid_profiles_file_does_not_affect_urls(user: User) -> None:
-    user.profiles.path.write_text("[profiles.prod\n")
+    user.saved_clusters.path.write_text("[profiles.prod\n")
     refusal = await user.refusal("Production")
     assert type(refusal) is ResolveError
-    assert f"{user.profiles.path}, line 1" in str(refusal)
+    assert f"{user.saved_clusters.path}, line 1" in str(refusal)
     assert (await user.find("localhost:8080", username="ops")).address.port == 8080
-    assert user.profiles.path.read_text() == "[profiles.prod\n"
+    assert user.saved_clusters.path.read_text() == "[profiles.prod\n"
 
 
 async def test_missing_empty_and_binary_secret_files_are_errors(user: User, tmp_path: Path) -> None:
@@ -276,17 +278,17 @@ async def test_several_gateways_in_one_source(user: User) -> None:
     assert [address.name for address in found.addresses] == ["localhost:8080", "localhost:8081", "b.example.com:443"]
     assert found.name == "localhost:8080 + 2"
     assert user.questions == ["Password for ops at localhost:8080 + 2: "]
-    assert found.profile_id == ""
+    assert found.saved_id == ""
 
 
 async def test_saved_cluster_with_several_gateways_and_login_path(user: User) -> None:
     hosts = ("https://a.example.com", "https://b.example.com:8443")
-    user.profiles.save(
-        Profile(id="prod", name="Production", addresses=hosts, username="ops", login_path="/api/auth/login")
+    user.saved_clusters.save(
+        SavedCluster(id="prod", name="Production", addresses=hosts, username="ops", login_path="/api/auth/login")
     )
     found = await user.find("Production")
     assert [address.name for address in found.addresses] == ["a.example.com:443", "b.example.com:8443"]
-    assert (found.name, found.profile_id, found.login_path) == ("Production", "prod", "/api/auth/login")
+    assert (found.name, found.saved_id, found.login_path) == ("Production", "prod", "/api/auth/login")
 
 
 async def test_error_names_the_invalid_gateway(user: User) -> None:
@@ -297,7 +299,7 @@ async def test_error_names_the_invalid_gateway(user: User) -> None:
     assert isinstance(plain, InvalidSourceError)
     assert "b.example.com:80" in str(plain)
     assert "a.example.com" not in str(plain)
-    user.profiles.save(Profile(id="lab", name="Lab", addresses=("localhost:1", "ftp://b"), username="ops"))
+    user.saved_clusters.save(SavedCluster(id="lab", name="Lab", addresses=("localhost:1", "ftp://b"), username="ops"))
     assert "Address 2: " in str(await user.refusal("Lab"))
 
 

@@ -10,7 +10,13 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
-from helios_desktop.core.config.saved_clusters import Profile, ProfileError, Profiles, read_profiles, table_of
+from helios_desktop.core.config.saved_clusters import (
+    SavedCluster,
+    SavedClusterError,
+    SavedClusters,
+    read_saved_clusters,
+    table_of,
+)
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 
 BY_HAND = """\
@@ -31,9 +37,9 @@ addresses = ["localhost:8080"]
 """
 
 
-def write(folder: Path, text: str) -> Profiles:
+def write(folder: Path, text: str) -> SavedClusters:
     (folder / "profiles.toml").write_text(text, "utf-8", newline="")
-    return Profiles(folder)
+    return SavedClusters(folder)
 
 
 def files_in(folder: Path) -> list[str]:
@@ -42,12 +48,12 @@ def files_in(folder: Path) -> list[str]:
 
 
 def test_a_missing_file_has_no_saved_clusters(tmp_path: Path) -> None:
-    assert Profiles(tmp_path / "none").list() == ()
+    assert SavedClusters(tmp_path / "none").list() == ()
 
 
 def test_a_file_edited_by_hand_is_read_in_order(tmp_path: Path) -> None:
     prod, dev = write(tmp_path, BY_HAND).list()
-    assert prod == Profile(
+    assert prod == SavedCluster(
         id="prod",
         name="Production",
         addresses=("https://a.example.com:8443", "https://b.example.com:8443"),
@@ -55,86 +61,88 @@ def test_a_file_edited_by_hand_is_read_in_order(tmp_path: Path) -> None:
         environment="PROD",
         topics=frozenset({Topic.STATUS, Topic.LATENCY}),
     )
-    assert dev == Profile(id="dev", name="Dev", addresses=("localhost:8080",))
+    assert dev == SavedCluster(id="dev", name="Dev", addresses=("localhost:8080",))
 
 
 def test_a_saved_cluster_is_found_by_name_case_or_id(tmp_path: Path) -> None:
-    profiles = write(tmp_path, BY_HAND)
+    saved_clusters = write(tmp_path, BY_HAND)
     for name in ("Production", "pRODUCTION", "prod"):
-        found = profiles.get(name)
+        found = saved_clusters.get(name)
         assert found is not None
         assert found.id == "prod"
-    assert profiles.get("Prod-u-ction") is None
+    assert saved_clusters.get("Prod-u-ction") is None
 
 
 def test_saving_keeps_comments_order_and_formatting(tmp_path: Path) -> None:
-    profiles = write(tmp_path, BY_HAND)
-    prod = profiles.list()[0]
+    saved_clusters = write(tmp_path, BY_HAND)
+    prod = saved_clusters.list()[0]
     values = {name: getattr(prod, name) for name in prod.__struct_fields__}
-    profiles.save(Profile(**{**values, "environment": "STAGE", "allows_plain_text": True}))
+    saved_clusters.save(SavedCluster(**{**values, "environment": "STAGE", "allows_plain_text": True}))
     expected = BY_HAND.replace('"PROD"', '"STAGE"').replace(
         'topics = ["status", "latency"]\n', 'topics = ["status", "latency"]\nallows_plain_text = true\n'
     )
-    assert profiles.path.read_text("utf-8") == expected
+    assert saved_clusters.path.read_text("utf-8") == expected
 
 
 def test_default_values_are_removed_from_the_file(tmp_path: Path) -> None:
-    profiles = write(tmp_path, BY_HAND)
-    profiles.save(Profile(id="prod", name="Production", addresses=("https://a.example.com:8443",)))
-    text = profiles.path.read_text("utf-8")
+    saved_clusters = write(tmp_path, BY_HAND)
+    saved_clusters.save(SavedCluster(id="prod", name="Production", addresses=("https://a.example.com:8443",)))
+    text = saved_clusters.path.read_text("utf-8")
     assert "username" not in text
     assert "topics" not in text
     assert "# The ones on call need these." in text
 
 
 def test_a_new_file_is_readable_only_by_its_owner(tmp_path: Path) -> None:
-    profiles = Profiles(tmp_path / "a" / "b")
-    profile = Profile(id=profiles.new_id("Prod EU é"), name="Prod EU é", addresses=("::1",), colour="#C0392b")
-    profiles.save(profile)
-    assert profile.id == "prod-eu-e"
-    assert profiles.list() == (profile,)
+    saved_clusters = SavedClusters(tmp_path / "a" / "b")
+    saved_cluster = SavedCluster(
+        id=saved_clusters.new_id("Prod EU é"), name="Prod EU é", addresses=("::1",), colour="#C0392b"
+    )
+    saved_clusters.save(saved_cluster)
+    assert saved_cluster.id == "prod-eu-e"
+    assert saved_clusters.list() == (saved_cluster,)
     if sys.platform != "win32":
-        assert profiles.path.stat().st_mode & 0o777 == 0o600
-    assert files_in(profiles.path.parent) == ["profiles.toml"]
+        assert saved_clusters.path.stat().st_mode & 0o777 == 0o600
+    assert files_in(saved_clusters.path.parent) == ["profiles.toml"]
 
 
 def test_concurrent_saves_lose_no_cluster(tmp_path: Path) -> None:
     def save(program: str) -> None:
         for number in range(8):
             name = f"{program}{number}"
-            Profiles(tmp_path).save(Profile(id=name, name=name, addresses=("localhost:1",)))
+            SavedClusters(tmp_path).save(SavedCluster(id=name, name=name, addresses=("localhost:1",)))
 
     with ThreadPoolExecutor() as programs:
         list(programs.map(save, ("a", "b")))
-    assert len(Profiles(tmp_path).list()) == 16
+    assert len(SavedClusters(tmp_path).list()) == 16
 
 
 def test_new_ids_are_unique(tmp_path: Path) -> None:
-    profiles = write(tmp_path, BY_HAND)
-    assert profiles.new_id("Dev!") == "dev-2"
-    assert profiles.new_id("日本") == "profile"
+    saved_clusters = write(tmp_path, BY_HAND)
+    assert saved_clusters.new_id("Dev!") == "dev-2"
+    assert saved_clusters.new_id("日本") == "profile"
 
 
 def test_duplicate_names_are_rejected(tmp_path: Path) -> None:
-    profiles = write(tmp_path, BY_HAND)
-    with pytest.raises(ProfileError, match="already"):
-        profiles.save(Profile(id="dev-2", name="dev", addresses=("localhost:1",)))
-    assert profiles.path.read_text("utf-8") == BY_HAND
+    saved_clusters = write(tmp_path, BY_HAND)
+    with pytest.raises(SavedClusterError, match="already"):
+        saved_clusters.save(SavedCluster(id="dev-2", name="dev", addresses=("localhost:1",)))
+    assert saved_clusters.path.read_text("utf-8") == BY_HAND
 
 
 def test_removing_a_cluster_keeps_the_others(tmp_path: Path) -> None:
-    profiles = write(tmp_path, BY_HAND)
-    profiles.remove(profiles.list()[0].id)
-    assert [profile.name for profile in profiles.list()] == ["Dev"]
-    profiles.remove("dev")
-    assert profiles.list() == ()
+    saved_clusters = write(tmp_path, BY_HAND)
+    saved_clusters.remove(saved_clusters.list()[0].id)
+    assert [saved_cluster.name for saved_cluster in saved_clusters.list()] == ["Dev"]
+    saved_clusters.remove("dev")
+    assert saved_clusters.list() == ()
 
 
 def test_crlf_line_ends_and_a_byte_order_mark_are_read(tmp_path: Path) -> None:
-    profiles = write(tmp_path, "\ufeff" + BY_HAND.replace("\n", "\r\n"))
-    assert len(profiles.list()) == 2
-    profiles.save(Profile(id="dev", name="Dev", addresses=("localhost:8081",)))
-    assert b'addresses = ["localhost:8081"]\r\n' in profiles.path.read_bytes()
+    saved_clusters = write(tmp_path, "\ufeff" + BY_HAND.replace("\n", "\r\n"))
+    assert len(saved_clusters.list()) == 2
+    saved_clusters.save(SavedCluster(id="dev", name="Dev", addresses=("localhost:8081",)))
+    assert b'addresses = ["localhost:8081"]\r\n' in saved_clusters.path.read_bytes()
 
 
 def test_saving_keeps_a_symbolic_link(tmp_path: Path) -> None:
@@ -142,7 +150,7 @@ def test_saving_keeps_a_symbolic_link(tmp_path: Path) -> None:
     target = tmp_path / "dotfiles" / "mine.toml"
     target.write_text(BY_HAND, "utf-8")
     (tmp_path / "profiles.toml").symlink_to(target)
-    Profiles(tmp_path).remove("dev")
+    SavedClusters(tmp_path).remove("dev")
     assert (tmp_path / "profiles.toml").is_symlink()
     assert "Dev" not in target.read_text("utf-8")
 
@@ -171,55 +179,57 @@ def test_a_mistake_is_reported_with_its_line_and_the_file_is_not_changed(
     tmp_path: Path, old: str, new: str, line: int, reason: str
 ) -> None:
     assert old in BY_HAND
-    profiles = write(tmp_path, BY_HAND.replace(old, new))
-    before = profiles.path.read_bytes()
+    saved_clusters = write(tmp_path, BY_HAND.replace(old, new))
+    before = saved_clusters.path.read_bytes()
     for call in (
-        profiles.list,
-        lambda: profiles.get("Dev"),
-        lambda: profiles.save(Profile(id="x", name="X", addresses=("localhost:1",))),
-        lambda: profiles.remove("dev"),
+        saved_clusters.list,
+        lambda: saved_clusters.get("Dev"),
+        lambda: saved_clusters.save(SavedCluster(id="x", name="X", addresses=("localhost:1",))),
+        lambda: saved_clusters.remove("dev"),
     ):
-        with pytest.raises(ProfileError, match=reason) as failure:
+        with pytest.raises(SavedClusterError, match=reason) as failure:
             call()
-        assert str(failure.value).startswith(f"{profiles.path}, line {line}: ")
-    assert profiles.path.read_bytes() == before
+        assert str(failure.value).startswith(f"{saved_clusters.path}, line {line}: ")
+    assert saved_clusters.path.read_bytes() == before
 
 
 def test_invalid_utf_8_is_reported_with_its_line(tmp_path: Path) -> None:
     (tmp_path / "profiles.toml").write_bytes(b"# hello\n# caf\xe9\n")
-    with pytest.raises(ProfileError, match="line 2: this is not UTF-8"):
-        Profiles(tmp_path).list()
+    with pytest.raises(SavedClusterError, match="line 2: this is not UTF-8"):
+        SavedClusters(tmp_path).list()
 
 
 def test_a_write_error_is_reported_and_leaves_no_temporary_file(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def replace(_self: Path, _target: Path) -> Path:
+    def replace(_self: Path, _config: Path) -> Path:
         raise PermissionError(13, os.strerror(13))
 
-    profiles = write(tmp_path, BY_HAND)
+    saved_clusters = write(tmp_path, BY_HAND)
     monkeypatch.setattr(Path, "replace", replace)
-    with pytest.raises(ProfileError, match=r"Cannot write .*: Permission denied\. The saved clusters were not changed"):
-        profiles.remove("dev")
-    assert profiles.path.read_text("utf-8") == BY_HAND
+    with pytest.raises(
+        SavedClusterError, match=r"Cannot write .*: Permission denied\. The saved clusters were not changed"
+    ):
+        saved_clusters.remove("dev")
+    assert saved_clusters.path.read_text("utf-8") == BY_HAND
     assert files_in(tmp_path) == ["profiles.toml"]
 
 
 def test_a_file_in_place_of_the_folder_is_reported(tmp_path: Path) -> None:
     (tmp_path / "folder").write_text("")
-    with pytest.raises(ProfileError, match="Cannot"):
-        Profiles(tmp_path / "folder").save(Profile(id="x", name="X", addresses=("localhost:1",)))
+    with pytest.raises(SavedClusterError, match="Cannot"):
+        SavedClusters(tmp_path / "folder").save(SavedCluster(id="x", name="X", addresses=("localhost:1",)))
 
 
 def test_an_invalid_value_is_not_saved(tmp_path: Path) -> None:
-    with pytest.raises(ProfileError, match="Cannot save"):
-        Profiles(tmp_path).save(Profile(id="x", name="X", addresses=("localhost:1",), colour="red"))
+    with pytest.raises(SavedClusterError, match="Cannot save"):
+        SavedClusters(tmp_path).save(SavedCluster(id="x", name="X", addresses=("localhost:1",), colour="red"))
     assert not (tmp_path / "profiles.toml").exists()
 
 
 TEXTS = st.text(st.characters(codec="utf-8", exclude_characters="\r"), max_size=20)
 PROFILES = st.builds(
-    Profile,
+    SavedCluster,
     id=st.text("abcdefghij-0123", min_size=1, max_size=8),
     name=TEXTS,
     addresses=st.lists(TEXTS, min_size=1, max_size=3).map(tuple),
@@ -236,23 +246,25 @@ PROFILES = st.builds(
 
 
 @given(PROFILES, PROFILES)
-def test_saved_clusters_are_read_back(tmp_path_factory: pytest.TempPathFactory, old: Profile, new: Profile) -> None:
-    profiles = Profiles(tmp_path_factory.mktemp("profiles"))
-    profiles.save(old)
-    assert profiles.list() == (old,)
+def test_saved_clusters_are_read_back(
+    tmp_path_factory: pytest.TempPathFactory, old: SavedCluster, new: SavedCluster
+) -> None:
+    saved_clusters = SavedClusters(tmp_path_factory.mktemp("profiles"))
+    saved_clusters.save(old)
+    assert saved_clusters.list() == (old,)
     renamed = replace(new, id=old.id)
-    profiles.save(renamed)
-    assert profiles.list() == (renamed,)
+    saved_clusters.save(renamed)
+    assert saved_clusters.list() == (renamed,)
 
 
 def test_default_values_are_not_written() -> None:
-    profile = Profile(id="x", name="X", addresses=("a",), topics=frozenset(Topic), opaque_token_life_s=900.0)
-    assert table_of(profile) == {"name": "X", "addresses": ["a"]}
+    saved_cluster = SavedCluster(id="x", name="X", addresses=("a",), topics=frozenset(Topic), opaque_token_life_s=900.0)
+    assert table_of(saved_cluster) == {"name": "X", "addresses": ["a"]}
 
 
 @given(st.text(max_size=80))
 def test_any_text_is_read_or_reported_as_a_mistake(text: str) -> None:
     try:
-        read_profiles(text, Path("x.toml"))
-    except ProfileError as error:
+        read_saved_clusters(text, Path("x.toml"))
+    except SavedClusterError as error:
         assert str(error).startswith("x.toml, line ")  # noqa: PT017 - most texts are not a mistake

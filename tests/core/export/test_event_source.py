@@ -169,8 +169,8 @@ def test_file_that_is_not_a_recording_is_an_error(tmp_path: Path) -> None:
 
 
 def make_monitor() -> Monitor:
-    target = ClusterConfig("Prod", (parse_address("127.0.0.1:8080"),), Credentials("ops", "hunter2", "hunter3"))
-    return Monitor(target, now_ns=lambda: START_NS, rng=random.Random(1))
+    config = ClusterConfig("Prod", (parse_address("127.0.0.1:8080"),), Credentials("ops", "hunter2", "hunter3"))
+    return Monitor(config, now_ns=lambda: START_NS, rng=random.Random(1))
 
 
 def test_source_without_a_recording_has_the_events_in_memory(events_of: Callable[..., list[Event]]) -> None:
@@ -203,7 +203,7 @@ async def test_source_of_a_replay_is_the_whole_recording(
     recorded: tuple[Path, list[Event], list[Observation]],
 ) -> None:
     path, events, _seen = recorded
-    replay = await open_replay(path, make_monitor().target, START_NS + 5 * NS)
+    replay = await open_replay(path, make_monitor().config, START_NS + 5 * NS)
     try:
         source = source_of(replay)
         assert (source.path, source.state, source.unsaved) == (path, None, ())

@@ -77,13 +77,13 @@ class Session:
 
 
 @asynccontextmanager
-async def recorded(path: Path, target: ClusterConfig) -> AsyncIterator[Session]:
+async def recorded(path: Path, config: ClusterConfig) -> AsyncIterator[Session]:
     """Record a session with a log. Everything is written at the end."""
     now_ns = make_clock()
-    about = {"cluster": target.name, "sources": "\n".join(str(address) for address in target.addresses)}
+    about = {"cluster": config.name, "sources": "\n".join(str(address) for address in config.addresses)}
     recorder = Recorder(path, RecorderRun(now_ns(), "test", FOLD_VERSION, about))
     assert await recorder.open() is Opening.RECORDING
-    monitor = Monitor(target, now_ns=now_ns, rng=random.Random(1), recorder=recorder)
+    monitor = Monitor(config, now_ns=now_ns, rng=random.Random(1), recorder=recorder)
     session = Session(monitor)
     log = path.with_name("helios-desktop.log")
     with logging_to(log, "debug"):
@@ -94,7 +94,7 @@ async def recorded(path: Path, target: ClusterConfig) -> AsyncIterator[Session]:
             watching.cancel()
             await asyncio.wait({watching})
             assert await monitor.close_recording() == 0
-    assert "authentication " in log.read_text() or not target.credentials.has_login
+    assert "authentication " in log.read_text() or not config.credentials.has_login
 
 
 def files_with_any(folder: Path, secrets: list[str]) -> list[tuple[str, str]]:
@@ -121,10 +121,10 @@ async def test_no_secret_of_the_demo_gateway_is_recorded(tmp_path: Path, secrets
     async with embedded_gateway(seed=11, speed=20) as gateway:
         credentials = Credentials(gateway.username, gateway.password)
         members = gateway.members()
-        target = ClusterConfig(
+        config = ClusterConfig(
             "Demo", (parse_address(gateway.url),), credentials, follows_members=True, first_members=members
         )
-        async with recorded(journal, target) as session:
+        async with recorded(journal, config) as session:
             await session.until(lambda: session.frames() > 40)
     assert len(secrets) >= len(members)
     save_all(journal, session.frames())

@@ -25,8 +25,8 @@ class ClusterWithMonitor(Scene):
 
     def __init__(self, settings: AlertSettings) -> None:
         super().__init__()
-        target = ClusterConfig("Test", (parse_address("http://127.0.0.1:8080"),), Credentials(), profile_id="prod")
-        self.monitor = Monitor(target, now_ns=lambda: self.now_ns, rng=random.Random(1))
+        config = ClusterConfig("Test", (parse_address("http://127.0.0.1:8080"),), Credentials(), saved_id="prod")
+        self.monitor = Monitor(config, now_ns=lambda: self.now_ns, rng=random.Random(1))
         self.clock = DAY
         self.notified: list[Alert] = []
         self.alerting = ClusterAlerting(lambda: settings, self.notified.append, now=lambda: self.clock)
@@ -111,7 +111,7 @@ def test_alert_keeps_its_duration_after_a_clock_change() -> None:
 def test_alerts_continue_with_the_next_monitor() -> None:
     cluster = ClusterWithMonitor(AlertSettings())
     cluster.run(20, but=("node3",))
-    cluster.monitor = Monitor(cluster.monitor.target, now_ns=lambda: cluster.now_ns, rng=random.Random(1))
+    cluster.monitor = Monitor(cluster.monitor.config, now_ns=lambda: cluster.now_ns, rng=random.Random(1))
     cluster.alerting.follow(cluster.monitor)
     cluster.wait(10)
     assert cluster.news == [("node3", False)]

@@ -35,7 +35,7 @@ from helios_desktop.core.sources.credentials import Credentials
 
 START_NS = 1_800_000_000 * NS
 HOURS_NS = 8 * 3_600 * NS
-TARGET = ClusterConfig("Test", (parse_address("http://127.0.0.1:8080"),), Credentials())
+CONFIG = ClusterConfig("Test", (parse_address("http://127.0.0.1:8080"),), Credentials())
 
 
 class MonitorWithClock:
@@ -45,7 +45,7 @@ class MonitorWithClock:
         self.steady_ns = START_NS
         self.clock_error_ns = 0
         self.monitor = Monitor(
-            TARGET,
+            CONFIG,
             now_ns=lambda: self.steady_ns,
             rng=random.Random(1),
             recorder=recorder,

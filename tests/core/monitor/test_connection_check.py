@@ -45,13 +45,13 @@ async def checked(
 ) -> dict[CheckStep, CheckResult]:
     """Return the results by step. All steps must be there, in order, and contain no secret."""
     address = parse_address(url)
-    target = ClusterConfig(
+    config = ClusterConfig(
         "Test", (address,), credentials, tls=tls, login_path=login_path, allows_plain_text=allows_plain_text
     )
     results = [
         result
         async for result in check(
-            target, address, now_ns=time.time_ns, watch_s=watch_s, status_within_s=status_within_s
+            config, address, now_ns=time.time_ns, watch_s=watch_s, status_within_s=status_within_s
         )
     ]
     assert [result.step for result in results] == list(CheckStep)
@@ -76,8 +76,8 @@ async def checking(
 ) -> AsyncGenerator[CheckResult, None]:
     """Yield the results as they arrive."""
     address = parse_address(gateway.url)
-    target = ClusterConfig("Test", (address,), ADMIN)
-    results = check(target, address, now_ns=time.time_ns, watch_s=watch_s, status_within_s=status_within_s)
+    config = ClusterConfig("Test", (address,), ADMIN)
+    results = check(config, address, now_ns=time.time_ns, watch_s=watch_s, status_within_s=status_within_s)
     async with aclosing(results):
         async for result in results:
             yield result
@@ -248,11 +248,11 @@ async def test_missing_credentials_are_reported(gateway: RealGateway) -> None:
 
 async def test_clock_skew_is_a_warning(gateway: RealGateway) -> None:
     address = parse_address(gateway.url)
-    target = ClusterConfig("Test", (address,), ADMIN)
+    config = ClusterConfig("Test", (address,), ADMIN)
     late_ns = 95 * 1_000_000_000
     results = {
         result.step: result
-        async for result in check(target, address, now_ns=lambda: time.time_ns() + late_ns, watch_s=0.0)
+        async for result in check(config, address, now_ns=lambda: time.time_ns() + late_ns, watch_s=0.0)
     }
     assert results[CheckStep.CLOCK].outcome is Outcome.NOTE
     assert results[CheckStep.CLOCK].text.startswith("Clock skew \N{MINUS SIGN}9")

@@ -19,9 +19,9 @@ from helios_desktop.core.sources.helios.rest import LoginAnswer
 from helios_gateway.demo.fault_client import DemoClient
 
 
-def target_of(host: str, *, profile_id: str = "", typed: str = "pw") -> ClusterConfig:
+def config_of(host: str, *, saved_id: str = "", typed: str = "pw") -> ClusterConfig:
     address = parse_address(f"https://{host}.example.com")
-    return ClusterConfig(profile_id or host, (address,), Credentials("ops", typed), profile_id=profile_id)
+    return ClusterConfig(saved_id or host, (address,), Credentials("ops", typed), saved_id=saved_id)
 
 
 class FleetWithoutNetwork:
@@ -41,20 +41,20 @@ class FleetWithoutNetwork:
         self.demo_error: OSError | None = None
         self.fleet = Fleet(self.watch, self.serve_demo)
 
-    async def watch(self, target: ClusterConfig, show: OnMonitor, say: OnMessage) -> None:
+    async def watch(self, config: ClusterConfig, show: OnMonitor, say: OnMessage) -> None:
         """Replaces `app.program.watch`."""
-        self.events.append(f"begin {target.name}")
+        self.events.append(f"begin {config.name}")
         try:
-            if target.name in self.silent:
+            if config.name in self.silent:
                 say("Another window watches it.")
             else:
-                show(Monitor(target, now_ns=lambda: 1, rng=random.Random(1)))
-            await self.faults.setdefault(target.name, asyncio.Event()).wait()
+                show(Monitor(config, now_ns=lambda: 1, rng=random.Random(1)))
+            await self.faults.setdefault(config.name, asyncio.Event()).wait()
             raise ValueError("a bug")
         finally:
             if self.is_slow:
                 await self.may_end.wait()
-            self.events.append(f"end {target.name}")
+            self.events.append(f"end {config.name}")
 
     @asynccontextmanager
     async def serve_demo(self) -> AsyncIterator[tuple[ClusterConfig, DemoAccess]]:
@@ -63,7 +63,7 @@ class FleetWithoutNetwork:
             raise self.demo_error
         self.events.append("serve")
         try:
-            yield target_of("demo"), DemoClient("http://127.0.0.1:1", "admin", "pw")
+            yield config_of("demo"), DemoClient("http://127.0.0.1:1", "admin", "pw")
         finally:
             self.events.append("served")
 
@@ -77,8 +77,8 @@ async def world() -> AsyncIterator[FleetWithoutNetwork]:
 
 
 async def test_every_opened_cluster_stays_live(world: FleetWithoutNetwork) -> None:
-    first = await world.fleet.open(target_of("a"))
-    second = await world.fleet.open(target_of("b"))
+    first = await world.fleet.open(config_of("a"))
+    second = await world.fleet.open(config_of("b"))
     assert world.fleet.opened == (first, second)
     assert isinstance(first.monitor, Monitor)
     assert isinstance(second.monitor, Monitor)
@@ -86,18 +86,18 @@ async def test_every_opened_cluster_stays_live(world: FleetWithoutNetwork) -> No
 
 
 async def test_opening_a_cluster_again_returns_the_open_one(world: FleetWithoutNetwork) -> None:
-    target = target_of("a", profile_id="prod")
-    first = await world.fleet.open(target)
+    config = config_of("a", saved_id="prod")
+    first = await world.fleet.open(config)
     watched = first.monitor
     # The login path is learnt while connecting, and does not count as a different setting.
-    assert await world.fleet.open(replace(target, login_path="/api/v1/auth/login")) is first
+    assert await world.fleet.open(replace(config, login_path="/api/v1/auth/login")) is first
     assert first.monitor is watched
     assert world.events == ["begin prod"]
 
 
 async def test_opening_a_cluster_concurrently_returns_the_same_one(world: FleetWithoutNetwork) -> None:
-    target = target_of("a")
-    one, other = await asyncio.gather(world.fleet.open(target), world.fleet.open(target))
+    config = config_of("a")
+    one, other = await asyncio.gather(world.fleet.open(config), world.fleet.open(config))
     assert one is other
     one, other = await asyncio.gather(world.fleet.open_demo(), world.fleet.open_demo())
     assert one is other
@@ -105,9 +105,9 @@ async def test_opening_a_cluster_concurrently_returns_the_same_one(world: FleetW
 
 
 async def test_new_password_restarts_the_monitor_when_the_journal_is_free(world: FleetWithoutNetwork) -> None:
-    opened = await world.fleet.open(target_of("a"))
+    opened = await world.fleet.open(config_of("a"))
     world.is_slow = True
-    again = asyncio.create_task(world.fleet.open(target_of("a", typed="new")))
+    again = asyncio.create_task(world.fleet.open(config_of("a", typed="new")))
     for _turn in range(5):
         await asyncio.sleep(0)
     assert world.events == ["begin a"]
@@ -115,35 +115,35 @@ async def test_new_password_restarts_the_monitor_when_the_journal_is_free(world:
     assert await again is opened
     assert world.events == ["begin a", "end a", "begin a"]
     assert opened.monitor is not None
-    assert opened.monitor.target.credentials.password == "new"
+    assert opened.monitor.config.credentials.password == "new"
     assert world.fleet.opened == (opened,)
 
 
 async def test_refused_password_is_retried_if_the_user_enters_it_again(world: FleetWithoutNetwork) -> None:
-    target = target_of("a")
+    config = config_of("a")
 
     async def refuse() -> LoginAnswer:
         raise CallError(Failure(Cause.BAD_CREDENTIALS))
 
-    opened = await world.fleet.open(target)
+    opened = await world.fleet.open(config)
     with pytest.raises(CallError):
-        await world.fleet.refused.log_in(target.credentials, "a", refuse, is_renewal=True)
-    await world.fleet.open(target)
+        await world.fleet.refused.log_in(config.credentials, "a", refuse, is_renewal=True)
+    await world.fleet.open(config)
     assert world.events == ["begin a"]
-    typed = replace(target, credentials=replace(target.credentials, is_typed=True))
+    typed = replace(config, credentials=replace(config.credentials, is_typed=True))
     for _time in range(2):
         assert await world.fleet.open(typed) is opened
         assert world.events == ["begin a", "end a", "begin a"]
 
 
 async def test_closed_cluster_is_removed_immediately(world: FleetWithoutNetwork) -> None:
-    gone, kept = await world.fleet.open(target_of("a")), await world.fleet.open(target_of("b"))
+    gone, kept = await world.fleet.open(config_of("a")), await world.fleet.open(config_of("b"))
     world.is_slow = True
     closing = asyncio.create_task(world.fleet.close(gone))
     await asyncio.sleep(0)
     assert world.fleet.opened == (kept,)
     assert not closing.done()
-    reopened = asyncio.create_task(world.fleet.open(target_of("a")))
+    reopened = asyncio.create_task(world.fleet.open(config_of("a")))
     await asyncio.sleep(0)
     world.may_end.set()
     await closing
@@ -154,7 +154,7 @@ async def test_closed_cluster_is_removed_immediately(world: FleetWithoutNetwork)
 async def test_error_in_one_cluster_does_not_affect_others(world: FleetWithoutNetwork) -> None:
     errors: list[str] = []
     asyncio.get_running_loop().set_exception_handler(lambda _loop, about: errors.append(str(about["exception"])))
-    bad, good = await world.fleet.open(target_of("bad")), await world.fleet.open(target_of("good"))
+    bad, good = await world.fleet.open(config_of("bad")), await world.fleet.open(config_of("good"))
     last = bad.monitor
     sentences: list[str] = []
     world.fleet.listen(lambda: sentences.append(bad.message))
@@ -177,7 +177,7 @@ async def test_demo_is_served_while_it_is_open(world: FleetWithoutNetwork) -> No
     assert demo.demo is not None
     assert world.fleet.opened == (demo,)
     # A connection to the demo gateway by URL counts as another cluster.
-    by_hand = await world.fleet.open(target_of("demo"))
+    by_hand = await world.fleet.open(config_of("demo"))
     assert by_hand is not demo
     await world.fleet.close(by_hand)
     await world.fleet.close(demo)
@@ -196,12 +196,12 @@ async def test_demo_that_cannot_be_served_can_be_retried(world: FleetWithoutNetw
 
 async def test_cluster_without_data_has_a_sentence(world: FleetWithoutNetwork) -> None:
     world.silent.add("a")
-    opened = await world.fleet.open(target_of("a"))
+    opened = await world.fleet.open(config_of("a"))
     assert (opened.monitor, opened.message) == (None, "Another window watches it.")
 
 
 async def test_cancelled_caller_leaves_the_cluster_open(world: FleetWithoutNetwork) -> None:
-    asking = asyncio.create_task(world.fleet.open(target_of("a")))
+    asking = asyncio.create_task(world.fleet.open(config_of("a")))
     await asyncio.sleep(0)
     asking.cancel()
     await asyncio.wait({asking})
@@ -214,19 +214,19 @@ async def test_cancelled_caller_leaves_the_cluster_open(world: FleetWithoutNetwo
 async def test_listeners_are_called_until_they_stop(world: FleetWithoutNetwork) -> None:
     seen: list[tuple[OpenCluster, ...]] = []
     stop = world.fleet.listen(lambda: seen.append(world.fleet.opened))
-    opened = await world.fleet.open(target_of("a"))
+    opened = await world.fleet.open(config_of("a"))
     await world.fleet.close(opened)
     assert seen[0] == (opened,)
     assert seen[-1] == ()
     stop()
     count = len(seen)
-    await world.fleet.open(target_of("a"))
+    await world.fleet.open(config_of("a"))
     assert len(seen) == count
 
 
 async def test_end_stops_all_clusters(world: FleetWithoutNetwork) -> None:
     before = asyncio.all_tasks()
-    await world.fleet.open(target_of("a"))
+    await world.fleet.open(config_of("a"))
     await world.fleet.open_demo()
     await world.fleet.end()
     assert asyncio.all_tasks() == before
@@ -234,8 +234,8 @@ async def test_end_stops_all_clusters(world: FleetWithoutNetwork) -> None:
 
 
 def test_clusters_are_compared_by_profile_or_gateways() -> None:
-    bare, saved = target_of("a"), target_of("a", profile_id="prod")
+    bare, saved = config_of("a"), config_of("a", saved_id="prod")
     assert is_same_cluster(bare, saved)
-    assert is_same_cluster(saved, replace(saved, addresses=target_of("b").addresses))
-    assert not is_same_cluster(saved, replace(saved, profile_id="prod-as-viewer"))
-    assert not is_same_cluster(bare, target_of("b"))
+    assert is_same_cluster(saved, replace(saved, addresses=config_of("b").addresses))
+    assert not is_same_cluster(saved, replace(saved, saved_id="prod-as-viewer"))
+    assert not is_same_cluster(bare, config_of("b"))

@@ -18,7 +18,7 @@ from helios_desktop.core.monitor.monitor import MAX_BATCH, Monitor
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 
-TARGET = ClusterConfig("Test", (parse_address("http://127.0.0.1:8080"),), Credentials())
+CONFIG = ClusterConfig("Test", (parse_address("http://127.0.0.1:8080"),), Credentials())
 PONG = json.dumps({"type": "pong", "timestamp": ""})
 
 
@@ -26,7 +26,7 @@ class ObservedMonitor:
     """A monitor, the observations that were sent to it, and those that its listener received."""
 
     def __init__(self) -> None:
-        self.monitor = Monitor(TARGET, now_ns=lambda: 1, rng=random.Random(1))
+        self.monitor = Monitor(CONFIG, now_ns=lambda: 1, rng=random.Random(1))
         self.sent: list[Observation] = []
         self.received: list[Observation] = []
         self.monitor.listen(lambda observation, _events: self.received.append(observation))

@@ -21,7 +21,7 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.source import Endpoint, SessionOptions
 
-TARGET = ClusterConfig("Test", (parse_address("http://127.0.0.1:8080"),), Credentials())
+CONFIG = ClusterConfig("Test", (parse_address("http://127.0.0.1:8080"),), Credentials())
 Watching = Callable[[ClusterConfig], Awaitable[tuple[Monitor, "asyncio.Task[None]"]]]
 PONG = json.dumps({"type": "pong", "timestamp": ""})
 
@@ -44,8 +44,8 @@ def watching(monkeypatch: pytest.MonkeyPatch) -> Watching:
     """Return a function that runs a monitor with fake sessions."""
     monkeypatch.setattr("helios_desktop.core.sources.helios.session.HeliosSession", FakeSession)
 
-    async def watch(target: ClusterConfig) -> tuple[Monitor, "asyncio.Task[None]"]:
-        monitor = Monitor(target, now_ns=lambda: 1, rng=random.Random(1))
+    async def watch(config: ClusterConfig) -> tuple[Monitor, "asyncio.Task[None]"]:
+        monitor = Monitor(config, now_ns=lambda: 1, rng=random.Random(1))
         running = asyncio.create_task(monitor.run())
         await asyncio.sleep(0)
         return monitor, running
@@ -54,7 +54,7 @@ def watching(monkeypatch: pytest.MonkeyPatch) -> Watching:
 
 
 async def test_exception_while_applying_frames_stops_the_monitor(watching: Watching) -> None:
-    monitor, running = await watching(TARGET)
+    monitor, running = await watching(CONFIG)
 
     def fail(_observation: Observation, _events: object) -> None:
         raise ValueError("a bug")
@@ -66,7 +66,7 @@ async def test_exception_while_applying_frames_stops_the_monitor(watching: Watch
 
 
 async def test_new_member_gets_no_session_while_the_monitor_stops(watching: Watching) -> None:
-    monitor, running = await watching(replace(TARGET, follows_members=True, first_members=("node1",)))
+    monitor, running = await watching(replace(CONFIG, follows_members=True, first_members=("node1",)))
     running.cancel()
     status = {"node_id": "node1", "state": "Leader", "term": 1, "peers": ["node2"]}
     FakeSession.on_observation(Observation("node1", 1, 1, Kind.FRAME, json.dumps({"type": "status", "data": status})))
@@ -87,7 +87,7 @@ async def test_exception_of_a_session_stays_at_its_member(watching: Watching, mo
 
     monkeypatch.setattr(FakeSession, "run", run)
     monkeypatch.setattr("helios_desktop.core.system.tasks.FIRST_PAUSE_S", 0.001)
-    monitor, running = await watching(replace(TARGET, addresses=(*TARGET.addresses, parse_address("127.0.0.1:8081"))))
+    monitor, running = await watching(replace(CONFIG, addresses=(*CONFIG.addresses, parse_address("127.0.0.1:8081"))))
     async with asyncio.timeout(60):
         assert len({await started.get() for _ in range(3)}) == 3
     (failed,) = monitor.state.observers.values()
@@ -106,7 +106,7 @@ async def test_frame_that_breaks_the_fold_stays_at_its_member(
         return fold(state, observation)
 
     monkeypatch.setattr("helios_desktop.core.cluster.projection.fold", broken_fold)
-    monitor, running = await watching(TARGET)
+    monitor, running = await watching(CONFIG)
     causes: asyncio.Queue[Cause] = asyncio.Queue()
     monitor.listen(lambda one, _events: causes.put_nowait(monitor.state.observers[one.observer].cause))
     FakeSession.on_observation(Observation("127.0.0.1:8080", 1, 1, Kind.FRAME, "odd"))

@@ -27,8 +27,8 @@ async def test_removed_member_is_disconnected_and_reconnected_when_it_returns() 
     async with embedded_gateway(seed=4, is_calm=True, speed=20) as gateway:
         credentials = Credentials(gateway.username, gateway.password)
         address = parse_address(gateway.url)
-        target = ClusterConfig("Demo", (address,), credentials, follows_members=True, first_members=gateway.members())
-        monitor = Monitor(target, now_ns=make_clock(), rng=random.Random(1))
+        config = ClusterConfig("Demo", (address,), credentials, follows_members=True, first_members=gateway.members())
+        monitor = Monitor(config, now_ns=make_clock(), rng=random.Random(1))
         running = asyncio.create_task(monitor.run())
         demo = DemoClient(gateway.url, gateway.username, gateway.password)
         three = [f"session node{number}" for number in (1, 2, 3)]

@@ -35,8 +35,8 @@ async def served() -> AsyncIterator[tuple[Gateway, SimulatedCluster]]:
 @asynccontextmanager
 async def watching(gateway: Gateway) -> AsyncIterator[Monitor]:
     addresses = tuple(parse_address(port.url) for port in gateway.ports.values())
-    target = ClusterConfig("Test", addresses, Credentials("admin", "admin123"))
-    monitor = Monitor(target, now_ns=make_clock(), rng=random.Random(1))
+    config = ClusterConfig("Test", addresses, Credentials("admin", "admin123"))
+    monitor = Monitor(config, now_ns=make_clock(), rng=random.Random(1))
     running = asyncio.create_task(monitor.run())
     try:
         yield monitor

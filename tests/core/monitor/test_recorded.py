@@ -23,18 +23,16 @@ from helios_desktop.core.system.files import WriterLock
 from helios_gateway.demo.embedded_gateway import EmbeddedGateway, embedded_gateway
 
 
-def target_of(gateway: EmbeddedGateway) -> ClusterConfig:
+def config_of(gateway: EmbeddedGateway) -> ClusterConfig:
     address, credentials = parse_address(gateway.url), Credentials(gateway.username, gateway.password)
     members = gateway.members()
-    return ClusterConfig(
-        "Test", (address,), credentials, follows_members=True, first_members=members, profile_id="test"
-    )
+    return ClusterConfig("Test", (address,), credentials, follows_members=True, first_members=members, saved_id="test")
 
 
-def start(target: ClusterConfig, folder: Path, messages: list[str]) -> tuple["asyncio.Task[None]", list[Monitor]]:
+def start(config: ClusterConfig, folder: Path, messages: list[str]) -> tuple["asyncio.Task[None]", list[Monitor]]:
     """Watch a cluster as one process does. Return the task, and the list of its monitors."""
     monitors: list[Monitor] = []
-    task = asyncio.create_task(watch(target, folder, make_clock(), monitors.append, messages.append))
+    task = asyncio.create_task(watch(config, folder, make_clock(), monitors.append, messages.append))
     return task, monitors
 
 
@@ -53,11 +51,11 @@ async def until(condition: Callable[[], bool]) -> None:
 async def test_a_cluster_with_a_locked_journal_is_recorded_after_the_lock_is_released(tmp_path: Path) -> None:
     messages: list[str] = []
     async with embedded_gateway(seed=4, is_calm=True, speed=5) as gateway:
-        target = target_of(gateway)
-        journal = journal_of(target, tmp_path)
+        config = config_of(gateway)
+        journal = journal_of(config, tmp_path)
         lock = WriterLock(journal)
         assert lock.acquire()
-        task, monitors = start(target, tmp_path, messages)
+        task, monitors = start(config, tmp_path, messages)
         await until(lambda: bool(monitors) and monitors[0].state.leader is not None)
         assert monitors[0].history is None
         (message,) = messages
@@ -74,7 +72,7 @@ async def test_retention_limits_apply_to_the_journal(tmp_path: Path) -> None:
     async with embedded_gateway(seed=6, is_calm=True) as gateway:
         monitors: list[Monitor] = []
         limits = RetentionLimits(free_bytes=2**60)
-        watching = watch(target_of(gateway), tmp_path, make_clock(), monitors.append, print, lambda: limits)
+        watching = watch(config_of(gateway), tmp_path, make_clock(), monitors.append, print, lambda: limits)
         task = asyncio.create_task(watching)
         await until(
             lambda: bool(monitors) and monitors[0].recording is not None and "GB free" in monitors[0].recording.problem
@@ -84,7 +82,7 @@ async def test_retention_limits_apply_to_the_journal(tmp_path: Path) -> None:
 
 async def test_each_demo_cluster_has_a_journal_of_its_own(tmp_path: Path) -> None:
     async with embedded_gateway(seed=6, is_calm=True) as one, embedded_gateway(seed=7, is_calm=True) as other:
-        starts = [start(replace(target_of(gateway), profile_id=""), tmp_path, []) for gateway in (one, other)]
+        starts = [start(replace(config_of(gateway), saved_id=""), tmp_path, []) for gateway in (one, other)]
         await until(lambda: all(monitors for _task, monitors in starts))
         journals = {monitors[0].history for _task, monitors in starts}
         for task, _monitors in starts:
@@ -104,28 +102,28 @@ def test_journals_of_old_demo_clusters_are_deleted_unless_they_have_notes(tmp_pa
 
 
 @pytest.mark.parametrize(
-    ("addresses", "profile_id", "name"),
+    ("addresses", "saved_id", "name"),
     [
         (("http://a.example:8080",), "", "http-a.example-8080.journal"),
         (("http://a.example:8080",), "prod", "profile-prod.journal"),
     ],
 )
 def test_the_journal_is_named_after_the_cluster(
-    addresses: tuple[str, ...], profile_id: str, name: str, tmp_path: Path
+    addresses: tuple[str, ...], saved_id: str, name: str, tmp_path: Path
 ) -> None:
-    target = ClusterConfig("x", tuple(map(parse_address, addresses)), Credentials(token="t"), profile_id=profile_id)
-    assert journal_of(target, tmp_path) == tmp_path / name
+    config = ClusterConfig("x", tuple(map(parse_address, addresses)), Credentials(token="t"), saved_id=saved_id)
+    assert journal_of(config, tmp_path) == tmp_path / name
 
 
 def test_clusters_behind_one_proxy_have_different_journals(tmp_path: Path) -> None:
     addresses = [parse_address(f"http://proxy:80{path}") for path in ("", "/east", "/west")]
-    targets = [ClusterConfig("x", (address,), Credentials(token="t")) for address in addresses]
-    assert len({journal_of(target, tmp_path) for target in targets}) == len(targets)
+    configs = [ClusterConfig("x", (address,), Credentials(token="t")) for address in addresses]
+    assert len({journal_of(config, tmp_path) for config in configs}) == len(configs)
 
 
 def test_clusters_with_similar_names_have_different_journals(tmp_path: Path) -> None:
     names = ("prod", "Prod", "pröd", "PROD", "p/rod", "p-rod", "http-a-80")
-    targets = [
-        ClusterConfig("x", (parse_address("http://a:80"),), Credentials(token="t"), profile_id=name) for name in names
+    configs = [
+        ClusterConfig("x", (parse_address("http://a:80"),), Credentials(token="t"), saved_id=name) for name in names
     ]
-    assert len({journal_of(target, tmp_path).name.lower() for target in targets}) == len(names)
+    assert len({journal_of(config, tmp_path).name.lower() for config in configs}) == len(names)

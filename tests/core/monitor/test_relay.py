@@ -16,7 +16,7 @@ from helios_desktop.core.model.observation import Observation, tick
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.live_recorder import checkpoint_of
-from tests.core.monitor.test_clock import START_NS, TARGET
+from tests.core.monitor.test_clock import CONFIG, START_NS
 
 
 def message(body: Checkpoint | list[Observation]) -> str:
@@ -29,7 +29,7 @@ def message(body: Checkpoint | list[Observation]) -> str:
 async def test_impossible_time_from_a_gateway_is_ignored(tmp_path: Path, at_ns: int) -> None:
     recorder = Recorder(tmp_path / "a.journal", RecorderRun(START_NS, "test", FOLD_VERSION))
     await recorder.open()
-    monitor = Monitor(TARGET, now_ns=lambda: START_NS, rng=random.Random(1), recorder=recorder)
+    monitor = Monitor(CONFIG, now_ns=lambda: START_NS, rng=random.Random(1), recorder=recorder)
     good, bad = (message(checkpoint_of(blank_projection(time_ns), {})) for time_ns in (START_NS, at_ns))
     for text in (good, message([tick(at_ns)]), bad, message([tick(START_NS + NS)])):
         monitor._on_relayed(text)

@@ -71,10 +71,10 @@ async def test_an_intact_recording_is_opened_directly(recording: Path, opener: O
     replay, sentence = await opener.open(recording, BEGIN_NS)
     assert sentence == ""
     assert replay.history == recording
-    assert replay.target.name == "prod-eu"
-    assert replay.target.environment == "PROD"
-    assert [address.host for address in replay.target.addresses] == ["a.example", "b.example"]
-    assert replay.target.credentials == Credentials()
+    assert replay.config.name == "prod-eu"
+    assert replay.config.environment == "PROD"
+    assert [address.host for address in replay.config.addresses] == ["a.example", "b.example"]
+    assert replay.config.credentials == Credentials()
     await replay.seek(BEGIN_NS + SECONDS * NS)
     assert replay.state.observers["node1"].messages == SECONDS
     await replay.close()

@@ -33,7 +33,7 @@ async def story(tmp_path: Path) -> Story:
 @pytest.fixture
 async def replay(tmp_path: Path, story: Story) -> AsyncIterator[Replay]:
     """Yield its replay, from the beginning."""
-    made = await open_replay(tmp_path / "a.journal", story.monitor.target)
+    made = await open_replay(tmp_path / "a.journal", story.monitor.config)
     yield made
     await made.close()
 
@@ -54,7 +54,7 @@ async def test_replay_starts_at_the_beginning(replay: Replay) -> None:
 
 
 async def test_replay_starts_at_the_given_time(tmp_path: Path, story: Story) -> None:
-    replay = await open_replay(tmp_path / "a.journal", story.monitor.target, START_S * NS + 7 * NS + 1)
+    replay = await open_replay(tmp_path / "a.journal", story.monitor.config, START_S * NS + 7 * NS + 1)
     assert replay.now_ns() == START_S * NS + 7 * NS + 1
     assert replay.state.now_ns == START_S * NS + 7 * NS
     await replay.close()
@@ -63,7 +63,7 @@ async def test_replay_starts_at_the_given_time(tmp_path: Path, story: Story) -> 
 async def test_empty_recording_cannot_be_replayed(tmp_path: Path, story: Story) -> None:
     open_recording(tmp_path / "a.helios").close()
     with pytest.raises(EmptyError):
-        await open_replay(tmp_path / "a.helios", story.monitor.target)
+        await open_replay(tmp_path / "a.helios", story.monitor.config)
 
 
 @pytest.mark.parametrize("at_s", [START_S - 100, START_S + 11, END_S + 10, BEGIN_S + 5, BEGIN_S + 1_000])
@@ -192,7 +192,7 @@ async def test_seek_works_while_playing(replay: Replay) -> None:
 async def test_end_of_a_growing_journal_is_updated(tmp_path: Path, story: Story) -> None:
     path = tmp_path / "b.journal"
     live = await journal(path)
-    replay = await open_replay(path, live.monitor.target)
+    replay = await open_replay(path, live.monitor.config)
     before_ns = replay.last_ns
     live.now_s += 3
     live.tick()
@@ -207,7 +207,7 @@ async def test_end_of_a_growing_journal_is_updated(tmp_path: Path, story: Story)
 async def test_playing_continues_into_new_observations(tmp_path: Path, story: Story) -> None:
     path = tmp_path / "b.journal"
     live = await journal(path)
-    replay = await open_replay(path, live.monitor.target)
+    replay = await open_replay(path, live.monitor.config)
     before_ns = replay.last_ns
     go_on(live, 30, leader="node2", term=5, nodes=("node2", "node3"))
     await live.monitor.close_recording()

@@ -68,7 +68,7 @@ async def test_replay_skips_a_recording_gap(recorded: JournalWithGaps) -> None:
     with JournalReader(recorded.path) as reader:
         (gap,) = reader.gaps()
         after = position_at(reader, reader.seq_at(gap.until_ns + NS)).projection
-    replay = await open_replay(recorded.path, story.monitor.target, gap.since_ns - NS)
+    replay = await open_replay(recorded.path, story.monitor.config, gap.since_ns - NS)
     await replay.seek(gap.until_ns + NS)
     assert replay.log.end == after.log.end
     assert replay.state == after.state

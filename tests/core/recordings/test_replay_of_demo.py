@@ -87,11 +87,11 @@ async def recorded(path: Path) -> RecordedDemo:
     async with embedded_gateway(seed=11, speed=10) as gateway:
         credentials = Credentials(gateway.username, gateway.password)
         address, members = parse_address(gateway.url), gateway.members()
-        target = ClusterConfig("Demo", (address,), credentials, follows_members=True, first_members=members)
+        config = ClusterConfig("Demo", (address,), credentials, follows_members=True, first_members=members)
         now_ns = make_clock()
         recorder = Recorder(path, RecorderRun(now_ns(), "test", FOLD_VERSION))
         await recorder.open()
-        recording = RecordedDemo(Monitor(target, now_ns=now_ns, rng=rng, recorder=recorder))
+        recording = RecordedDemo(Monitor(config, now_ns=now_ns, rng=rng, recorder=recorder))
         watching = asyncio.create_task(recording.monitor.run())
         demo = DemoClient(gateway.url, gateway.username, gateway.password)
         # Each run contains a new member and a stopped leader, whatever else happens.
@@ -169,7 +169,7 @@ def check_instants(reader: JournalReader, recording: RecordedDemo) -> None:
 async def check_seeks(path: Path, recording: RecordedDemo) -> None:
     """Assert that the states are the same in any order, and at the end of the playback."""
     rng = random.Random(8)
-    replay = await open_replay(path, recording.monitor.target)
+    replay = await open_replay(path, recording.monitor.config)
     try:
         for _seek in range(15):
             at_ns = rng.randrange(replay.first_ns, replay.last_ns + 1)

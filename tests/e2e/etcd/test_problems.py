@@ -33,8 +33,8 @@ async def monitored(
     """Watch a cluster from its first member, and the first member of others with it. Yield the incidents, too."""
     members = [next(iter(cluster.members.values())) for cluster in clusters]
     addresses = tuple(parse_address(member.url.replace("http", "etcd")) for member in members)
-    target = ClusterConfig("Test", addresses, Credentials(), tls=make_tls_context(addresses, files) if files else None)
-    monitor = Monitor(target, now_ns=make_clock(), rng=random.Random(1))
+    config = ClusterConfig("Test", addresses, Credentials(), tls=make_tls_context(addresses, files) if files else None)
+    monitor = Monitor(config, now_ns=make_clock(), rng=random.Random(1))
     incidents: list[Incident] = []
 
     def on_events(_observation: Observation, events: tuple[Event, ...]) -> None:
@@ -112,7 +112,7 @@ async def test_expiring_certificate_is_found_and_data_is_compared(
         assert (await monitor.compare_data()).is_same
     out = io.StringIO()
     options = CheckCommandOptions(compares_data=True)
-    assert await check_all(monitor.target, options, now_ns=make_clock(), out=out, err=out) == ExitCode.SUCCESS
+    assert await check_all(monitor.config, options, now_ns=make_clock(), out=out, err=out) == ExitCode.SUCCESS
     assert "The data of n1, n2 and n3 is the same at revision " in out.getvalue()
 
 

@@ -67,9 +67,9 @@ async def clusters(
     gateway = Gateway({"": nodes}, GatewayOptions(DEMO_ACCOUNTS, port=0, node=None, limits=Limits(status_s=0.2)))
     async with gateway.serving():
         addresses = tuple(parse_address(port.url) for port in gateway.ports.values())
-        target = ClusterConfig("orders", addresses, Credentials("admin", "admin123"))
+        config = ClusterConfig("orders", addresses, Credentials("admin", "admin123"))
         access = NatsAccess((f"nats://127.0.0.1:{server.port}",))
-        made = [ObservedCluster(target, SettingsFile(tmp_path), access) for _gateway in range(2)]
+        made = [ObservedCluster(config, SettingsFile(tmp_path), access) for _gateway in range(2)]
         running = [asyncio.create_task(cluster.run()) for cluster in made]
         await until(lambda: all(map(has_members, made)))
         yield made
@@ -178,7 +178,7 @@ async def test_gateway_ends_also_while_a_message_arrives(
     watched = clusters[0]
     assert watched._stream is not None
     for steps in range(6):
-        another = ObservedCluster(watched._target, watched._settings, watched._stream._access)
+        another = ObservedCluster(watched._config, watched._settings, watched._stream._access)
         running = asyncio.create_task(another.run())
         await until(partial(has_members, another))
         arrived.clear()

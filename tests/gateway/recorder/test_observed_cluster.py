@@ -216,8 +216,8 @@ async def test_no_client_says_healthy_while_the_gateways_monitor_is_stuck(
         return ["", *re.findall("^(Healthy|Unknown)", terminal.getvalue(), re.MULTILINE)][-1]
 
     async with observed.serving(), connected(observed.url) as socket:
-        target = ClusterConfig("Test", (parse_address(observed.url),), ADMIN)
-        monitor = Monitor(target, now_ns=make_clock(), rng=random.Random(1))
+        config = ClusterConfig("Test", (parse_address(observed.url),), ADMIN)
+        monitor = Monitor(config, now_ns=make_clock(), rng=random.Random(1))
         showing = asyncio.create_task(show_overview(monitor, out=terminal, err=StringIO(), colour=False))
         try:
             await until(lambda: headline() == "Healthy")
@@ -253,8 +253,8 @@ async def test_desktop_app_that_connects_before_the_journal_is_open_gets_the_sta
 
 async def test_history_can_be_read_while_the_gateway_has_no_data(observed: Observed, tmp_path: Path) -> None:
     async with observed.serving():
-        target = ClusterConfig("behind", (parse_address(observed.url),), ADMIN)
-        behind = ObservedCluster(target, SettingsFile(tmp_path))
+        config = ClusterConfig("behind", (parse_address(observed.url),), ADMIN)
+        behind = ObservedCluster(config, SettingsFile(tmp_path))
         running = asyncio.create_task(behind.run())
         await until(lambda: len(behind.members()) == 3 and behind.last_tick_s < math.inf)
     try:
@@ -282,10 +282,10 @@ async def test_cluster_is_recorded_while_no_client_is_connected(observed: Observ
 async def test_history_is_fetched_by_those_who_can_watch(observed: Observed, tmp_path: Path) -> None:
     part, now_ns = tmp_path / "part.helios", time.time_ns()
     async with observed.serving() as gateway:
-        target = ClusterConfig("Test", (parse_address(observed.url),), ADMIN)
+        config = ClusterConfig("Test", (parse_address(observed.url),), ADMIN)
         out = tmp_path / "night.helios"
-        assert await fetch(target, FetchOptions(out), now_ns=time.time_ns, err=StringIO()) == 0
-        viewer = GatewayClient(Endpoint(target.address, Credentials("viewer", "viewer123")))
+        assert await fetch(config, FetchOptions(out), now_ns=time.time_ns, err=StringIO()) == 0
+        viewer = GatewayClient(Endpoint(config.address, Credentials("viewer", "viewer123")))
         try:
             token = (await viewer.log_in(LOGIN_PATHS[0])).token
             with pytest.raises(CallError) as refused:
@@ -371,8 +371,8 @@ async def test_each_cluster_has_a_path_with_its_name(observed: Observed) -> None
 
 async def test_page_says_why_a_cluster_was_never_reached(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path))
-    target = ClusterConfig("orders", (parse_address("etcd://127.0.0.1:9"),), Credentials())
-    cluster = ObservedCluster(target, SettingsFile(tmp_path))
+    config = ClusterConfig("orders", (parse_address("etcd://127.0.0.1:9"),), Credentials())
+    cluster = ObservedCluster(config, SettingsFile(tmp_path))
     running = asyncio.create_task(cluster.run())
     try:
         await until(lambda: "Connection refused" in (cluster.overview() or {"detail": ""})["detail"])
@@ -426,7 +426,7 @@ async def test_desktop_app_downloads_missing_history(
     monkeypatch.setattr("helios_desktop.core.recordings.fetching.MAX_RECORDING_NS", 2 * NS)
     monkeypatch.setattr("helios_desktop.core.monitor.monitor.HISTORY_NS", 60 * NS)
     folder = tmp_path / "laptop"
-    target = ClusterConfig("orders", (), ADMIN)
+    config = ClusterConfig("orders", (), ADMIN)
 
     async def restart_leader() -> None:
         leader = observed.cluster.main_node()
@@ -442,7 +442,7 @@ async def test_desktop_app_downloads_missing_history(
         def show(monitor: Monitor) -> None:
             monitor.listen_to_jumps(lambda: jumps.append(None))
 
-        running = asyncio.create_task(watch(target, folder, time.time_ns, show, pytest.fail))
+        running = asyncio.create_task(watch(config, folder, time.time_ns, show, pytest.fail))
         try:
             # The first jump is to the checkpoint of the gateway.
             await until(lambda: len(jumps) > 1 and not gaps_of(journal))
@@ -451,8 +451,8 @@ async def test_desktop_app_downloads_missing_history(
             await asyncio.wait({running})
 
     async with observed.serving():
-        target = replace(target, addresses=(parse_address(observed.url),))
-        journal = journal_of(target, folder)
+        config = replace(config, addresses=(parse_address(observed.url),))
+        journal = journal_of(config, folder)
         for _day in range(3):
             await restart_leader()
             await work()

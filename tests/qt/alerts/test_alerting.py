@@ -23,7 +23,7 @@ from tests.qt.scene import START_S, Story
 STOPPED = {"error": "Failed to retrieve cluster status"}
 
 
-async def _watch(target: ClusterConfig, show: OnMonitor, say: OnMessage) -> None:
+async def _watch(config: ClusterConfig, show: OnMonitor, say: OnMessage) -> None:
     raise AssertionError("nothing is opened here")
 
 
@@ -47,7 +47,7 @@ class World:
 
     def open(self, story: Story) -> OpenCluster:
         """Open one that somebody else watches."""
-        opened = OpenCluster(story.monitor.target)
+        opened = OpenCluster(story.monitor.config)
         opened.monitor = story.monitor
         self.fleet.add(opened)
         return opened

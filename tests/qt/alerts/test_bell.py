@@ -25,7 +25,7 @@ class AlertSet:
     """Alerts of one cluster, and a bell that lists them."""
 
     def __init__(self, qtbot: QtBot) -> None:
-        self.opened = OpenCluster(Story(name="prod <eu>").monitor.target)
+        self.opened = OpenCluster(Story(name="prod <eu>").monitor.config)
         self.alerts: tuple[ClusterAlert, ...] = ()
         self.bell = AlertBell(view_of(Story()))
         self.bell.now_ns = lambda: START_NS + 130 * NS
@@ -138,7 +138,7 @@ def test_model_follows_the_rules_of_qt(alert_set: AlertSet) -> None:
 
 @pytest.fixture
 def tray(qapp: QApplication, live: Story) -> Iterator[Tray]:
-    opened = OpenCluster(live.monitor.target)
+    opened = OpenCluster(live.monitor.config)
     opened.monitor = live.monitor
     made = Tray(lambda: (opened,), lambda: 2)
     yield made

@@ -12,7 +12,7 @@ import pytest
 from PySide6.QtCore import QSettings
 from PySide6.QtWidgets import QApplication
 
-from helios_desktop.core.config.saved_clusters import Profiles
+from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.monitor.fleet import OpenCluster
@@ -40,7 +40,7 @@ class Desk(NamedTuple):
 
     def open(self, story: Story) -> OpenCluster:
         """Open a cluster that somebody else watches."""
-        opened = OpenCluster(story.monitor.target)
+        opened = OpenCluster(story.monitor.config)
         opened.monitor = story.monitor
         self.program.fleet.add(opened)
         return opened
@@ -52,8 +52,10 @@ async def desk(
 ) -> AsyncIterator[Desk]:
     """Return the alerts of a program, on a desktop without notifications."""
     monkeypatch.setenv("DBUS_SESSION_BUS_ADDRESS", "unix:path=/nowhere")
-    profiles, secrets, live = Profiles(tmp_path), Secrets(lambda: None), LiveSettings(SettingsFile(tmp_path))
-    program = Program(DemoOptions(), lambda: 0, profiles, secrets, journals=tmp_path / "journals", scratch=tmp_path)
+    saved_clusters, secrets, live = SavedClusters(tmp_path), Secrets(lambda: None), LiveSettings(SettingsFile(tmp_path))
+    program = Program(
+        DemoOptions(), lambda: 0, saved_clusters, secrets, journals=tmp_path / "journals", scratch=tmp_path
+    )
     session = SessionRestore(program, SessionFile(tmp_path / "last_open.json"))
     host = WindowHost(qapp, program, session, settings, live, DARK)
     made = Desk(program, host, AlertController(qapp, program, host.window, live))
@@ -91,7 +93,7 @@ async def test_a_replay_has_no_alerts(desk: Desk, tmp_path: Path, until: Until) 
     path = await written(story, until)
     window, host = desk.host.window, desk.host
     host.show(desk.open(story))
-    replay = await open_replay(path, story.monitor.target, story.now_ns - 25 * NS)
+    replay = await open_replay(path, story.monitor.config, story.now_ns - 25 * NS)
     window.show_replay(replay)
     led = replay.state.leader
     await replay.seek(story.now_ns - 18 * NS)

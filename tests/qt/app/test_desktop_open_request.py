@@ -8,7 +8,7 @@ from PySide6.QtCore import QSettings
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.config.resolve import SourceOptions
-from helios_desktop.core.config.saved_clusters import Profile, Profiles
+from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.monitor.clock import make_clock
@@ -29,11 +29,13 @@ pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", "does not support r
 @pytest.fixture
 async def program(tmp_path: Path) -> AsyncIterator[Program]:
     """Give a program with two saved clusters, without gateways. It has the password of one."""
-    profiles, secrets = Profiles(tmp_path), Secrets(lambda: None)
-    profiles.save(Profile(id="a", name="a", addresses=("http://127.0.0.1:9",), username="ops"))
-    profiles.save(Profile(id="b", name="b", addresses=("http://127.0.0.1:10",), username="ops"))
+    saved_clusters, secrets = SavedClusters(tmp_path), Secrets(lambda: None)
+    saved_clusters.save(SavedCluster(id="a", name="a", addresses=("http://127.0.0.1:9",), username="ops"))
+    saved_clusters.save(SavedCluster(id="b", name="b", addresses=("http://127.0.0.1:10",), username="ops"))
     await secrets.set("a", "password", "pw")
-    made = Program(DemoOptions(), make_clock(), profiles, secrets, journals=tmp_path / "journals", scratch=tmp_path)
+    made = Program(
+        DemoOptions(), make_clock(), saved_clusters, secrets, journals=tmp_path / "journals", scratch=tmp_path
+    )
     yield made
     await made.fleet.end()
 
@@ -64,7 +66,7 @@ async def test_a_requested_cluster_is_shown_and_the_other_stays_open(host: Windo
     await program.secrets.set("b", "password", "pw")
     await _open_request(request_for("b"), program, host)
     assert host.window.windowTitle() == "b · Helios"
-    assert [opened.target.name for opened in program.fleet.opened] == ["a", "b"]
+    assert [opened.config.name for opened in program.fleet.opened] == ["a", "b"]
 
 
 async def test_missing_credentials_are_entered_in_the_window(host: WindowHost, program: Program, until: Until) -> None:

@@ -6,7 +6,7 @@ from contextlib import AsyncExitStack
 from pathlib import Path
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.config.saved_clusters import Profiles
+from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.observation import Phase
@@ -19,7 +19,7 @@ from helios_gateway.demo.demo_cluster import DemoOptions
 from helios_gateway.demo.embedded_gateway import EmbeddedGateway, embedded_gateway
 
 
-def target_of(gateway: EmbeddedGateway) -> ClusterConfig:
+def config_of(gateway: EmbeddedGateway) -> ClusterConfig:
     address = parse_address(gateway.url)
     return ClusterConfig(address.name, (address,), Credentials(gateway.username, gateway.password))
 
@@ -39,7 +39,7 @@ async def test_lost_gateway_affects_only_its_own_cluster(tmp_path: Path) -> None
     program = Program(
         DemoOptions(is_calm=True, speed=5),
         make_clock(),
-        Profiles(tmp_path),
+        SavedClusters(tmp_path),
         Secrets(lambda: None),
         journals=tmp_path / "journals",
         scratch=tmp_path,
@@ -47,7 +47,7 @@ async def test_lost_gateway_affects_only_its_own_cluster(tmp_path: Path) -> None
     async with embedded_gateway(seed=1, is_calm=True, speed=5) as steady, AsyncExitStack() as dying:
         mortal = await dying.enter_async_context(embedded_gateway(seed=2, is_calm=True, speed=5))
         demo = await program.fleet.open_demo()
-        kept, lost = [await program.fleet.open(target_of(gateway)) for gateway in (steady, mortal)]
+        kept, lost = [await program.fleet.open(config_of(gateway)) for gateway in (steady, mortal)]
         clusters = (demo, kept, lost)
         await until(lambda: all(one.monitor is not None and one.monitor.state.leader for one in clusters))
         await dying.aclose()

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.config.saved_clusters import Profiles
+from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.model.observation import ConnectionChange, Phase, connection_observation, tick
 from helios_desktop.core.monitor.login_path import remember_login_path
 from helios_desktop.core.monitor.monitor import Monitor
@@ -32,18 +32,18 @@ addresses = ["localhost:8080"]
 class SavedClusterMonitor:
     """A monitor whose sessions log in when the test calls `log_in`."""
 
-    def __init__(self, folder: Path, *, profile_id: str = "prod", login_path: str = "") -> None:
-        self.profiles = Profiles(folder)
-        self.profiles.path.write_text(BY_HAND)
-        target = ClusterConfig(
+    def __init__(self, folder: Path, *, saved_id: str = "prod", login_path: str = "") -> None:
+        self.saved_clusters = SavedClusters(folder)
+        self.saved_clusters.path.write_text(BY_HAND)
+        config = ClusterConfig(
             "Production",
             parse_addresses("https://a.example.com:8443 https://b.example.com:8443"),
             Credentials("ops", "hunter2"),
             login_path=login_path,
-            profile_id=profile_id,
+            saved_id=saved_id,
         )
-        self._monitor = Monitor(target, now_ns=lambda: 1, rng=random.Random(1))
-        remember_login_path(self._monitor, self.profiles)
+        self._monitor = Monitor(config, now_ns=lambda: 1, rng=random.Random(1))
+        remember_login_path(self._monitor, self.saved_clusters)
 
     def log_in(self, path: str, gateway: str = "a.example.com:8443") -> None:
         """Report a login at `path`."""
@@ -53,7 +53,7 @@ class SavedClusterMonitor:
     @property
     def text(self) -> str:
         """The text of the file."""
-        return self.profiles.path.read_text()
+        return self.saved_clusters.path.read_text()
 
 
 @pytest.fixture
@@ -81,24 +81,24 @@ def test_nothing_is_saved_without_a_login(run: SavedClusterMonitor) -> None:
 def test_a_changed_login_path_is_saved(run: SavedClusterMonitor) -> None:
     run.log_in(REAL)
     run.log_in(GUIDE)
-    prod = run.profiles.get("prod")
+    prod = run.saved_clusters.get("prod")
     assert prod is not None
     assert prod.login_path == GUIDE
 
 
 def test_gateways_with_different_login_paths_do_not_rewrite_the_file(run: SavedClusterMonitor) -> None:
     run.log_in(REAL)
-    before = run.profiles.path.stat()
+    before = run.saved_clusters.path.stat()
     for _turn in range(3):
         run.log_in(GUIDE, "b.example.com:8443")
         run.log_in(REAL)
-    after = run.profiles.path.stat()
+    after = run.saved_clusters.path.stat()
     assert (after.st_ino, after.st_mtime_ns) == (before.st_ino, before.st_mtime_ns)
 
 
 @pytest.mark.parametrize("broken", ["[profiles.prod\n", ""])
 def test_an_invalid_file_is_not_changed(run: SavedClusterMonitor, broken: str) -> None:
-    run.profiles.path.write_text(broken)
+    run.saved_clusters.path.write_text(broken)
     run.log_in(REAL)
     assert run.text == broken
 
@@ -110,6 +110,6 @@ def test_an_invalid_login_path_is_not_saved(run: SavedClusterMonitor, path: str)
 
 
 def test_the_login_path_of_an_unsaved_cluster_is_not_saved(tmp_path: Path) -> None:
-    run = SavedClusterMonitor(tmp_path, profile_id="")
+    run = SavedClusterMonitor(tmp_path, saved_id="")
     run.log_in(REAL)
     assert run.text == BY_HAND

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.config.saved_clusters import Profile, Profiles
+from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.sources.address_parser import parse_address
@@ -17,8 +17,8 @@ from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.session_restore import MAX_ATTEMPTS, LastCluster, LastSession, SessionFile, SessionRestore
 from helios_gateway.demo.demo_cluster import DemoOptions
 
-PROD = Profile(id="prod", name="prod-eu", addresses=("http://127.0.0.1:9",), username="ops")
-STAGE = Profile(id="stage", name="staging", addresses=("http://127.0.0.1:10",), username="ops")
+PROD = SavedCluster(id="prod", name="prod-eu", addresses=("http://127.0.0.1:9",), username="ops")
+STAGE = SavedCluster(id="stage", name="staging", addresses=("http://127.0.0.1:10",), username="ops")
 BARE = ClusterConfig("127.0.0.1:11", (parse_address("http://127.0.0.1:11"),), Credentials("ops", "drowssap"))
 
 
@@ -28,11 +28,11 @@ class Home:
     def __init__(self, folder: Path) -> None:
         self.folder = folder
         self.file = SessionFile(folder / "last_open.json")
-        self.profiles = Profiles(folder)
+        self.saved_clusters = SavedClusters(folder)
         self.secrets = Secrets(lambda: None)
         self.messages: list[str] = []
-        for profile in (PROD, STAGE):
-            self.profiles.save(profile)
+        for saved_cluster in (PROD, STAGE):
+            self.saved_clusters.save(saved_cluster)
 
     @asynccontextmanager
     async def run(self, *, restores: bool = True) -> AsyncIterator[tuple[Program, SessionRestore]]:
@@ -40,7 +40,7 @@ class Home:
         program = Program(
             DemoOptions(is_calm=True),
             make_clock(),
-            self.profiles,
+            self.saved_clusters,
             self.secrets,
             journals=self.folder / "journals",
             scratch=self.folder,
@@ -68,7 +68,7 @@ async def until(condition: Callable[[], bool]) -> None:
 
 
 def names(program: Program) -> list[str]:
-    return [one.target.name for one in program.fleet.opened if one.monitor is not None]
+    return [one.config.name for one in program.fleet.opened if one.monitor is not None]
 
 
 async def test_the_session_is_restored_with_the_shown_cluster_first(home: Home) -> None:
@@ -76,7 +76,7 @@ async def test_the_session_is_restored_with_the_shown_cluster_first(home: Home) 
     async with home.run() as (program, session):
         await program.fleet.open_demo()
         prod = ClusterConfig(
-            "prod-eu", (parse_address(PROD.addresses[0]),), Credentials("ops", "kept"), profile_id="prod"
+            "prod-eu", (parse_address(PROD.addresses[0]),), Credentials("ops", "kept"), saved_id="prod"
         )
         session.shown = await program.fleet.open(prod)
         await program.fleet.open(BARE)
@@ -109,17 +109,17 @@ async def test_a_cluster_without_a_saved_password_waits_for_the_user(home: Home)
 async def test_an_error_in_one_cluster_does_not_affect_the_others(home: Home, monkeypatch: pytest.MonkeyPatch) -> None:
     errors: list[object] = []
     asyncio.get_running_loop().set_exception_handler(lambda _loop, about: errors.append(about["message"]))
-    for profile in (PROD, STAGE):
-        await home.secrets.set(profile.id, "password", "kept")
+    for saved_cluster in (PROD, STAGE):
+        await home.secrets.set(saved_cluster.id, "password", "kept")
     home.file.write(LastSession((LastCluster(PROD, is_shown=True), LastCluster(), LastCluster(STAGE))))
-    by_id = Profiles.by_id
+    by_id = SavedClusters.by_id
 
-    def find(profiles: Profiles, profile_id: str) -> Profile | None:
-        if profile_id == "prod":
+    def find(saved_clusters: SavedClusters, saved_id: str) -> SavedCluster | None:
+        if saved_id == "prod":
             raise ValueError("a bug")
-        return by_id(profiles, profile_id)
+        return by_id(saved_clusters, saved_id)
 
-    monkeypatch.setattr(Profiles, "by_id", find)
+    monkeypatch.setattr(SavedClusters, "by_id", find)
     async with home.run() as (program, _session):
         await until(lambda: len(names(program)) == 2)
         assert sorted(names(program)) == ["Demo", "staging"]
@@ -150,7 +150,7 @@ async def test_a_start_without_session_restore_opens_nothing(home: Home) -> None
 
 async def test_deleted_clusters_and_an_invalid_file_are_ignored(home: Home) -> None:
     home.file.write(LastSession((LastCluster(PROD),)))
-    home.profiles.remove(PROD.id)
+    home.saved_clusters.remove(PROD.id)
     async with home.run() as (program, session):
         await until(lambda: home.file.read().clusters == ())
         assert (program.fleet.opened, session.waiting) == ((), ())

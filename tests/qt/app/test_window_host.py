@@ -8,7 +8,7 @@ from PySide6.QtCore import QSettings
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.config.saved_clusters import Profiles
+from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.monitor.clock import make_clock
@@ -35,8 +35,10 @@ def cluster(name: str, port: int) -> ClusterConfig:
 @pytest.fixture
 async def program(tmp_path: Path) -> AsyncIterator[Program]:
     """Give a program on folders of its own, without a keyring."""
-    profiles, secrets = Profiles(tmp_path), Secrets(lambda: None)
-    made = Program(DemoOptions(), make_clock(), profiles, secrets, journals=tmp_path / "journals", scratch=tmp_path)
+    saved_clusters, secrets = SavedClusters(tmp_path), Secrets(lambda: None)
+    made = Program(
+        DemoOptions(), make_clock(), saved_clusters, secrets, journals=tmp_path / "journals", scratch=tmp_path
+    )
     yield made
     await made.fleet.end()
 

@@ -147,7 +147,7 @@ def test_a_tool_tip_has_keys_and_reason(scene: CommandsScene) -> None:
 
 
 def test_menus_are_made_from_the_actions_and_say_what_is_on(scene: CommandsScene) -> None:
-    Menus(scene.window, scene.commands, lambda _profile: None)
+    Menus(scene.window, scene.commands, lambda _saved_cluster: None)
     view = next(menu for menu in scene.window.menuBar().findChildren(QMenu) if menu.title() == "&View")
     shown = [action.text().partition("\t")[0] for action in view.actions() if not action.isSeparator()]
     assert shown[:2] == ["&Hold", "&Live"]

@@ -9,10 +9,10 @@ from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QDialog, QLabel, QWidget
 from pytestqt.qtbot import QtBot
 
-from helios_desktop.core.config.saved_clusters import Profile
+from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
-from helios_desktop.qt.connect.targets import make_target
+from helios_desktop.qt.connect.targets import make_config
 from tests.qt.scene import FakeHost
 
 # The offscreen platform says so of every window whose size is fixed.
@@ -27,11 +27,11 @@ def no_tasks() -> Tasks:
 class Asked:
     """A dialog that is open."""
 
-    def __init__(self, qtbot: QtBot, host: FakeHost, known: Profile | None = None) -> None:
+    def __init__(self, qtbot: QtBot, host: FakeHost, known: SavedCluster | None = None) -> None:
         self.host = host
         self.window = QWidget()
         qtbot.addWidget(self.window)
-        self.dialog = ConnectDialog(host.profiles, self.window, no_tasks(), known=known)
+        self.dialog = ConnectDialog(host.saved_clusters, self.window, no_tasks(), known=known)
         self.dialog.show()
 
     def fill(self, address: str, username: str = "ops", name: str = "") -> None:
@@ -58,10 +58,10 @@ def test_required_fields_give_a_configuration(asked: Asked) -> None:
     answer = asked.dialog.answer
     assert answer is not None
     assert asked.dialog.result() == QDialog.DialogCode.Accepted
-    assert (answer.target.name, str(answer.target.address)) == ("localhost:8080", "http://localhost:8080")
-    assert (answer.target.credentials.username, answer.target.credentials.password) == ("ops", "s3cret")
-    assert answer.profile_id == ""
-    assert asked.host.profiles.list() == ()
+    assert (answer.config.name, str(answer.config.address)) == ("localhost:8080", "http://localhost:8080")
+    assert (answer.config.credentials.username, answer.config.credentials.password) == ("ops", "s3cret")
+    assert answer.saved_id == ""
+    assert asked.host.saved_clusters.list() == ()
 
 
 @pytest.mark.parametrize(
@@ -91,7 +91,7 @@ def test_a_token_signs_in_without_a_user_name(asked: Asked) -> None:
     asked.dialog.accept()
     answer = asked.dialog.answer
     assert answer is not None
-    assert (answer.target.credentials.token, answer.target.credentials.has_login) == ("abc.def.ghi", False)
+    assert (answer.config.credentials.token, answer.config.credentials.has_login) == ("abc.def.ghi", False)
     assert "abc.def" not in repr(answer)
 
 
@@ -100,10 +100,10 @@ def test_beside_a_token_a_name_logs_in_only_with_its_password(asked: Asked) -> N
     asked.dialog.more.token.setText("abc")
     asked.dialog.accept()
     assert asked.dialog.answer is not None
-    assert asked.dialog.answer.target.credentials.has_login
+    assert asked.dialog.answer.config.credentials.has_login
     asked.dialog.password.clear()
     asked.dialog.accept()
-    assert not asked.dialog.answer.target.credentials.has_login
+    assert not asked.dialog.answer.config.credentials.has_login
 
 
 @pytest.mark.parametrize("token", ["two parts", "t\u00f6ken", "a\tb"])
@@ -114,11 +114,11 @@ def test_a_token_that_no_header_can_carry_is_refused(asked: Asked, token: str) -
 
 
 def test_editing_saves_without_signing_in(qtbot: QtBot, host: FakeHost) -> None:
-    known = Profile(id="p1", name="prod", addresses=("https://a.example.com",))
-    host.profiles.save(known)
+    known = SavedCluster(id="p1", name="prod", addresses=("https://a.example.com",))
+    host.saved_clusters.save(known)
     window = QWidget()
     qtbot.addWidget(window)
-    dialog = ConnectDialog(host.profiles, window, no_tasks(), known=known, only_saves=True)
+    dialog = ConnectDialog(host.saved_clusters, window, no_tasks(), known=known, only_saves=True)
     dialog.show()
     dialog.name.clear()
     dialog.accept()
@@ -127,7 +127,7 @@ def test_editing_saves_without_signing_in(qtbot: QtBot, host: FakeHost) -> None:
     dialog.name.setText("production")
     dialog.accept()
     assert not dialog.isVisible()
-    assert [(one.id, one.name) for one in host.profiles.list()] == [("p1", "production")]
+    assert [(one.id, one.name) for one in host.saved_clusters.list()] == [("p1", "production")]
 
 
 def test_unencrypted_remote_connection_warns_and_must_be_allowed(asked: Asked) -> None:
@@ -139,7 +139,7 @@ def test_unencrypted_remote_connection_warns_and_must_be_allowed(asked: Asked) -
     asked.dialog.plain_text.setChecked(True)
     asked.dialog.accept()
     assert asked.dialog.answer is not None
-    assert asked.dialog.answer.target.allows_plain_text
+    assert asked.dialog.answer.config.allows_plain_text
 
 
 def test_allowing_plain_text_does_not_carry_over_to_another_address(asked: Asked) -> None:
@@ -148,7 +148,7 @@ def test_allowing_plain_text_does_not_carry_over_to_another_address(asked: Asked
     asked.fill("https://gateway.example.com:8443")
     asked.dialog.accept()
     assert asked.dialog.answer is not None
-    assert not asked.dialog.answer.target.allows_plain_text
+    assert not asked.dialog.answer.config.allows_plain_text
 
 
 def test_invalid_ca_file_is_reported_below_the_field(asked: Asked, tmp_path: Path) -> None:
@@ -162,21 +162,21 @@ def test_invalid_ca_file_is_reported_below_the_field(asked: Asked, tmp_path: Pat
     asked.dialog.more.ca_file.setText(str(tmp_path / "ca.pem"))
     asked.dialog.accept()
     assert asked.dialog.answer is not None
-    assert asked.dialog.answer.target.tls is not None
+    assert asked.dialog.answer.config.tls is not None
 
 
 def test_a_name_saves_a_profile_that_holds_no_secret(asked: Asked) -> None:
     asked.fill("https://gateway.example.com:8443", name="prod-eu")
     asked.dialog.environment.buttons["PROD"].click()
     asked.dialog.accept()
-    saved = asked.host.profiles.get("prod-eu")
+    saved = asked.host.saved_clusters.get("prod-eu")
     answer = asked.dialog.answer
     assert saved is not None
     assert answer is not None
     assert (saved.username, saved.environment) == ("ops", "PROD")
-    assert "s3cret" not in asked.host.profiles.path.read_text()
-    assert (answer.target.name, answer.target.environment) == ("prod-eu", "PROD")
-    assert (answer.profile_id, answer.target.credentials.password) == (saved.id, "s3cret")
+    assert "s3cret" not in asked.host.saved_clusters.path.read_text()
+    assert (answer.config.name, answer.config.environment) == ("prod-eu", "PROD")
+    assert (answer.saved_id, answer.config.credentials.password) == (saved.id, "s3cret")
     assert "s3cret" not in repr(answer)
 
 
@@ -185,21 +185,21 @@ def test_password_is_not_stored_unless_remembered(asked: Asked) -> None:
     asked.dialog.keep.setChecked(False)
     asked.dialog.accept()
     assert asked.dialog.answer is not None
-    assert asked.dialog.answer.profile_id == ""
+    assert asked.dialog.answer.saved_id == ""
 
 
 def test_a_name_that_is_taken_is_shown_and_the_dialog_stays(qtbot: QtBot, host: FakeHost) -> None:
-    host.profiles.save(Profile(id="prod", name="prod", addresses=("https://a.example.com",)))
+    host.saved_clusters.save(SavedCluster(id="prod", name="prod", addresses=("https://a.example.com",)))
     asked = Asked(qtbot, host)
     asked.fill("https://b.example.com", name="prod")
     assert asked.is_open_with(asked.dialog.error, "prod")
-    kept = host.profiles.get("prod")
+    kept = host.saved_clusters.get("prod")
     assert kept is not None
     assert kept.addresses == ("https://a.example.com",)
 
 
 def test_a_broken_profile_file_is_shown_and_left_as_it_is(asked: Asked) -> None:
-    path = asked.host.profiles.path
+    path = asked.host.saved_clusters.path
     path.parent.mkdir(parents=True)
     path.write_text("[profiles.x\n")
     asked.fill("localhost:8080", name="local")
@@ -208,16 +208,16 @@ def test_a_broken_profile_file_is_shown_and_left_as_it_is(asked: Asked) -> None:
 
 
 def test_editing_a_profile_keeps_what_the_dialog_does_not_show(qtbot: QtBot, host: FakeHost) -> None:
-    known = Profile(
+    known = SavedCluster(
         id="p1", name="prod", addresses=("https://a.example.com", "https://b.example.com"), username="ops",
         colour="#cc79a7", opaque_token_life_s=60,
     )  # fmt: skip
-    host.profiles.save(known)
+    host.saved_clusters.save(known)
     asked = Asked(qtbot, host, known)
     assert asked.dialog.address.text() == "https://a.example.com\nhttps://b.example.com"
     asked.dialog.username.setText("other")
     asked.dialog.accept()
-    saved = host.profiles.get("prod")
+    saved = host.saved_clusters.get("prod")
     assert saved is not None
     assert (saved.id, saved.username, saved.addresses) == ("p1", "other", known.addresses)
     assert (saved.colour, saved.opaque_token_life_s) == ("#cc79a7", 60)
@@ -229,20 +229,20 @@ def test_editing_a_profile_keeps_what_the_dialog_does_not_show(qtbot: QtBot, hos
 def test_each_gateway_is_used_and_saved_as_typed(asked: Asked) -> None:
     asked.fill("https://a.example.com\nb.example.com:8443, localhost:8080", name="prod")
     asked.dialog.accept()
-    answer, saved = asked.dialog.answer, asked.host.profiles.get("prod")
+    answer, saved = asked.dialog.answer, asked.host.saved_clusters.get("prod")
     assert answer is not None
     assert saved is not None
-    names = [address.name for address in answer.target.addresses]
+    names = [address.name for address in answer.config.addresses]
     assert names == ["a.example.com:443", "b.example.com:8443", "localhost:8080"]
     assert saved.addresses == ("https://a.example.com", "b.example.com:8443", "localhost:8080")
-    assert answer.target.profile_id == saved.id
+    assert answer.config.saved_id == saved.id
 
 
 def test_unnamed_cluster_is_named_after_its_gateways(asked: Asked) -> None:
     asked.fill("localhost:1 localhost:2 localhost:3")
     asked.dialog.accept()
     assert asked.dialog.answer is not None
-    assert asked.dialog.answer.target.name == "localhost:1 + 2"
+    assert asked.dialog.answer.config.name == "localhost:1 + 2"
 
 
 @pytest.mark.parametrize(
@@ -295,7 +295,7 @@ def test_another_environment_label_can_be_typed_and_is_shown_again(qtbot: QtBot,
     asked.fill("localhost:1", name="eu")
     asked.dialog.more.label.setText("EU-PROD")
     asked.dialog.accept()
-    saved = host.profiles.get("eu")
+    saved = host.saved_clusters.get("eu")
     assert saved is not None
     assert saved.environment == "EU-PROD"
     assert Asked(qtbot, host, saved).dialog.environment.value == "EU-PROD"
@@ -321,34 +321,34 @@ def test_a_tls_server_name_is_saved_and_used(asked: Asked) -> None:
     assert asked.is_open_with(asked.dialog.more.name_error, "Invalid TLS server name")
     asked.dialog.more.server_name.setText("gw.raft.internal:8443")
     asked.dialog.accept()
-    answer, saved = asked.dialog.answer, asked.host.profiles.get("prod")
+    answer, saved = asked.dialog.answer, asked.host.saved_clusters.get("prod")
     assert answer is not None
     assert saved is not None
-    assert answer.target.tls_server_name == "gw.raft.internal"
-    assert make_target(saved, answer.target.credentials).tls_server_name == "gw.raft.internal"
+    assert answer.config.tls_server_name == "gw.raft.internal"
+    assert make_config(saved, answer.config.credentials).tls_server_name == "gw.raft.internal"
 
 
 def test_profile_with_advanced_options_starts_expanded(qtbot: QtBot, host: FakeHost) -> None:
-    known = Profile(id="p1", name="prod", addresses=("https://a.example.com",), opaque_token_life_s=3600)
+    known = SavedCluster(id="p1", name="prod", addresses=("https://a.example.com",), opaque_token_life_s=3600)
     asked = Asked(qtbot, host, known)
     assert asked.dialog.more.life.isVisible()
     assert asked.dialog.more.life.text() == "60"
 
 
 def test_token_lifetime_is_saved_in_seconds_without_rounding(qtbot: QtBot, host: FakeHost) -> None:
-    known = Profile(id="p1", name="prod", addresses=("localhost:1",), username="ops", opaque_token_life_s=90.5)
-    host.profiles.save(known)
+    known = SavedCluster(id="p1", name="prod", addresses=("localhost:1",), username="ops", opaque_token_life_s=90.5)
+    host.saved_clusters.save(known)
     for typed, life_s in ((None, 90.5), ("", 90.5), ("0", 90.5), ("5", 300.0)):
         asked = Asked(qtbot, host, known)
         assert asked.dialog.more.life.text() == "2"
         if typed is not None:
             asked.dialog.more.life.setText(typed)
         asked.dialog.accept()
-        saved = host.profiles.get("prod")
+        saved = host.saved_clusters.get("prod")
         assert saved is not None
         assert saved.opaque_token_life_s == life_s
         assert asked.dialog.answer is not None
-        assert asked.dialog.answer.target.opaque_token_life_s == life_s
+        assert asked.dialog.answer.config.opaque_token_life_s == life_s
 
 
 # What is said

@@ -10,7 +10,7 @@ from PySide6.QtWidgets import QApplication, QWidget
 from shiboken6 import isValid
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.config.saved_clusters import Profile
+from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.check_results import CheckResult, CheckStep, Outcome
@@ -35,13 +35,13 @@ SLOW_CLOCK = CheckResult("", CheckStep.CLOCK, Outcome.NOTE, 0.0, "The clock is 5
 class Bench:
     """A dialog with fake checks, which yield each result when the test releases it."""
 
-    def __init__(self, host: FakeHost, *, check_one: Check | None = None, known: Profile | None = None) -> None:
+    def __init__(self, host: FakeHost, *, check_one: Check | None = None, known: SavedCluster | None = None) -> None:
         self.host = host
         self.failures: list[BaseException] = []
         self.tasks = Tasks(self.failures.append)
         self.window = QWidget()
         self.dialog = ConnectDialog(
-            host.profiles,
+            host.saved_clusters,
             self.window,
             self.tasks,
             known=known,
@@ -87,8 +87,8 @@ class Bench:
         await self.tasks.close()
         self.window.deleteLater()
 
-    async def _check(self, target: ClusterConfig, address: Address) -> AsyncIterator[CheckResult]:
-        self.asked.append((target, address))
+    async def _check(self, config: ClusterConfig, address: Address) -> AsyncIterator[CheckResult]:
+        self.asked.append((config, address))
         try:
             while True:
                 result = await self.results.get()
@@ -152,7 +152,7 @@ async def test_several_gateways_are_tested_one_after_the_other_and_the_first_fai
     bench.press()
     bench.give(SUCCESS, None, SUCCESS, REFUSED, None, SUCCESS, None)
     await until(lambda: not bench.test.is_running)
-    assert [address.name for _target, address in bench.asked] == ["localhost:1", "localhost:2", "localhost:3"]
+    assert [address.name for _config, address in bench.asked] == ["localhost:1", "localhost:2", "localhost:3"]
     assert bench.test.title.accessibleName() == "Test of localhost:2"
     assert bench.test.failure.isVisible()
     assert bench.test.summary.accessibleName() == "1 of 3 gateways failed: localhost:2"
@@ -227,9 +227,9 @@ async def test_a_test_saves_nothing_and_does_not_connect(bench: Bench, until: Un
     await until(lambda: not bench.test.is_running)
     assert bench.dialog.isVisible()
     assert bench.dialog.answer is None
-    assert bench.host.profiles.list() == ()
-    ((target, _address),) = bench.asked
-    assert (target.credentials.username, target.credentials.password) == ("ops", "s3cret")
+    assert bench.host.saved_clusters.list() == ()
+    ((config, _address),) = bench.asked
+    assert (config.credentials.username, config.credentials.password) == ("ops", "s3cret")
 
 
 async def test_invalid_input_is_reported_beside_its_field_and_not_tested(bench: Bench) -> None:
@@ -242,7 +242,7 @@ async def test_invalid_input_is_reported_beside_its_field_and_not_tested(bench: 
 
 
 async def test_a_saved_cluster_is_tested_with_the_secret_that_is_typed(qapp: QApplication, host: FakeHost) -> None:
-    known = Profile(id="p1", name="prod", addresses=("localhost:8080",), username="ops")
+    known = SavedCluster(id="p1", name="prod", addresses=("localhost:8080",), username="ops")
     bench = Bench(host, known=known)
     bench.press()
     assert "enter the password or a token" in bench.dialog.error.text()

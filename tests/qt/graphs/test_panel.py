@@ -564,7 +564,7 @@ async def test_replay_shows_what_was_recorded_after_the_live_graphs_had_read_the
     await until(lambda: bool(history.periods) and not history.is_loading)
     go_on(recorded, 50, leader="node2", term=5)
     await written(recorded, until)
-    replay = await open_replay(path, recorded.monitor.target, begun_ns - 10 * NS)
+    replay = await open_replay(path, recorded.monitor.config, begun_ns - 10 * NS)
     view.show(replay)
     await until(lambda: history.known(view, replay, scale)[-1].until_ns > begun_ns + 45 * NS)
     history.close()

@@ -115,7 +115,7 @@ async def test_a_note_in_a_recording_is_kept_there_and_the_live_one_stays_as_it_
 ) -> None:
     other = await journal(tmp_path / "other.journal")
     await other.monitor.close_recording()
-    replay = await open_replay(tmp_path / "other.journal", other.monitor.target)
+    replay = await open_replay(tmp_path / "other.journal", other.monitor.config)
     window.show_replay(replay)
     await noted(window, "in the recording", until)
     await until(lambda: len(notes_in(tmp_path / "other.journal")) == 1)
@@ -194,7 +194,7 @@ async def test_text_is_kept_if_a_note_cannot_be_written(
 ) -> None:
     other = await journal(tmp_path / "other.journal")
     await other.monitor.close_recording()
-    window.show_replay(await open_replay(tmp_path / "other.journal", other.monitor.target))
+    window.show_replay(await open_replay(tmp_path / "other.journal", other.monitor.config))
 
     def refuse(path: Path, _note: Note) -> None:
         raise RecordingError(f"The note was not kept in {path}.")

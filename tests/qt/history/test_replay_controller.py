@@ -180,7 +180,7 @@ async def test_a_recording_without_anything_live_is_closed_instead(
 ) -> None:
     window.show_monitor(None)
     assert story.monitor.history is not None
-    window.show_replay(await open_replay(story.monitor.history, story.monitor.target))
+    window.show_replay(await open_replay(story.monitor.history, story.monitor.config))
     play = window.history_controller.history.controls.play
     assert window.panels.header.pause.text() == "Close recording"
     assert play.isEnabled()
@@ -206,7 +206,7 @@ class SameJournal(SpyMonitor):
 async def test_a_replay_continues_when_a_new_monitor_records_the_same_journal(
     replaying: MainWindow, story: Story
 ) -> None:
-    successor = SameJournal(story.monitor.target, lambda: story.now_ns)
+    successor = SameJournal(story.monitor.config, lambda: story.now_ns)
     successor.journal = story.monitor.history
     replay = replay_of(replaying)
     replaying.show_monitor(successor)
@@ -349,7 +349,7 @@ async def test_no_control_of_a_replay_reaches_the_cluster(
     replaying.panels.banner.sign_in_requested.emit()
     assert replaying.history_controller.replay is not None
     assert (story.monitor.asked, story.monitor.reconnects, story.monitor.disconnects) == ([], 0, 0)
-    assert (demo.faults, host.targets, host.demos) == ([], [], 0)
+    assert (demo.faults, host.configs, host.demos) == ([], [], 0)
 
 
 async def test_past_connection_problem_is_shown_without_actions(window: MainWindow, story: Story, until: Until) -> None:
@@ -441,10 +441,10 @@ def watch_opening(monkeypatch: pytest.MonkeyPatch) -> Opening:
     """Let replays be opened when the test says so."""
     opening, close = Opening(), Replay.close
 
-    async def open_late(path: Path, target: ClusterConfig, at_ns: int | None = None) -> Replay:
+    async def open_late(path: Path, config: ClusterConfig, at_ns: int | None = None) -> Replay:
         opening.begun += 1
         await opening.may_end.wait()
-        return await open_replay(path, target, at_ns)
+        return await open_replay(path, config, at_ns)
 
     async def count_close(replay: Replay) -> None:
         await close(replay)

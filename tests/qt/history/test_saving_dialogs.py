@@ -64,7 +64,7 @@ async def test_the_last_half_hour_is_saved_into_a_file_that_opens(
     await until(lambda: not dialog.is_writing)
     assert dialog.message.text().startswith("Saved ")
     assert [one.path for one in recent_recordings(settings)] == [target]
-    replay = await open_replay(target, story.monitor.target)
+    replay = await open_replay(target, story.monitor.config)
     window.show_replay(replay)
     assert window.windowTitle().startswith("REPLAY")
     dialog.reject()

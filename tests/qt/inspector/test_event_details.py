@@ -114,7 +114,7 @@ async def test_raw_message_is_shown_and_another_one_opens_instead(
 async def test_replay_reads_later_events_from_the_file(recorded: Story, until: Until) -> None:
     (lost,) = numbers_of(recorded, "leader_lost")
     assert recorded.monitor.history is not None
-    replay = await open_replay(recorded.monitor.history, recorded.monitor.target)
+    replay = await open_replay(recorded.monitor.history, recorded.monitor.config)
     await replay.seek_event(lost)
     view = ViewContext(DARK, TimeStyle.UTC)
     view.show(replay)

@@ -132,7 +132,7 @@ def test_addresses_can_be_copied_and_the_last_status_opens_as_json(qtbot: QtBot,
 async def test_connection_test_lists_its_steps(
     qtbot: QtBot, live: Story, until: Until, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async def check(_target: ClusterConfig, address: Address, **_more: object) -> AsyncIterator[CheckResult]:
+    async def check(_config: ClusterConfig, address: Address, **_more: object) -> AsyncIterator[CheckResult]:
         yield CheckResult(address.name, CheckStep.ADDRESS, Outcome.OK, 0.1, "Found.")
         yield CheckResult(address.name, CheckStep.HTTP, Outcome.FAILED, 0.1, "Refused.", "Start it.")
 

@@ -8,7 +8,7 @@ from PySide6.QtCore import Qt
 from PySide6.QtTest import QAbstractItemModelTester, QTest
 from PySide6.QtWidgets import QApplication
 
-from helios_desktop.core.config.saved_clusters import Profile
+from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.manage.profiles_dialog import ProfileColumn, ProfilesDialog
 from helios_desktop.qt.style.theme import DARK, LIGHT
@@ -17,19 +17,19 @@ from tests.qt.scene import FakeHost
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
-PROD = Profile(id="prod", name="Production", addresses=("https://a:1", "https://b:1"), environment="PROD")
-STAGE = Profile(id="stage", name="Staging", addresses=("https://s:1",))
-DEV = Profile(id="dev", name="Dev", addresses=("localhost:1",), username="me")
+PROD = SavedCluster(id="prod", name="Production", addresses=("https://a:1", "https://b:1"), environment="PROD")
+STAGE = SavedCluster(id="stage", name="Staging", addresses=("https://s:1",))
+DEV = SavedCluster(id="dev", name="Dev", addresses=("localhost:1",), username="me")
 
 
 @pytest.fixture
 async def dialog(qapp: QApplication, host: FakeHost) -> AsyncIterator[ProfilesDialog]:
     """Give the dialog with three clusters, open."""
-    for profile in (DEV, PROD, STAGE):
-        host.profiles.save(profile)
+    for saved_cluster in (DEV, PROD, STAGE):
+        host.saved_clusters.save(saved_cluster)
     failures: list[BaseException] = []
     tasks = Tasks(failures.append)
-    made = ProfilesDialog(host.profiles, host.secrets, tasks, DARK)
+    made = ProfilesDialog(host.saved_clusters, host.secrets, tasks, DARK)
     QAbstractItemModelTester(made.model, QAbstractItemModelTester.FailureReportingMode.Fatal)
     made.show()
     yield made
@@ -75,7 +75,7 @@ async def test_a_copy_gets_a_name_of_its_own(dialog: ProfilesDialog, until: Unti
 
 
 async def test_connect_opens_the_selected_cluster(dialog: ProfilesDialog) -> None:
-    opened: list[Profile] = []
+    opened: list[SavedCluster] = []
     dialog.open_requested.connect(opened.append)
     choose(dialog, "Dev")
     dialog.open_.click()
@@ -85,7 +85,7 @@ async def test_connect_opens_the_selected_cluster(dialog: ProfilesDialog) -> Non
 async def test_environment_label_has_the_colour_of_the_user_in_both_themes(
     dialog: ProfilesDialog, host: FakeHost
 ) -> None:
-    host.profiles.save(replace(PROD, colour="#8e24aa"))
+    host.saved_clusters.save(replace(PROD, colour="#8e24aa"))
     dialog.refresh()
     for theme in (DARK, LIGHT):
         dialog.set_theme(theme)
@@ -96,10 +96,10 @@ async def test_environment_label_has_the_colour_of_the_user_in_both_themes(
 
 
 async def test_broken_file_is_reported_and_an_empty_list_shows_a_hint(dialog: ProfilesDialog, host: FakeHost) -> None:
-    host.profiles.path.write_text("[", "utf-8")
+    host.saved_clusters.path.write_text("[", "utf-8")
     dialog.refresh()
     assert "line 1" in dialog.problem.text()
-    host.profiles.path.unlink()
+    host.saved_clusters.path.unlink()
     dialog.refresh()
     assert not dialog.problem.isVisible()
     assert dialog.empty.isVisible()

@@ -28,7 +28,7 @@ from helios_desktop.qt.timeline.jumps import Jumps
 from helios_desktop.qt.view import ViewContext
 from tests.qt.recorded import START_NS, Recorded, Recording
 
-TARGET = ClusterConfig("Demo", (parse_address("http://127.0.0.1:8080"),), Credentials())
+CONFIG = ClusterConfig("Demo", (parse_address("http://127.0.0.1:8080"),), Credentials())
 ALL = EventFilter()
 
 
@@ -52,14 +52,14 @@ class FeedScene:
 
     def replay(self) -> Recorded:
         """Return a source that has all events in the file."""
-        return Recorded(TARGET, self.path)
+        return Recorded(CONFIG, self.path)
 
     def live(self, events: list[Event], capacity: int) -> Recorded:
         """Record these events, and keep the last ones in memory, too."""
         self.recording.add(events)
         log = EventLog(capacity, start=1)
         log.extend(events)
-        watched = Recorded(TARGET, self.path, log)
+        watched = Recorded(CONFIG, self.path, log)
         watched.recording = self.recording.status
         return watched
 
@@ -159,7 +159,7 @@ def test_events_dropped_from_memory_unseen_come_from_the_file(scene: FeedScene, 
 def test_without_a_file_only_what_memory_keeps_is_shown(scene: FeedScene, qtbot: QtBot) -> None:
     log = EventLog(50, start=1)
     log.extend([event(n) for n in range(80)])
-    scene.feed.show(Recorded(TARGET, None, log), ALL)
+    scene.feed.show(Recorded(CONFIG, None, log), ALL)
     wait(qtbot, scene)
     assert scene.numbers == list(range(31, 81))
     log.extend([event(80)])
@@ -170,7 +170,7 @@ def test_without_a_file_only_what_memory_keeps_is_shown(scene: FeedScene, qtbot:
 def test_burst_larger_than_memory_leaves_its_last_events(scene: FeedScene) -> None:
     log = EventLog(5)
     log.extend([event(n) for n in range(5)])
-    scene.feed.show(Recorded(TARGET, None, log), ALL)
+    scene.feed.show(Recorded(CONFIG, None, log), ALL)
     log.extend([event(n) for n in range(5, 40)])
     scene.feed.catch_up()
     assert scene.numbers == [35, 36, 37, 38, 39]
@@ -266,7 +266,7 @@ def test_missing_journal_is_reported_and_memory_is_shown(scene: FeedScene, qtbot
     failed = QSignalSpy(scene.feed.failed)
     log = EventLog(50, start=1)
     log.extend([event(n) for n in range(3)])
-    scene.feed.show(Recorded(TARGET, tmp_path / "absent.journal", log), ALL)
+    scene.feed.show(Recorded(CONFIG, tmp_path / "absent.journal", log), ALL)
     qtbot.waitUntil(lambda: failed.count() == 1)
     assert "Cannot read older events" in failed.at(0)[0]
     assert scene.numbers == [1, 2, 3]

@@ -36,7 +36,7 @@ from tests.tools import pictures
 
 NS = 1_000_000_000
 START_NS = 1_700_000_000 * NS
-TARGET = ClusterConfig("Demo", (), Credentials())
+CONFIG = ClusterConfig("Demo", (), Credentials())
 
 
 def event(at_s: float, event_type: str, body: Incident | PeerChange, node: str = "node1") -> Event:
@@ -64,7 +64,7 @@ class Incidents:
         self.panel = TimelinePanel(self.view, strict_tasks())
         qtbot.addWidget(self.panel)
         self.panel.resize(1_000, 320)
-        self.source = Recorded(TARGET, None, self.log)
+        self.source = Recorded(CONFIG, None, self.log)
         self.view.show(self.source)
         self.panel.show_source()
         self.panel.show()

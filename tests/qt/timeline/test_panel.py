@@ -34,7 +34,7 @@ from tests.qt.recorded import Recorded, Recording
 from tests.qt.scene import strict_tasks
 
 START_NS = 1_700_000_000_000_000_000
-TARGET = ClusterConfig("Demo", (parse_address("http://127.0.0.1:8080"),), Credentials())
+CONFIG = ClusterConfig("Demo", (parse_address("http://127.0.0.1:8080"),), Credentials())
 
 
 def event(number: int, event_type: str = "peer_change", node: str = "node1") -> Event:
@@ -77,7 +77,7 @@ class Timeline:
 
 @pytest.fixture
 def monitor() -> Monitor:
-    return Monitor(TARGET, now_ns=lambda: START_NS, rng=random.Random(1))
+    return Monitor(CONFIG, now_ns=lambda: START_NS, rng=random.Random(1))
 
 
 @pytest.fixture
@@ -133,7 +133,7 @@ def test_button_for_new_events_does_not_catch_the_second_click_of_a_double_click
 def test_rows_in_view_stay_when_older_events_are_dropped(qtbot: QtBot) -> None:
     log = EventLog(100)
     log.extend(event(n) for n in range(100))
-    timeline = Timeline(qtbot, Recorded(TARGET, None, log))
+    timeline = Timeline(qtbot, Recorded(CONFIG, None, log))
     timeline.panel.events.table.put_on_top(50)
     before = timeline.top
     timeline.add([event(n) for n in range(100, 130)])
@@ -212,7 +212,7 @@ def test_selected_event_stays_selected_while_the_filter_changes(timeline: Timeli
 def test_selected_event_that_was_dropped_is_reported(qtbot: QtBot) -> None:
     log = EventLog(10)
     log.extend(event(n) for n in range(10))
-    timeline = Timeline(qtbot, Recorded(TARGET, None, log))
+    timeline = Timeline(qtbot, Recorded(CONFIG, None, log))
     timeline.panel.resize(1_000, 140)
     timeline.panel.select(2)
     timeline.add([event(n) for n in range(10, 15)])
@@ -388,7 +388,7 @@ class Past:
         if capacity is not None:
             log = EventLog(capacity, start=1)
             log.extend(events)
-        source = Recorded(TARGET, self.recording.path, log)
+        source = Recorded(CONFIG, self.recording.path, log)
         if log is not None:
             source.recording = self.recording.status
         self.timeline.show(source)
@@ -489,7 +489,7 @@ def test_events_that_arrive_while_hidden_are_complete(past: Past, is_paused: boo
 def test_unreadable_journal_is_reported(past: Past, tmp_path: Path, qtbot: QtBot) -> None:
     log = EventLog(50, start=1)
     log.extend([frame(n) for n in range(5)])
-    past.timeline.show(Recorded(TARGET, tmp_path / "absent.journal", log))
+    past.timeline.show(Recorded(CONFIG, tmp_path / "absent.journal", log))
     message = past.panel.header.message
     qtbot.waitUntil(lambda: message.accessibleName().startswith("Cannot read older events: "))
     assert past.panel.model.rowCount() == 5

@@ -73,7 +73,7 @@ def test_data_that_a_gateway_never_pushes_counts_as_arriving(qtbot: QtBot) -> No
 
 def test_topics_of_a_replay_cannot_be_changed(qtbot: QtBot, live: Story) -> None:
     view = ViewContext(DARK, TimeStyle.UTC)
-    replayed = Recorded(live.monitor.target, None)
+    replayed = Recorded(live.monitor.config, None)
     replayed.state = live.monitor.state
     view.show(replayed)
     topics = switches_of(qtbot, view)

@@ -9,7 +9,7 @@ from PySide6.QtCore import QSettings
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.cluster.health import Health
-from helios_desktop.core.config.saved_clusters import Profile
+from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.qt.style.theme import DARK
@@ -19,18 +19,18 @@ from tests.qt.recordings import open_recorder
 from tests.qt.scene import FakeHost, Story
 from tests.qt.simulated import SimulatedStory
 
-STAGING = Profile(id="stage", name="staging", addresses=("https://s.example.com",), environment="STAGE")
+STAGING = SavedCluster(id="stage", name="staging", addresses=("https://s.example.com",), environment="STAGE")
 
 
 def name(opened: OpenCluster, text: str) -> OpenCluster:
-    opened.target = replace(opened.target, name=text)
+    opened.config = replace(opened.config, name=text)
     return opened
 
 
 @pytest.fixture
 async def window(qapp: QApplication, host: FakeHost, settings: QSettings, live: Story) -> AsyncIterator[MainWindow]:
     """Give a window that shows the first of two open clusters: it is healthy, the other one is unknown."""
-    host.profiles.save(STAGING)
+    host.saved_clusters.save(STAGING)
     name(host.open(live), "shop-prod")
     name(host.open(Story()), "shop-etcd")
     made = MainWindow(host, qapp, settings, theme=DARK)

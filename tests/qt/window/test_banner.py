@@ -133,7 +133,7 @@ class _Recorded(SpyMonitor):
 
 
 def test_full_disk_is_shown_with_what_to_do(qtbot: QtBot, story: Story) -> None:
-    story.monitor = monitor = _Recorded(story.monitor.target, lambda: story.now_ns)
+    story.monitor = monitor = _Recorded(story.monitor.config, lambda: story.now_ns)
     story.go_live()
     monitor.status = RecordingStatus(False, "disk full")
     banner = banner_of(qtbot, story)
@@ -142,7 +142,7 @@ def test_full_disk_is_shown_with_what_to_do(qtbot: QtBot, story: Story) -> None:
 
 
 def test_damaged_journal_is_reported_once(qtbot: QtBot, story: Story) -> None:
-    story.monitor = monitor = _Recorded(story.monitor.target, lambda: story.now_ns)
+    story.monitor = monitor = _Recorded(story.monitor.config, lambda: story.now_ns)
     story.go_live()
     aside = Path("/recordings/demo-damaged-1.journal")
     monitor.status = RecordingStatus(True, set_aside=aside)

@@ -194,7 +194,7 @@ async def test_replay_has_its_own_bar_even_if_the_health_is_the_same(
     story = await begin(tmp_path / "calm.journal")
     story.go_live()
     go_on(story, 40)
-    replay = await open_replay(await written(story, until), story.monitor.target, story.now_ns - 5 * NS)
+    replay = await open_replay(await written(story, until), story.monitor.config, story.now_ns - 5 * NS)
     view.show(story.monitor)
     header.refresh()
     QApplication.processEvents()

@@ -19,7 +19,7 @@ from PySide6.QtWidgets import (
     QStyle,
 )
 
-from helios_desktop.core.config.saved_clusters import Profile
+from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase
 from helios_desktop.qt.commands.palette_entries import action_entries
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
@@ -70,26 +70,26 @@ async def test_first_start_offers_demo_connect_and_open(window: MainWindow, host
 async def test_saved_clusters_are_listed_and_ask_for_a_missing_password(
     window: MainWindow, host: FakeHost, until: Until
 ) -> None:
-    host.profiles.save(Profile(id="p1", name="prod", addresses=("https://gw.example.com",), username="ops"))
+    host.saved_clusters.save(SavedCluster(id="p1", name="prod", addresses=("https://gw.example.com",), username="ops"))
     window.show_monitor(None)
-    assert [row.profile.name for row in window.start_page.profiles] == ["prod"]
-    window.start_page.profiles[0].click()
+    assert [row.saved_cluster.name for row in window.start_page.saved_clusters] == ["prod"]
+    window.start_page.saved_clusters[0].click()
     await until(lambda: open_dialog(window) is not None)
     dialog = open_dialog(window)
     assert dialog is not None
     assert (dialog.address.text(), dialog.username.text()) == ("https://gw.example.com", "ops")
     dialog.password.setText("pw")
     dialog.accept()
-    await until(lambda: len(host.targets) == 1)
-    assert host.targets[0].credentials.password == "pw"
+    await until(lambda: len(host.configs) == 1)
+    assert host.configs[0].credentials.password == "pw"
     assert await host.secrets.get("p1", "password") == "pw"
 
 
 async def test_addresses_of_several_gateways_are_abbreviated(window: MainWindow, host: FakeHost) -> None:
     gateways = ("https://a.example.com", "b.example.com:8443", "https://c.example.com")
-    host.profiles.save(Profile(id="p1", name="R&D", addresses=gateways, environment="PROD"))
+    host.saved_clusters.save(SavedCluster(id="p1", name="R&D", addresses=gateways, environment="PROD"))
     window.show_monitor(None)
-    (row,) = window.start_page.profiles
+    (row,) = window.start_page.saved_clusters
     assert row.accessibleName().startswith("R&D, PROD, 3 gateways, a.example.com:443 + 2")
     (action,) = window.command_controller.menus.saved.actions()
     assert action.text() == "R&&D\ta.example.com:443 + 2"
@@ -98,30 +98,30 @@ async def test_addresses_of_several_gateways_are_abbreviated(window: MainWindow,
 async def test_the_saved_cluster_that_has_the_focus_keeps_it_while_files_change(
     window: MainWindow, host: FakeHost, until: Until
 ) -> None:
-    host.profiles.save(Profile(id="p1", name="prod", addresses=("https://gw.example.com",)))
+    host.saved_clusters.save(SavedCluster(id="p1", name="prod", addresses=("https://gw.example.com",)))
     window.show_monitor(None)
-    chosen = window.start_page.profiles[0]
+    chosen = window.start_page.saved_clusters[0]
     await until(chosen.isVisible)
     chosen.setFocus()
-    host.settings.profiles_changed.emit()
-    assert window.focusWidget() is chosen is window.start_page.profiles[0]
+    host.settings.saved_clusters_changed.emit()
+    assert window.focusWidget() is chosen is window.start_page.saved_clusters[0]
 
 
 async def test_saved_password_is_used_without_asking(window: MainWindow, host: FakeHost, until: Until) -> None:
-    host.profiles.save(Profile(id="p1", name="prod", addresses=("https://gw.example.com",), username="ops"))
+    host.saved_clusters.save(SavedCluster(id="p1", name="prod", addresses=("https://gw.example.com",), username="ops"))
     await host.secrets.set("p1", "password", "kept")
     window.show_monitor(None)
-    window.start_page.profiles[0].click()
-    await until(lambda: len(host.targets) == 1)
-    assert (host.targets[0].name, host.targets[0].credentials.password) == ("prod", "kept")
+    window.start_page.saved_clusters[0].click()
+    await until(lambda: len(host.configs) == 1)
+    assert (host.configs[0].name, host.configs[0].credentials.password) == ("prod", "kept")
 
 
 async def test_token_replaces_the_saved_password(window: MainWindow, host: FakeHost, until: Until) -> None:
-    host.profiles.save(Profile(id="p1", name="prod", addresses=("https://gw.example.com",), username="ops"))
+    host.saved_clusters.save(SavedCluster(id="p1", name="prod", addresses=("https://gw.example.com",), username="ops"))
     await host.secrets.set("p1", "password", "old")
     window.show_monitor(None)
     window.commands["clusters.manage"].trigger()
-    manager = window.settings_controller.profiles
+    manager = window.settings_controller.saved_clusters
     assert manager is not None
     manager.table.setCurrentIndex(manager.model.index(0, 0))
     manager.edit.click()
@@ -131,18 +131,18 @@ async def test_token_replaces_the_saved_password(window: MainWindow, host: FakeH
     dialog.more.token.setText("abc")
     dialog.accept()
     await until(window.start_page.demo.isEnabled)
-    assert host.targets == []
+    assert host.configs == []
     assert (await host.secrets.get("p1", "password"), await host.secrets.get("p1", "token")) == (None, "abc")
-    window.start_page.profiles[0].click()
-    await until(lambda: len(host.targets) == 1)
-    assert (host.targets[0].credentials.token, host.targets[0].credentials.has_login) == ("abc", False)
+    window.start_page.saved_clusters[0].click()
+    await until(lambda: len(host.configs) == 1)
+    assert (host.configs[0].credentials.token, host.configs[0].credentials.has_login) == ("abc", False)
 
 
 async def test_invalid_profile_file_is_reported_on_the_start_page(window: MainWindow, host: FakeHost) -> None:
-    host.profiles.path.parent.mkdir(parents=True, exist_ok=True)
-    host.profiles.path.write_text("nonsense")
+    host.saved_clusters.path.parent.mkdir(parents=True, exist_ok=True)
+    host.saved_clusters.path.write_text("nonsense")
     window.show_monitor(None)
-    assert str(host.profiles.path) in window.start_page.problem.text()
+    assert str(host.saved_clusters.path) in window.start_page.problem.text()
     assert window.start_page.demo.isEnabled()
 
 
@@ -169,7 +169,7 @@ async def test_a_link_fills_in_the_address_and_does_not_connect(
     assert "link" in dialog.reason.text()
     dialog.reject()
     await until(window.start_page.demo.isEnabled)
-    assert host.targets == []
+    assert host.configs == []
 
 
 async def test_invalid_link_is_reported_in_the_banner(window: MainWindow) -> None:
@@ -202,15 +202,15 @@ async def test_refused_credentials_lead_back_to_the_dialog_with_the_rest_filled_
 
 async def test_gateways_that_are_added_are_watched_and_saved(window: MainWindow, host: FakeHost, until: Until) -> None:
     story = follower()
-    story.monitor.target = replace(story.monitor.target, allows_plain_text=True)
+    story.monitor.config = replace(story.monitor.config, allows_plain_text=True)
     opened = host.open(story)
     window.show_monitor(story.monitor)
     window.panels.banner.gateways_added.emit("ftp://x")
     await until(lambda: "Unsupported scheme" in window.panels.banner.text)
-    assert host.targets == []
+    assert host.configs == []
     window.panels.banner.gateways_added.emit("https://10.20.0.12:8443")
-    await until(lambda: len(host.targets) == 1)
-    assert [str(address) for address in host.targets[0].addresses][1:] == ["https://10.20.0.12:8443"]
+    await until(lambda: len(host.configs) == 1)
+    assert [str(address) for address in host.configs[0].addresses][1:] == ["https://10.20.0.12:8443"]
     assert ("close", opened) not in host.asked
 
 
@@ -355,15 +355,15 @@ async def test_settings_and_saved_clusters_are_opened_from_the_menu_and_close_wi
     watching.commands.update_checks()
     assert watching.commands["theme.light"].isChecked()
     watching.commands["clusters.manage"].trigger()
-    profiles = watching.settings_controller.profiles
-    assert profiles is not None
-    host.settings.watch(host.profiles.path)
-    host.profiles.save(Profile(id="p1", name="prod", addresses=("https://gw.example.com",)))
-    await until(lambda: profiles.model.rowCount() == 1)
-    await until(lambda: len(watching.start_page.profiles) == 1)
+    saved_clusters = watching.settings_controller.saved_clusters
+    assert saved_clusters is not None
+    host.settings.watch(host.saved_clusters.path)
+    host.saved_clusters.save(SavedCluster(id="p1", name="prod", addresses=("https://gw.example.com",)))
+    await until(lambda: saved_clusters.model.rowCount() == 1)
+    await until(lambda: len(watching.start_page.saved_clusters) == 1)
     watching.close()
     assert not settings.isVisible()
-    assert not profiles.isVisible()
+    assert not saved_clusters.isVisible()
 
 
 async def test_first_window_and_dialogs_fit_on_a_small_screen(
@@ -413,7 +413,7 @@ async def test_menus_have_entries_with_unique_mnemonics(watching: MainWindow) ->
 async def test_ctrl_k_offers_every_action_node_and_profile_with_its_keys(
     watching: MainWindow, host: FakeHost, live: Story, settings: QSettings
 ) -> None:
-    host.profiles.save(Profile(id="p1", name="prod", addresses=("https://gw.example.com",)))
+    host.saved_clusters.save(SavedCluster(id="p1", name="prod", addresses=("https://gw.example.com",)))
     watching.show_monitor(live.monitor)
     QTest.keyClick(watching, Qt.Key.Key_K, Qt.KeyboardModifier.ControlModifier)
     palette = watching.command_controller.palette

@@ -29,7 +29,7 @@ async def test_failover_and_lost_gateway_are_shown(
     window.show()
     async with embedded_gateway(seed=4, is_calm=True, speed=5) as gateway:
         host.demo = DemoClient(gateway.url, gateway.username, gateway.password)
-        target = ClusterConfig(
+        config = ClusterConfig(
             "Demo",
             (parse_address(gateway.url),),
             Credentials(gateway.username, gateway.password),
@@ -37,7 +37,7 @@ async def test_failover_and_lost_gateway_are_shown(
             follows_members=True,
             first_members=gateway.members(),
         )
-        monitor = Monitor(target, now_ns=make_clock(), rng=random.Random(1))
+        monitor = Monitor(config, now_ns=make_clock(), rng=random.Random(1))
         running = asyncio.create_task(monitor.run())
         window.show_monitor(monitor)
         panels = window.panels

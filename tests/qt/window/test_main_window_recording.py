@@ -46,7 +46,7 @@ async def window(qapp: QApplication, host: FakeHost, settings: QSettings) -> Asy
 
 
 def recording_monitor(status: RecordingStatus | None) -> RecordingMonitor:
-    monitor = RecordingMonitor(Story().monitor.target, lambda: 1_700_000_000 * NS)
+    monitor = RecordingMonitor(Story().monitor.config, lambda: 1_700_000_000 * NS)
     monitor.status = status
     return monitor
 

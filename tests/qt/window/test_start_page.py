@@ -8,7 +8,7 @@ from PySide6.QtCore import QSettings, Qt
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication
 
-from helios_desktop.core.config.saved_clusters import Profile
+from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.journal.files import opened
 from helios_desktop.core.recordings.state_at import state_at
 from helios_desktop.qt.clusters.saved_clusters import add_recording, recent_recordings
@@ -18,8 +18,8 @@ from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.recordings import Until, journal
 from tests.qt.scene import FakeDemo, FakeHost, Story
 
-PROD = Profile(id="prod", name="shop-prod", addresses=("https://a:1", "https://b:1"), environment="PROD")
-STAGE = Profile(id="stage", name="shop-stage", addresses=("https://s:1",), environment="STAGE")
+PROD = SavedCluster(id="prod", name="shop-prod", addresses=("https://a:1", "https://b:1"), environment="PROD")
+STAGE = SavedCluster(id="stage", name="shop-stage", addresses=("https://s:1",), environment="STAGE")
 
 
 @pytest.fixture
@@ -33,10 +33,10 @@ async def window(qapp: QApplication, host: FakeHost, settings: QSettings) -> Asy
     made.deleteLater()
 
 
-def save(window: MainWindow, host: FakeHost, *profiles: Profile) -> None:
-    for profile in profiles:
-        host.profiles.save(profile)
-    window._list_profiles()
+def save(window: MainWindow, host: FakeHost, *saved_clusters: SavedCluster) -> None:
+    for saved_cluster in saved_clusters:
+        host.saved_clusters.save(saved_cluster)
+    window._list_saved_clusters()
 
 
 async def test_first_start_offers_three_choices_and_an_example(window: MainWindow) -> None:
@@ -67,9 +67,9 @@ async def test_enter_connects_to_the_first_saved_cluster(window: MainWindow, hos
     page = window.start_page
     assert page.headline[0] == "Saved clusters"
     page.take_focus()
-    assert [row.is_selected for row in page.profiles] == [True, False]
-    QTest.keyClick(page.profiles[0], Qt.Key.Key_Return)
-    await until(lambda: [target.name for target in host.targets] == ["shop-prod"])
+    assert [row.is_selected for row in page.saved_clusters] == [True, False]
+    QTest.keyClick(page.saved_clusters[0], Qt.Key.Key_Return)
+    await until(lambda: [config.name for config in host.configs] == ["shop-prod"])
 
 
 async def test_saved_cluster_shows_its_last_known_state_from_the_journal(
@@ -80,7 +80,7 @@ async def test_saved_cluster_shows_its_last_known_state_from_the_journal(
     story = await journal(path)
     await story.monitor.close_recording()
     save(window, host, PROD, STAGE)
-    recorded, other = window.start_page.profiles
+    recorded, other = window.start_page.saved_clusters
     assert (
         recorded.accessibleName() == "shop-prod, PROD, 2 gateways, a:1 + 1"
     )  # nothing is claimed before the journal is read
@@ -108,11 +108,11 @@ async def test_recent_recordings_are_listed_and_open_again(
 
 
 async def test_a_cluster_of_the_last_session_asks_to_sign_in(window: MainWindow, host: FakeHost) -> None:
-    host.waiting = (PROD, Profile(id="", name="", addresses=("http://127.0.0.1:8080",)))
+    host.waiting = (PROD, SavedCluster(id="", name="", addresses=("http://127.0.0.1:8080",)))
     save(window, host, PROD)
-    for row in window.start_page.profiles:
+    for row in window.start_page.saved_clusters:
         assert "Its password is not saved" in row.accessibleName()
-    *_others, discard = window.start_page.menu(window.start_page.profiles[0]).actions()
+    *_others, discard = window.start_page.menu(window.start_page.saved_clusters[0]).actions()
     discard.trigger()
     assert host.asked == [("forget", PROD)]
 

@@ -139,10 +139,10 @@ async def record(path: Path, source: str, hours: float, elections: int = 0) -> N
     count = round(hours * 3600)
     is_go = source == "the Go gateway"
     seconds = _of_etcd(count // (elections + 1) + 1) if source == "etcd" else _of_gateways(is_go=is_go)
-    target = ClusterConfig("Benchmark", (parse_address("http://n1:8080"),), Credentials())
-    recorder = Recorder(path, describe_run(target, START_NS), limits=lambda: RetentionLimits(age_s=2 * hours * 3600))
+    config = ClusterConfig("Benchmark", (parse_address("http://n1:8080"),), Credentials())
+    recorder = Recorder(path, describe_run(config, START_NS), limits=lambda: RetentionLimits(age_s=2 * hours * 3600))
     await recorder.open()
-    monitor = Monitor(target, now_ns=lambda: START_NS, rng=random.Random(1), recorder=recorder)
+    monitor = Monitor(config, now_ns=lambda: START_NS, rng=random.Random(1), recorder=recorder)
     monitor.apply_relayed(monitor.checkpoint())
     for second, observations in enumerate(islice(seconds, count), 1):
         monitor.apply_relayed(observations)

@@ -7,7 +7,7 @@ from pathlib import Path
 from PySide6.QtCore import QSettings
 from PySide6.QtWidgets import QApplication
 
-from helios_desktop.core.config.saved_clusters import Profiles
+from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.monitor.clock import make_clock
@@ -32,7 +32,7 @@ def measure_program(folder: Path, options: DemoOptions, measure: Measure) -> int
 
     async def run() -> int:
         program = Program(
-            options, make_clock(), Profiles(folder), Secrets(), journals=folder / "journals", scratch=folder
+            options, make_clock(), SavedClusters(folder), Secrets(), journals=folder / "journals", scratch=folder
         )
         session = SessionRestore(program, SessionFile(folder / "last_open.json"))
         layout = QSettings(f"{folder}/window.ini", QSettings.Format.IniFormat)

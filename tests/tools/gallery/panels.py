@@ -187,13 +187,13 @@ async def _palette(stage: Stage) -> QWidget:
 async def _tested(stage: Stage) -> QWidget:
     """A connection that was tried, with every kind of outcome."""
 
-    async def check(_target: ClusterConfig, _address: Address) -> AsyncIterator[CheckResult]:
+    async def check(_config: ClusterConfig, _address: Address) -> AsyncIterator[CheckResult]:
         for result in _RESULTS:
             yield result
 
     tasks = Tasks(lambda _error: None)
     dialog = ConnectDialog(
-        stage.host.profiles,
+        stage.host.saved_clusters,
         stage.window,
         tasks,
         known=PROFILES[-1],

@@ -10,7 +10,7 @@ from typing import Final, TypeVar
 from PySide6.QtCore import QEvent, QObject, QSettings
 from PySide6.QtWidgets import QApplication, QWidget
 
-from helios_desktop.core.config.saved_clusters import Profile
+from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.journal.notes import new_note
 from helios_desktop.qt.commands.palette import Palette
 from helios_desktop.qt.style.theme import Theme
@@ -28,9 +28,9 @@ SIZE_PX: Final = (1280, 800)
 _LONGEST_S: Final = 60.0
 _QUIET_S: Final = 0.05
 PROFILES: Final = (
-    Profile(id="ap", name="prod-ap", addresses=("https://10.20.0.11:8443",), environment="PROD"),
-    Profile(id="us", name="prod-us", addresses=("https://10.30.0.11:8443",), environment="PROD"),
-    Profile(
+    SavedCluster(id="ap", name="prod-ap", addresses=("https://10.20.0.11:8443",), environment="PROD"),
+    SavedCluster(id="us", name="prod-us", addresses=("https://10.30.0.11:8443",), environment="PROD"),
+    SavedCluster(
         id="stage",
         name="Staging for the payments ledger of the European region",
         addresses=("https://raft-storage-01.eu-central-1b.stage.example-company.internal:8443",),
@@ -120,14 +120,14 @@ async def staged(
     with tempfile.TemporaryDirectory(prefix="helios-") as home:
         folder = Path(home)
         host = FakeHost(folder / "config")
-        for profile in PROFILES:
-            host.profiles.save(profile)
+        for saved_cluster in PROFILES:
+            host.saved_clusters.save(saved_cluster)
         host.waiting = PROFILES[1:]
         recorder = await open_recorder(folder / "cluster.journal")
         cluster = await state.open_cluster(recorder)
         if cluster is not None:
             opened = host.open(cluster.story)
-            if opened.target.environment == "DEMO":
+            if opened.config.environment == "DEMO":
                 opened.demo = host.demo = FakeDemo()
         settings = QSettings(str(folder / "window.ini"), QSettings.Format.IniFormat)
         window = MainWindow(host, app, settings, theme)

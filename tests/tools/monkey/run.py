@@ -19,7 +19,7 @@ from PySide6.QtWidgets import QApplication, QWidget
 from shiboken6 import isValid
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.config.saved_clusters import Profiles
+from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.monitor.clock import make_clock
@@ -111,12 +111,12 @@ async def _trouble(wire: Wire, rng: random.Random, findings: Findings) -> None:
 @asynccontextmanager
 async def _program(app: QApplication, home: Path, rng: random.Random) -> AsyncIterator[tuple[MainWindow, Wire]]:
     """Open what `app.desktop` opens, with files of its own; two clusters are live."""
-    profiles = Profiles(home / "config")
+    saved_clusters = SavedClusters(home / "config")
     settings = LiveSettings(SettingsFile(home / "config"))
     program = Program(
         DemoOptions(seed=rng.randrange(1000)),
         make_clock(),
-        profiles,
+        saved_clusters,
         Secrets(lambda: None),
         journals=home / "journals",
         scratch=home,
@@ -130,11 +130,11 @@ async def _program(app: QApplication, home: Path, rng: random.Random) -> AsyncIt
         window.resize(1280, 800)
         window.show()
         address = parse_address(f"http://127.0.0.1:{wire.port}")
-        target = ClusterConfig(
+        config = ClusterConfig(
             "prod-eu", (address,), Credentials(gateway.username, gateway.password), environment="PROD"
         )
         await host.start_demo()
-        await host.connect(target)
+        await host.connect(config)
         try:
             yield window, wire
         finally:

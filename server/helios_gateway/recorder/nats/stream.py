@@ -100,13 +100,13 @@ class SharedStream:
     last_run_s: when the event loop was last seen alive, by its clock
     """
 
-    def __init__(self, access: NatsAccess, target: ClusterConfig, apply: ApplyShared) -> None:
+    def __init__(self, access: NatsAccess, config: ClusterConfig, apply: ApplyShared) -> None:
         self._access = access
         self._redactor = Redactor(access.password, access.token)
-        self._target = target
+        self._config = config
         self._apply = apply
         # Gateways with another fold would draw other conclusions from the same observations.
-        self._cluster = shared_name(target.name)
+        self._cluster = shared_name(config.name)
         self._name = f"{self._cluster}-{FOLD_VERSION}"
         self._lease_bucket = lease_bucket(self._name, access.replicas)
         self._checkpoint_bucket = KeyValueConfig(self._name, history=2, replicas=access.replicas)
@@ -140,7 +140,7 @@ class SharedStream:
 
     @contextlib.asynccontextmanager
     async def _connected(self) -> AsyncIterator[Client]:
-        access, client = self._access, NatsClient(allows_plain_text=self._target.allows_plain_text)
+        access, client = self._access, NatsClient(allows_plain_text=self._config.allows_plain_text)
         try:
             with cancellable():
                 await client.connect(
@@ -302,7 +302,7 @@ class SharedStream:
                     # An hour is complete when later data is recorded: it can arrive late after an outage of NATS.
                     await self._recordings.store(monitor.history, monitor.recording.until_ns)
                 except (*FAILURES, RecordingError) as error:
-                    _log.warning("%s: recordings were not stored in NATS: %s", self._target.name, _error_text(error))
+                    _log.warning("%s: recordings were not stored in NATS: %s", self._config.name, _error_text(error))
 
     async def find_recording(self, since_ns: int, until_ns: int, target: Path) -> bool:
         """Write what other gateways recorded in that time to a new file. Return False if that is nothing.
@@ -333,7 +333,7 @@ class SharedStream:
 
     async def _observe_with_lease(self, monitor: Monitor, stream: JetStreamContext, lease: Lease) -> None:
         outbox = Outbox()
-        _log.warning("this gateway observes %s now", self._target.name)
+        _log.warning("this gateway observes %s now", self._config.name)
         self.is_holder = True
         try:
             await run_until_first_end(
@@ -342,17 +342,17 @@ class SharedStream:
                 self._save_checkpoints(monitor, stream),
             )
         except* LeaseLostError:
-            _log.warning("this gateway no longer observes %s", self._target.name)
+            _log.warning("this gateway no longer observes %s", self._config.name)
         finally:
             self.is_holder = False
             if outbox:
-                _log.warning("%d observations of %s were not shared", len(outbox), self._target.name)
+                _log.warning("%d observations of %s were not shared", len(outbox), self._config.name)
             await lease.release()
 
     async def _observe(self, monitor: Monitor, stream: JetStreamContext, outbox: Outbox) -> None:
         """Connect to the cluster, and write what happens, from the state after the last message of the stream."""
         last = await self._find_last(stream)
-        upstream = Monitor(self._target, now_ns=make_clock(), wall_ns=time.time_ns, rng=random.SystemRandom())
+        upstream = Monitor(self._config, now_ns=make_clock(), wall_ns=time.time_ns, rng=random.SystemRandom())
         upstream.continue_from(self._checkpoint(monitor))
 
         def on_observation(observation: Observation, _events: tuple[Event, ...]) -> None:
@@ -395,7 +395,7 @@ class SharedStream:
             try:
                 return (await stream.publish(self._name, data, headers=headers)).seq
             except MaxPayloadError:
-                _log.error("%s: an observation was not shared: %d bytes are too many", self._target.name, len(data))
+                _log.error("%s: an observation was not shared: %d bytes are too many", self._config.name, len(data))
                 return last
             except FAILURES as error:
                 if isinstance(error, APIError) and error.err_code in _WRONG_LAST_SEQUENCE:
@@ -411,7 +411,7 @@ class SharedStream:
             try:
                 await (await open_bucket(stream, self._checkpoint_bucket)).put(self._stream, data)
             except FAILURES as error:
-                _log.warning("%s: no checkpoint in NATS: %s", self._target.name, error)
+                _log.warning("%s: no checkpoint in NATS: %s", self._config.name, error)
 
     def _checkpoint(self, monitor: Monitor) -> Checkpoint:
         """Return the state after the last message."""

@@ -202,8 +202,8 @@ async def test_check_of_a_learner_counts_no_members() -> None:
     member = Member((code, json.dumps({**json.loads(text), "isLearner": True})))
     async with watching(member):
         address = Address("http", "127.0.0.1", member.port, source="etcd")
-        target = ClusterConfig("Test", (address,), Credentials())
-        found = await try_session(target.endpoint(address), time.time_ns, 60)
+        config = ClusterConfig("Test", (address,), Credentials())
+        found = await try_session(config.endpoint(address), time.time_ns, 60)
     assert (found.text, found.advice) == (
         "1 is a learner, and does not know the other members.",
         "Connect to a voting member.",

@@ -16,7 +16,7 @@ from aiohttp.test_utils import TestServer
 from packaging.requirements import Requirement
 
 from helios_desktop.core.config.resolve import SourceOptions, resolve_cluster
-from helios_desktop.core.config.saved_clusters import Profiles
+from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.address import Address
@@ -138,8 +138,10 @@ async def test_secrets_leave_the_environment_and_still_log_in(login: dict[str, s
     taken = take_secrets(environment)
     assert environment == kept
     source = SourceOptions(name="etcd://127.0.0.1:2379")
-    target = await resolve_cluster(source, profiles=Profiles(), secrets=Secrets(), environment=taken, prompt=None)
-    assert target.credentials == Credentials("root", "pw")
+    config = await resolve_cluster(
+        source, saved_clusters=SavedClusters(), secrets=Secrets(), environment=taken, prompt=None
+    )
+    assert config.credentials == Credentials("root", "pw")
 
 
 def test_no_nats_client_is_admitted_that_falls_back_from_tls_to_plain_text() -> None:

@@ -29,8 +29,8 @@ async def test_secret_goes_unencrypted_to_another_machine_only_if_allowed(
     monkeypatch.setattr(Address, "is_loopback", property(lambda address: is_local or address.host == "localhost"))
     async with await asyncio.start_server(greet, "127.0.0.1") as server:
         access = NatsAccess((f"nats://localhost:{server.sockets[0].getsockname()[1]}",), **login)
-        target = ClusterConfig("orders", (), Credentials(), allows_plain_text=is_allowed)
-        stream = SharedStream(access, target, lambda *_message: None)
+        config = ClusterConfig("orders", (), Credentials(), allows_plain_text=is_allowed)
+        stream = SharedStream(access, config, lambda *_message: None)
         async with in_background(stream._connected().__aenter__(), "connecting"):
             assert (b"s3cret" in await received.get()) is (is_local or is_allowed)
     assert ("Use tls://" in stream._explain()) is not (is_local or is_allowed)
