@@ -59,7 +59,7 @@ class Periodic(NamedTuple):
     node: str
 
 
-class Line(Struct, array_like=True, frozen=True, gc=False):
+class ChunkLine(Struct, array_like=True, frozen=True, gc=False):
     """An observation, the number of new events that it reported, and which of them is the message itself."""
 
     received_ns: Int64
@@ -77,19 +77,19 @@ class Line(Struct, array_like=True, frozen=True, gc=False):
         return Observation(self.observer, self.epoch, self.received_ns, self.kind, self.text, self.source, self.status)
 
 
-def line_of(seen: Observation, events: int = 0, periodic: Periodic | None = None) -> Line:
+def line_of(seen: Observation, events: int = 0, periodic: Periodic | None = None) -> ChunkLine:
     """Return the line for an observation."""
-    return Line(
+    return ChunkLine(
         seen.received_ns, seen.observer, seen.epoch, seen.kind, seen.text, seen.source, seen.status, events, periodic
     )
 
 
 _encode: Final = msgspec.json.Encoder()
-_lines: Final = msgspec.json.Decoder(Line)
+_lines: Final = msgspec.json.Decoder(ChunkLine)
 _counts: Final = msgspec.json.Decoder(PeriodicCounts)
 
 
-def _wide_bytes(line: Line) -> int:
+def _wide_bytes(line: ChunkLine) -> int:
     """Return the memory of the texts of a line that are not ASCII. One character can make all others wider."""
     texts = line.text, line.observer, line.source
     return sum((4 if _FOUR_BYTES.search(text) else 2) * len(text) for text in texts if not text.isascii())
@@ -106,7 +106,7 @@ class ChunkBuilder:
         self._first_ns = self._last_ns = 0
         self._characters = self._original_bytes = self._wide_bytes = 0
         self._periodic: defaultdict[str, Counter[str]] = defaultdict(Counter)
-        self._new_lines: list[Line] = []
+        self._new_lines: list[ChunkLine] = []
         self._compressor = zlib.compressobj()
         self._stream = b""
 
@@ -115,7 +115,7 @@ class ChunkBuilder:
         """Whether the next observation needs another chunk."""
         return self.next_seq - self._first_seq >= MAX_LINES or self._characters >= MAX_CHARACTERS
 
-    def add(self, line: Line) -> None:
+    def add(self, line: ChunkLine) -> None:
         """Append a line."""
         if self.next_seq == self._first_seq:
             self._first_ns = line.received_ns
@@ -152,14 +152,14 @@ def inflate(packed: object) -> bytes:
         raise DamagedError("compressed data in it is invalid, or has an impossible size") from None
 
 
-def _decode_line(line: bytes | bytearray) -> Line:
+def _decode_line(line: bytes | bytearray) -> ChunkLine:
     # msgspec checks the length of a text only after it was decoded, to up to four bytes per character.
     if len(line) > _MAX_LINE_BYTES and len(line) - 5 * line.replace(b"\\\\", b"").count(b"\\u00") > _MAX_LINE_BYTES:
         raise msgspec.ValidationError("the line is too long")
     return _lines.decode(line)
 
 
-def decode_lines(packed: object, header: ChunkHeader) -> list[Line]:
+def decode_lines(packed: object, header: ChunkHeader) -> list[ChunkLine]:
     """Return the lines of a chunk. Raises `DamagedError`."""
     data, count = inflate(packed), header.last_seq - header.first_seq + 1
     if data.rfind(b"\n", 0, -1) > _MAX_BYTES_BEFORE_LAST_LINE:
@@ -186,7 +186,7 @@ def decode_counts(text: str) -> PeriodicCounts:
         raise DamagedError("it has invalid text") from error
 
 
-def numbered(lines: Sequence[Line], header: ChunkHeader) -> Iterator[tuple[int, int, Line]]:
+def numbered(lines: Sequence[ChunkLine], header: ChunkHeader) -> Iterator[tuple[int, int, ChunkLine]]:
     """Yield the lines of a chunk, each after its own number and the number of its first event."""
     event = header.first_event
     for seq, line in enumerate(lines, header.first_seq):

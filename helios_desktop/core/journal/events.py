@@ -8,7 +8,7 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from helios_desktop.core.journal.chunk import ChunkHeader, Line, line_of, numbered
+from helios_desktop.core.journal.chunk import ChunkHeader, ChunkLine, line_of, numbered
 from helios_desktop.core.journal.database import check_cancelled
 from helios_desktop.core.model.event import Event, StoredFact, restore_fact, store_fact, summary
 from helios_desktop.core.model.event_types import Severity, severity_of
@@ -34,10 +34,10 @@ class _Details(Struct, frozen=True, gc=False, omit_defaults=True):
     evidence:    None stands for `observation`
     """
 
-    observation: Line
+    observation: ChunkLine
     fact: StoredFact | None = None
     timestamp: str = ""
-    evidence: tuple[Line | None, ...] = ()
+    evidence: tuple[ChunkLine | None, ...] = ()
     after_ns: Int64 | None = None
     is_pushed: bool = False
 
@@ -75,12 +75,12 @@ class StoredEvent(Struct, array_like=True, frozen=True, gc=False):
     is_derived: int
     summary: str | None
     raw: str
-    details: str | Line
+    details: str | ChunkLine
 
     def event(self) -> Event | None:
         """Return the whole event, None if it is in a format of a later version."""
         check_cancelled()  # a long message can take a second to decode
-        if isinstance(self.details, Line):
+        if isinstance(self.details, ChunkLine):
             return plain_event(self.details.observation(), self.node)
         try:
             details = _decode(self.details)
@@ -107,7 +107,7 @@ class StoredEvent(Struct, array_like=True, frozen=True, gc=False):
         """Return the event as the timeline lists it."""
         check_cancelled()
         text = self.summary or ""
-        if isinstance(self.details, Line):
+        if isinstance(self.details, ChunkLine):
             text = summary(plain_event(self.details.observation(), self.node))
         severity, is_derived = severity_of(self.type), bool(self.is_derived)
         return JournalRow(
@@ -135,7 +135,7 @@ def plain_event(observation: Observation, node: str) -> Event:
     return Event(event_type, at_ns, message.timestamp, observer, node, message.body, observation)
 
 
-def periodic_events(lines: Sequence[Line], header: ChunkHeader) -> Iterator[StoredEvent]:
+def periodic_events(lines: Sequence[ChunkLine], header: ChunkHeader) -> Iterator[StoredEvent]:
     """Yield the periodic messages of a chunk, oldest first."""
     for seq, first_event, line in numbered(lines, header):
         if line.periodic is not None:

@@ -15,7 +15,7 @@ from typing import Any, Final, Self
 from helios_desktop.core.journal.chunk import (
     HEADER_COLUMNS,
     ChunkHeader,
-    Line,
+    ChunkLine,
     PeriodicCounts,
     decode_counts,
     decode_lines,
@@ -95,7 +95,7 @@ class JournalReader:
     def __init__(self, path: Path) -> None:
         self.path = path
         self._connection = open_to_read(path)
-        self._last_read: tuple[ChunkHeader, list[Line]] | None = None
+        self._last_read: tuple[ChunkHeader, list[ChunkLine]] | None = None
 
     def __enter__(self) -> Self:
         return self
@@ -146,7 +146,7 @@ class JournalReader:
         """Return the newest chunk that meets an SQL condition."""
         return next(iter(self.chunks(where, *values, order="first_seq DESC", limit=1)), None)
 
-    def lines(self, chunk: ChunkHeader) -> list[Line]:
+    def lines(self, chunk: ChunkHeader) -> list[ChunkLine]:
         """Return the lines of a chunk. Call it within the `snapshot` in which the header was read."""
         if self._last_read is None or self._last_read[0] != chunk:
             self._last_read = None  # so that two large chunks are never in memory at once

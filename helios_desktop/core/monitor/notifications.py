@@ -76,14 +76,14 @@ class Notification(Struct, frozen=True):
     until_ns: int | None = None
 
 
-class Channel(StrEnum):
+class AlertChannel(StrEnum):
     """Where notifications are sent. Programs read the values; they are also the names of the settings."""
 
     WEBHOOK = "webhook"
     COMMAND = "command"
 
 
-def channel_name(channel: Channel) -> str:
+def channel_name(channel: AlertChannel) -> str:
     """Return the name of a channel as the user sees it."""
     return channel.capitalize()
 
@@ -96,7 +96,7 @@ class ChannelResult(Struct, frozen=True):
     advice: the next step for the user, "" for none
     """
 
-    step: Channel
+    step: AlertChannel
     outcome: Outcome
     took_s: float
     text: str
@@ -136,8 +136,8 @@ class Notifier:
         self._settings = settings
         self._now_ns = now_ns
         self._sleep = sleep
-        self._queues: Mapping[Channel, Queue[tuple[int, Notification]]] = {
-            channel: Queue(MAX_QUEUED) for channel in Channel
+        self._queues: Mapping[AlertChannel, Queue[tuple[int, Notification]]] = {
+            channel: Queue(MAX_QUEUED) for channel in AlertChannel
         }
 
     def send(self, notification: Notification) -> None:
@@ -151,7 +151,7 @@ class Notifier:
     async def run(self) -> None:
         """Deliver notifications until cancelled."""
         async with asyncio.TaskGroup() as group:
-            for channel in Channel:
+            for channel in AlertChannel:
                 group.create_task(keep_running(partial(self._deliver_all, channel), f"the alert {channel}"))
 
     async def send_test(self) -> tuple[ChannelResult, ...]:
@@ -160,14 +160,14 @@ class Notifier:
         test = Notification(
             "Helios Desktop", "TEST", "test", False, Severity.INFO, "This is a test notification.", now_ns
         )
-        channels = [channel for channel in Channel if self._setting(channel)]
+        channels = [channel for channel in AlertChannel if self._setting(channel)]
         return tuple(await asyncio.gather(*(self._test(channel, test) for channel in channels)))
 
-    def _setting(self, channel: Channel) -> str:
+    def _setting(self, channel: AlertChannel) -> str:
         settings = self._settings()
-        return (settings.webhook if channel is Channel.WEBHOOK else settings.command).strip()
+        return (settings.webhook if channel is AlertChannel.WEBHOOK else settings.command).strip()
 
-    async def _test(self, channel: Channel, notification: Notification) -> ChannelResult:
+    async def _test(self, channel: AlertChannel, notification: Notification) -> ChannelResult:
         started = time.monotonic()
         outcome, advice = Outcome.OK, ""
         try:
@@ -176,7 +176,7 @@ class Notifier:
             outcome, text, advice = Outcome.FAILED, str(error), error.advice
         return ChannelResult(channel, outcome, time.monotonic() - started, text, advice)
 
-    async def _deliver_all(self, channel: Channel) -> None:
+    async def _deliver_all(self, channel: AlertChannel) -> None:
         while True:
             queued_ns, notification = await self._queues[channel].get()
             backoff = Backoff(random.SystemRandom())
@@ -193,13 +193,15 @@ class Notifier:
                     _log.info("%s: attempt %d failed: %s", channel, backoff.failures, error)
                 await self._sleep((backoff.retry_ns - now_ns) / NS)
 
-    async def _deliver(self, channel: Channel, notification: Notification) -> str:
+    async def _deliver(self, channel: AlertChannel, notification: Notification) -> str:
         """Return a sentence that says what happened, "" if the channel is not set. Raises `_DeliveryError`."""
         setting = self._setting(channel)
         if not setting:
             return ""
         try:
-            return await (_post if channel is Channel.WEBHOOK else _run)(setting, notification_record(notification))
+            return await (_post if channel is AlertChannel.WEBHOOK else _run)(
+                setting, notification_record(notification)
+            )
         except _DeliveryError:
             raise
         except Exception as error:  # noqa: BLE001 - its message is not logged, because it can contain the URL

@@ -89,7 +89,7 @@ class MenuSection(Enum):
     CONNECTION = auto()
     CLUSTER = auto()
     PROGRAM = auto()
-    HOLDING = auto()
+    PAUSE = auto()
     GRAPHS = auto()
     WINDOW = auto()
     DETAILS = auto()

@@ -35,7 +35,7 @@ MENUS: Final = {
         MenuSection.PROGRAM,
     ),
     "&View": (
-        MenuSection.HOLDING,
+        MenuSection.PAUSE,
         MenuSection.GRAPHS,
         MenuSection.WINDOW,
         MenuSection.DETAILS,

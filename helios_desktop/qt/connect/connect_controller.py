@@ -31,7 +31,7 @@ class ConnectController:
 
     say:           shows a failure
     show_busy:     called when a command starts and ends
-    list_profiles: called after the saved clusters changed
+    list_saved_clusters: called after the saved clusters changed
     """
 
     def __init__(

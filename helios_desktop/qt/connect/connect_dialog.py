@@ -35,11 +35,11 @@ class Answer:
 
 
 class ConnectDialog(ModalDialog):
-    """Open it with `show_dialog`. If it is accepted, `answer` is set, and a profile with a name is saved.
+    """Open it with `show_dialog`. If it is accepted, `answer` is set, and a saved cluster with a name is saved.
 
-    known:      the profile that fills the fields initially
+    known:      the saved cluster that fills the fields initially
     reason:     why the dialog is shown again
-    only_saves: edit a profile without connecting; a name is required, a secret is not
+    only_saves: edit a saved cluster without connecting; a name is required, a secret is not
     check_one:  tests one gateway. Closing the dialog or changing a field cancels the test
     """
 
@@ -150,7 +150,7 @@ class ConnectDialog(ModalDialog):
     def _saved_cluster(self) -> SavedCluster:
         name = self.name.text().strip()
         known = self._known
-        # Connecting under another name creates a new profile; editing the name does not.
+        # Connecting under another name creates a new saved cluster; editing the name does not.
         is_known = known is not None and bool(known.id) and (self._only_saves or known.name == name)
         saved_id = known.id if known is not None and is_known else ""
         if name and not saved_id:

@@ -1,4 +1,4 @@
-"""Makes the configuration of a cluster from a profile and credentials, or names the field that is wrong."""
+"""Makes the configuration of a cluster from a saved cluster and credentials, or names the field that is wrong."""
 
 import re
 from collections.abc import Iterator
@@ -23,7 +23,7 @@ Field = Literal["address", "ca_file", "tls_server_name", "plain_text", "token"]
 
 
 class TargetError(ValueError):
-    """The profile or the credentials are invalid. `field` has the mistake; the message is for the user."""
+    """The saved cluster or the credentials are invalid. `field` has the mistake; the message is for the user."""
 
     def __init__(self, field: Field, sentence: str) -> None:
         super().__init__(sentence)
@@ -31,7 +31,7 @@ class TargetError(ValueError):
 
 
 def make_config(saved_cluster: SavedCluster, credentials: Credentials) -> ClusterConfig:
-    """Return the configuration of a profile; without a name, it is named after its gateways. Reads the CA file.
+    """Return the configuration of a saved cluster; without a name, it is named after its gateways. Reads the CA file.
 
     Raises `TargetError`.
     """

@@ -31,7 +31,7 @@ class GraphsPanel(GraphCanvas):
 
     event_activated = Signal(object)
     """The user clicked something that began with this event: its number in the log."""
-    hold_requested = Signal()
+    pause_requested = Signal()
     """The user selected a time range, so the window should pause."""
     pointed = Signal(object)
     """The pointer is at this time, in epoch nanoseconds; None when it left."""
@@ -70,7 +70,7 @@ class GraphsPanel(GraphCanvas):
     def _range_changed(self) -> None:
         self._point_at(None)
         if self.range.selected is not None and not self.view.is_paused and not self.view.is_replay:
-            self.hold_requested.emit()
+            self.pause_requested.emit()
         self.redraw()
         self._settled.start()
 

@@ -13,14 +13,14 @@ from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.widgets.dialogs import bring_up
 
 if TYPE_CHECKING:
-    from helios_desktop.qt.manage.profiles_dialog import ProfilesDialog
+    from helios_desktop.qt.manage.saved_clusters_dialog import SavedClustersDialog
     from helios_desktop.qt.manage.settings_dialog import SettingsDialog
 
 
 class SettingsController:
     """Creates the dialogs for settings and saved clusters when they are needed.
 
-    list_profiles: called after the saved clusters changed
+    list_saved_clusters: called after the saved clusters changed
     say:           shows the mistakes in the settings file; called with "" once they are corrected
     """
 
@@ -45,7 +45,7 @@ class SettingsController:
         self.names_for: Callable[[tuple[str, ...]], Mapping[str, str]] = lambda _path: {}
         """Returns the possible keys of a setting that is a table, with their titles."""
         self.settings: SettingsDialog | None = None
-        self.saved_clusters: ProfilesDialog | None = None
+        self.saved_clusters: SavedClustersDialog | None = None
 
     def set_theme(self, theme: Theme) -> None:
         """Apply a theme."""
@@ -102,9 +102,9 @@ class SettingsController:
     def show_saved_clusters(self) -> None:
         """Show the saved clusters."""
         if self.saved_clusters is None:
-            from helios_desktop.qt.manage.profiles_dialog import ProfilesDialog  # noqa: PLC0415 - see above
+            from helios_desktop.qt.manage.saved_clusters_dialog import SavedClustersDialog  # noqa: PLC0415 - see above
 
-            self.saved_clusters = ProfilesDialog(
+            self.saved_clusters = SavedClustersDialog(
                 self._host.saved_clusters, self._host.secrets, self._tasks, self._theme, self._window
             )
             self.saved_clusters.open_requested.connect(self._connect_controller.open_saved)

@@ -31,7 +31,7 @@ class TimelinePanel(QWidget):
     """The user selected an event: its number, which has 64 bits."""
     inspect_requested = Signal(object)
     """The user pressed Enter on an event, which the inspector should show."""
-    hold_requested = Signal()
+    pause_requested = Signal()
     """The user scrolled away or selected a row, so the window should pause."""
     live_requested = Signal()
     """The user wants to see the newest events."""
@@ -285,4 +285,4 @@ class TimelinePanel(QWidget):
 
     def _moved(self) -> None:
         if not self._view.is_paused:
-            self.hold_requested.emit()
+            self.pause_requested.emit()

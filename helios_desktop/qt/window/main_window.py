@@ -489,12 +489,12 @@ class MainWindow(QMainWindow):
         self._start_controller.connect_signals(
             self._connect_controller, self.history_controller.replay_controller, self.settings_controller
         )
-        self.panels.charts.hold_requested.connect(self.pause)
+        self.panels.charts.pause_requested.connect(self.pause)
         self.panels.seek_requested.connect(self.history_controller.replay_controller.seek_event)
         self.panels.inspector.changes_requested.connect(self.history_controller.comparison_controller.show_since)
         self.panels.charts.range_selected.connect(self.history_controller.comparison_controller.set_cursors)
         self.history_controller.comparison_controller.event_activated.connect(self.panels.seek)
-        self.panels.timeline.hold_requested.connect(self.pause)
+        self.panels.timeline.pause_requested.connect(self.pause)
         self.panels.timeline.live_requested.connect(self.go_live)
         self.panels.add_actions(self.commands)
         self.panels.add_to_pacer(self.pacer)

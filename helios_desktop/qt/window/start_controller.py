@@ -23,7 +23,7 @@ class StartController:
     """Owns `page`. Call `close` when the window is closed.
 
     say:           shows an error
-    list_profiles: called after the clusters that wait for the user have changed
+    list_saved_clusters: called after the clusters that wait for the user have changed
     """
 
     def __init__(
@@ -102,5 +102,5 @@ class StartController:
             self._tasks.start(self._replay_example(path))
 
     async def _replay_example(self, path: Path) -> None:
-        # The example has an earlier format. The returned message, that it was converted, is of no use to the user.
-        await self._host.open_recording(path)
+        if message := await self._host.open_recording(path):
+            self._say(message)

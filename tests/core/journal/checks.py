@@ -7,7 +7,7 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Final
 
-from helios_desktop.core.journal.chunk import MAX_LINES, ChunkHeader, Line, decode_counts, decode_lines
+from helios_desktop.core.journal.chunk import MAX_LINES, ChunkHeader, ChunkLine, decode_counts, decode_lines
 from helios_desktop.core.journal.events import periodic_events
 
 PAGE: Final = 4_096
@@ -27,7 +27,7 @@ def damage_page_of(path: Path, table: str, *, is_root: bool) -> None:
     path.write_bytes(content)
 
 
-def chunks_of(connection: sqlite3.Connection) -> list[tuple[ChunkHeader, list[Line]]]:
+def chunks_of(connection: sqlite3.Connection) -> list[tuple[ChunkHeader, list[ChunkLine]]]:
     """Return the headers and lines of all chunks."""
     rows = connection.execute("SELECT * FROM chunk ORDER BY first_seq").fetchall()
     return [(header := ChunkHeader(*row[:6]), decode_lines(row[-1], header)) for row in rows]

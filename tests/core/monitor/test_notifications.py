@@ -25,7 +25,7 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.notifications import (
     MAX_QUEUED,
     RETRY_S,
-    Channel,
+    AlertChannel,
     ChannelResult,
     Notification,
     Notifier,
@@ -261,8 +261,12 @@ async def test_test_sends_to_each_target_that_is_set(chat: Chat) -> None:
     assert await Notifier(AlertSettings).send_test() == ()
     settings = AlertSettings(webhook=chat.url, command=python("raise SystemExit(3)"))
     webhook, command = await Notifier(lambda: settings).send_test()
-    assert (webhook.step, webhook.outcome, webhook.text) == (Channel.WEBHOOK, Outcome.OK, "Delivered to 127.0.0.1.")
-    assert (command.step, command.outcome) == (Channel.COMMAND, Outcome.FAILED)
+    assert (webhook.step, webhook.outcome, webhook.text) == (
+        AlertChannel.WEBHOOK,
+        Outcome.OK,
+        "Delivered to 127.0.0.1.",
+    )
+    assert (command.step, command.outcome) == (AlertChannel.COMMAND, Outcome.FAILED)
     assert command.text == f"{sys.executable} failed with exit code 3."
     assert "test notification" in str(chat.bodies.get_nowait()["text"])
 

@@ -46,8 +46,8 @@ class CommandsScene:
         for control in (self.field, self.button, self.table):
             column.addWidget(control)
         self.actions = (
-            Action("one.hold", "&Hold", self.does("hold"), MenuSection.HOLDING, "Space", dynamic_title=self.title),
-            Action("one.live", "&Live", self.does("live"), MenuSection.HOLDING, "L"),
+            Action("one.hold", "&Hold", self.does("hold"), MenuSection.PAUSE, "Space", dynamic_title=self.title),
+            Action("one.live", "&Live", self.does("live"), MenuSection.PAUSE, "L"),
             Action("one.next", "&Next", self.does("next"), MenuSection.EVENTS, "Right", needs=needs_replay),
             Action(
                 "one.again", "&Reconnect", self.does("again"), MenuSection.CONNECTION, "Ctrl+R", needs=needs_connection

@@ -14,7 +14,7 @@ from helios_desktop.qt.commands.shortcuts_dialog import ShortcutsDialog
 from helios_desktop.qt.style.theme import DARK, LIGHT
 
 DEMO = Action("one.demo", "Try the &demo", lambda: None, MenuSection.CLUSTERS, "Ctrl+D")
-HOLD = Action("one.hold", "&Hold", lambda: None, MenuSection.HOLDING, "Space")
+HOLD = Action("one.hold", "&Hold", lambda: None, MenuSection.PAUSE, "Space")
 FIND = Action("one.find", "&Find", lambda: None, MenuSection.SEARCH, "Ctrl+F")
 BARE = Action("one.bare", "&Report", lambda: None, MenuSection.RECORDINGS)
 

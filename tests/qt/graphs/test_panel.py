@@ -51,7 +51,7 @@ def panel(qtbot: QtBot, view: ViewContext, settings: QSettings) -> GraphsPanel:
     """Return a panel in a window of 1 000 pixels, which pauses the view as the main window does."""
     made = GraphsPanel(view, settings)
     qtbot.addWidget(made)
-    made.hold_requested.connect(lambda: view.pause(True))
+    made.pause_requested.connect(lambda: view.pause(True))
     made.resize(1_000, 300)
     made.set_heights(2, 100)
     made.show()

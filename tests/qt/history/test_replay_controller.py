@@ -281,7 +281,7 @@ async def test_choosing_a_row_moves_the_replay_there(replaying: MainWindow, unti
 async def test_scrolling_pauses_the_replay_and_not_the_view(replaying: MainWindow) -> None:
     replaying.history_controller.replay_controller.toggle_play()
     assert replay_of(replaying).is_playing
-    replaying.panels.charts.hold_requested.emit()
+    replaying.panels.charts.pause_requested.emit()
     assert not replay_of(replaying).is_playing
     assert not replaying.view.is_paused
 

@@ -137,7 +137,7 @@ def test_incident_opens_by_key_and_by_a_click_on_its_count(incidents: Incidents)
 def test_selecting_an_incident_or_one_of_its_events_reports_it_and_pauses(incidents: Incidents) -> None:
     incidents.add(incident(10), change(12, "a"), incident(10, until_s=51))
     panel, model = incidents.panel, incidents.model
-    activated, paused = QSignalSpy(panel.event_activated), QSignalSpy(panel.hold_requested)
+    activated, paused = QSignalSpy(panel.event_activated), QSignalSpy(panel.pause_requested)
     view = panel.incident_list
     view.expand(model.index(0, 0))
     for index in (model.index(0, 0), model.index(0, 0, model.index(0, 0))):
@@ -217,7 +217,7 @@ def test_time_without_data_is_a_row(incidents: Incidents) -> None:
 def test_tab_into_the_incidents_does_not_pause_the_view(incidents: Incidents) -> None:
     incidents.add(incident(10, until_s=51), incident(100, "node2", until_s=104))
     panel, view = incidents.panel, incidents.panel.incident_list
-    activated, paused = QSignalSpy(panel.event_activated), QSignalSpy(panel.hold_requested)
+    activated, paused = QSignalSpy(panel.event_activated), QSignalSpy(panel.pause_requested)
     QApplication.sendEvent(view, QFocusEvent(QEvent.Type.FocusIn, Qt.FocusReason.TabFocusReason))
     assert view.currentIndex().row() == 0
     assert (activated.count(), paused.count()) == (0, 0)

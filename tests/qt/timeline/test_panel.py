@@ -49,7 +49,7 @@ class Timeline:
     def __init__(self, qtbot: QtBot, source: ClusterSource | None) -> None:
         self.view = ViewContext(DARK, TimeStyle.UTC)
         self.panel = TimelinePanel(self.view, strict_tasks())
-        self.panel.hold_requested.connect(lambda: self.view.pause(True))
+        self.panel.pause_requested.connect(lambda: self.view.pause(True))
         self.panel.live_requested.connect(lambda: self.view.pause(False))
         qtbot.addWidget(self.panel)
         self.panel.resize(1_000, 320)

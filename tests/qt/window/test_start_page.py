@@ -10,6 +10,7 @@ from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.journal.files import opened
+from helios_desktop.core.recordings.saving import needs_rebuild
 from helios_desktop.core.recordings.state_at import state_at
 from helios_desktop.qt.clusters.saved_clusters import add_recording, recent_recordings
 from helios_desktop.qt.style.theme import DARK
@@ -56,6 +57,7 @@ async def test_example_is_replayed_from_a_recording_that_comes_with_the_program(
 
 async def test_example_recording_shows_the_story_of_the_page(tmp_path: Path) -> None:
     with opened(unpack_example(tmp_path)) as reader:
+        assert not needs_rebuild(reader), "run `python -m tests.tools.example_recording`"
         state = state_at(reader, reader.runs()[-1], reader.seq_at(2**62))
     assert [span.leader for span in state.leaderships] == ["node1", "node2"]
     assert [one.node for one in state.open_incidents.incidents] == ["node1"]

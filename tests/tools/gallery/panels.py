@@ -1,6 +1,6 @@
 """What the gallery shows: each panel, popover and dialog, and how one comes to it. A new one is one entry.
 
-`test_gallery.py` fails where the window has a panel, or the program a dialog, that nothing here shows.
+`test_main_window_gallery.py` fails where the window has a panel, or the program a dialog, that nothing here shows.
 """
 
 from collections.abc import AsyncIterator, Awaitable, Callable
@@ -32,7 +32,7 @@ from helios_desktop.qt.history.history_table import HistoryTable
 from helios_desktop.qt.history.notes_controller import NoteDialog
 from helios_desktop.qt.history.notes_dialog import NotesDialog
 from helios_desktop.qt.history.saving_dialogs import SaveDialog
-from helios_desktop.qt.manage.profiles_dialog import ProfilesDialog
+from helios_desktop.qt.manage.saved_clusters_dialog import SavedClustersDialog
 from helios_desktop.qt.manage.settings_dialog import SettingsDialog
 from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.timeline.panel import TimelinePanel
@@ -264,7 +264,13 @@ SHOWN: Final = (
     Panel(DIALOGS, "Connect", ConnectDialog, _opened("cluster.connect", ConnectDialog), frozenset({"empty"})),
     Panel(DIALOGS, "Connect, tested", ConnectDialog, _tested, frozenset({"refused"})),
     Panel(DIALOGS, "Compare data", CompareDialog, _compare, frozenset({"live"})),
-    Panel(DIALOGS, "Saved clusters", ProfilesDialog, _opened("clusters.manage", ProfilesDialog), frozenset({"live"})),
+    Panel(
+        DIALOGS,
+        "Saved clusters",
+        SavedClustersDialog,
+        _opened("clusters.manage", SavedClustersDialog),
+        frozenset({"live"}),
+    ),
     Panel(DIALOGS, "Settings", SettingsDialog, _opened("settings.show", SettingsDialog), frozenset({"live"})),
     Panel(DIALOGS, "Shortcuts", ShortcutsDialog, _opened("shortcuts.show", ShortcutsDialog), frozenset({"live"})),
     Panel(DIALOGS, "What changed?", ChangesDialog, _opened("changes.show", ChangesDialog), SOME | {"loading"}),

@@ -145,6 +145,6 @@ async def test_secrets_leave_the_environment_and_still_log_in(login: dict[str, s
 
 
 def test_no_nats_client_is_admitted_that_falls_back_from_tls_to_plain_text() -> None:
-    project = tomllib.loads((Path(__file__).parents[4] / "pyproject.toml").read_text("utf-8"))["project"]
+    project = tomllib.loads((Path(__file__).parents[3] / "pyproject.toml").read_text("utf-8"))["project"]
     (required,) = (Requirement(text) for text in project["optional-dependencies"]["nats"])
     assert "2.16.99" not in required.specifier

@@ -31,7 +31,7 @@ from helios_desktop.qt.widgets.table_model import TableModel
 from helios_desktop.qt.wording.connection_text import gateways_text
 
 
-class ProfileColumn(IntEnum):
+class SavedClusterColumn(IntEnum):
     """The columns from left to right."""
 
     NAME = 0
@@ -42,10 +42,10 @@ class ProfileColumn(IntEnum):
 
 _HEIGHT_PX: Final = 480
 _ROW_PX: Final = 24
-_WIDTHS_PX: Final = {ProfileColumn.NAME: 230, ProfileColumn.ENVIRONMENT: 110, ProfileColumn.USER: 110}
+_WIDTHS_PX: Final = {SavedClusterColumn.NAME: 230, SavedClusterColumn.ENVIRONMENT: 110, SavedClusterColumn.USER: 110}
 
 
-class ProfilesModel(TableModel[SavedCluster]):
+class SavedClustersModel(TableModel[SavedCluster]):
     """One row per saved cluster."""
 
     def __init__(self) -> None:
@@ -64,10 +64,10 @@ class ProfilesModel(TableModel[SavedCluster]):
                 return None
 
 
-class ProfileDelegate(QStyledItemDelegate):
+class SavedClusterDelegate(QStyledItemDelegate):
     """Draws the environment labels as badges. There is no focus frame, because the selected row shows the focus."""
 
-    def __init__(self, model: ProfilesModel, theme: Theme, parent: QWidget) -> None:
+    def __init__(self, model: SavedClustersModel, theme: Theme, parent: QWidget) -> None:
         super().__init__(parent)
         self._model = model
         self.theme = theme
@@ -76,19 +76,19 @@ class ProfileDelegate(QStyledItemDelegate):
         """Remove the focus frame, and the text of the label that `paint` draws."""
         super().initStyleOption(option, index)
         option.state &= ~QStyle.StateFlag.State_HasFocus
-        if index.column() == ProfileColumn.ENVIRONMENT:
+        if index.column() == SavedClusterColumn.ENVIRONMENT:
             option.text = ""
 
     def paint(self, painter: QPainter, option: QStyleOptionViewItem, index: Index) -> None:
         """Draw a cell."""
         super().paint(painter, option, index)
         row = self._model.rows[index.row()]
-        if index.column() == ProfileColumn.ENVIRONMENT:
+        if index.column() == SavedClusterColumn.ENVIRONMENT:
             at = QPointF(option.rect.left() + SPACE, option.rect.center().y() + 1)
             draw_environment(painter, at, row.environment, self.theme, row.colour)
 
 
-class ProfilesDialog(ModalDialog):
+class SavedClustersDialog(ModalDialog):
     """Call `refresh` if the saved clusters were changed elsewhere."""
 
     open_requested = Signal(object)
@@ -105,9 +105,9 @@ class ProfilesDialog(ModalDialog):
         self._saved_clusters = saved_clusters
         self._trash = Trash(saved_clusters, secrets)
         self._tasks = tasks
-        self.model = ProfilesModel()
+        self.model = SavedClustersModel()
         self.table = QTreeView()
-        self._delegate = ProfileDelegate(self.model, theme, self.table)
+        self._delegate = SavedClusterDelegate(self.model, theme, self.table)
         self.problem = make_note(kind="problem")
         self.empty = make_note("No saved clusters. To save one, choose “Connect to a cluster…” and enter a name.")
         self.open_ = QPushButton("Connect")
@@ -210,7 +210,7 @@ class ProfilesDialog(ModalDialog):
         table.setSelectionMode(QAbstractItemView.SelectionMode.SingleSelection)
         header = table.header()
         header.setStretchLastSection(False)
-        header.setSectionResizeMode(ProfileColumn.GATEWAYS, QHeaderView.ResizeMode.Stretch)
+        header.setSectionResizeMode(SavedClusterColumn.GATEWAYS, QHeaderView.ResizeMode.Stretch)
         for column, width in _WIDTHS_PX.items():
             table.setColumnWidth(column, width)
         self._connect_signals()

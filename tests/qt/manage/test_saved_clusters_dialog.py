@@ -10,7 +10,7 @@ from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.system.tasks import Tasks
-from helios_desktop.qt.manage.profiles_dialog import ProfileColumn, ProfilesDialog
+from helios_desktop.qt.manage.saved_clusters_dialog import SavedClusterColumn, SavedClustersDialog
 from helios_desktop.qt.style.theme import DARK, LIGHT
 from tests.qt.recordings import Until
 from tests.qt.scene import FakeHost
@@ -23,13 +23,13 @@ DEV = SavedCluster(id="dev", name="Dev", addresses=("localhost:1",), username="m
 
 
 @pytest.fixture
-async def dialog(qapp: QApplication, host: FakeHost) -> AsyncIterator[ProfilesDialog]:
+async def dialog(qapp: QApplication, host: FakeHost) -> AsyncIterator[SavedClustersDialog]:
     """Give the dialog with three clusters, open."""
     for saved_cluster in (DEV, PROD, STAGE):
         host.saved_clusters.save(saved_cluster)
     failures: list[BaseException] = []
     tasks = Tasks(failures.append)
-    made = ProfilesDialog(host.saved_clusters, host.secrets, tasks, DARK)
+    made = SavedClustersDialog(host.saved_clusters, host.secrets, tasks, DARK)
     QAbstractItemModelTester(made.model, QAbstractItemModelTester.FailureReportingMode.Fatal)
     made.show()
     yield made
@@ -38,22 +38,22 @@ async def dialog(qapp: QApplication, host: FakeHost) -> AsyncIterator[ProfilesDi
     assert not failures
 
 
-def shown(dialog: ProfilesDialog) -> list[str]:
+def shown(dialog: SavedClustersDialog) -> list[str]:
     return [row.name for row in dialog.model.rows]
 
 
-def choose(dialog: ProfilesDialog, name: str) -> None:
+def choose(dialog: SavedClustersDialog, name: str) -> None:
     dialog.table.setCurrentIndex(dialog.model.index(shown(dialog).index(name), 0))
 
 
-async def test_clusters_are_listed_in_the_order_of_the_file(dialog: ProfilesDialog) -> None:
+async def test_clusters_are_listed_in_the_order_of_the_file(dialog: SavedClustersDialog) -> None:
     assert shown(dialog) == ["Dev", "Production", "Staging"]
-    row = [dialog.model.index(1, column).data() for column in ProfileColumn]
+    row = [dialog.model.index(1, column).data() for column in SavedClusterColumn]
     assert row == ["Production", "PROD", "a:1 + 1", ""]
 
 
 async def test_a_cluster_is_removed_without_a_question_and_comes_back_with_its_password(
-    dialog: ProfilesDialog, host: FakeHost, until: Until
+    dialog: SavedClustersDialog, host: FakeHost, until: Until
 ) -> None:
     await host.secrets.set("prod", "password", "hush")
     choose(dialog, "Production")
@@ -66,7 +66,7 @@ async def test_a_cluster_is_removed_without_a_question_and_comes_back_with_its_p
     assert await host.secrets.get("prod", "password") == "hush"
 
 
-async def test_a_copy_gets_a_name_of_its_own(dialog: ProfilesDialog, until: Until) -> None:
+async def test_a_copy_gets_a_name_of_its_own(dialog: SavedClustersDialog, until: Until) -> None:
     choose(dialog, "Production")
     dialog.copy.click()
     choose(dialog, "Production")
@@ -74,7 +74,7 @@ async def test_a_copy_gets_a_name_of_its_own(dialog: ProfilesDialog, until: Unti
     await until(lambda: shown(dialog)[3:] == ["Production (2)", "Production (3)"])
 
 
-async def test_connect_opens_the_selected_cluster(dialog: ProfilesDialog) -> None:
+async def test_connect_opens_the_selected_cluster(dialog: SavedClustersDialog) -> None:
     opened: list[SavedCluster] = []
     dialog.open_requested.connect(opened.append)
     choose(dialog, "Dev")
@@ -83,19 +83,21 @@ async def test_connect_opens_the_selected_cluster(dialog: ProfilesDialog) -> Non
 
 
 async def test_environment_label_has_the_colour_of_the_user_in_both_themes(
-    dialog: ProfilesDialog, host: FakeHost
+    dialog: SavedClustersDialog, host: FakeHost
 ) -> None:
     host.saved_clusters.save(replace(PROD, colour="#8e24aa"))
     dialog.refresh()
     for theme in (DARK, LIGHT):
         dialog.set_theme(theme)
         image = dialog.table.viewport().grab().toImage()
-        cell = dialog.table.visualRect(dialog.model.index(1, ProfileColumn.ENVIRONMENT))
+        cell = dialog.table.visualRect(dialog.model.index(1, SavedClusterColumn.ENVIRONMENT))
         colours = {image.pixelColor(x, cell.center().y()).name() for x in range(cell.left(), cell.right())}
         assert "#8e24aa" in colours
 
 
-async def test_broken_file_is_reported_and_an_empty_list_shows_a_hint(dialog: ProfilesDialog, host: FakeHost) -> None:
+async def test_broken_file_is_reported_and_an_empty_list_shows_a_hint(
+    dialog: SavedClustersDialog, host: FakeHost
+) -> None:
     host.saved_clusters.path.write_text("[", "utf-8")
     dialog.refresh()
     assert "line 1" in dialog.problem.text()

@@ -17,7 +17,7 @@ from tests.qt.recordings import Until
 from tests.qt.scene import FakeHost, Story
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
-ROOT: Final = Path(__file__).parents[2]
+ROOT: Final = Path(__file__).parents[3]
 RULES: Final = 19
 
 

@@ -43,7 +43,7 @@ from tests.tools.gallery.painted import listening
 from tests.tools.gallery.panels import SHOWN
 from tests.tools.gallery.structure import faults
 
-ROOT: Final = Path(__file__).parents[2]
+ROOT: Final = Path(__file__).parents[3]
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
 
