@@ -1,4 +1,4 @@
-"""The steps of a connection check, and their results. `monitor/check.py` runs them."""
+"""The steps of a connection check, and their results. `monitor/connection_check.py` runs them."""
 
 from collections.abc import Awaitable, Callable, Sequence
 from enum import StrEnum

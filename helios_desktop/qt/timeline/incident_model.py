@@ -26,6 +26,7 @@ from helios_desktop.qt.timeline.incidents import (
     JournalHistory,
     entry_duration_text,
     event_count_text,
+    has_row,
     incident_entries,
     matches_filter,
     other_entries,
@@ -102,7 +103,7 @@ class IncidentModel(QAbstractItemModel):
                 return
             is_same = seen[1] == revision
             first = end if is_same else log.first
-            found = [(number, log[number]) for number in log.select(LISTED, first)]
+            found = [(number, log[number]) for number in log.select(LISTED, first) if has_row(log[number])]
             self._listed = [*(one for one in self._listed if one[0] < first), *found]
         is_new_second = seen[2] != self._seen[2]
         self._seen = seen

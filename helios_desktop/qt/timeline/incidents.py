@@ -80,6 +80,11 @@ class Entry:
     events: list[tuple[JournalRow, int]] = field(default_factory=list, compare=False, repr=False)
 
 
+def has_row(event: Event) -> bool:
+    """Return whether an event that `LISTED` selects is in the list. Of the peer changes, only removals are."""
+    return not isinstance(event.body, PeerChange) or event.body.event_type == "removed"
+
+
 def read_history(reader: JournalReader, before: int) -> JournalHistory:
     """Return what the list needs of all events below a number. Runs in the worker's thread."""
     numbers = Search(reader, LISTED).older(before, _MAX_LISTED).numbers.tolist()
