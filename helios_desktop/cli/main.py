@@ -1,14 +1,11 @@
 """The commands of `helios-desktop`, and what surrounds each of them: signals, the log, and errors."""
 
 import asyncio
-import io
 import logging
 import os
 import sys
 from collections.abc import Coroutine, Sequence
-from contextlib import redirect_stdout
 from importlib import import_module
-from itertools import pairwise
 from typing import Any, Final
 
 import click
@@ -16,9 +13,10 @@ import click
 from helios_desktop.cli.commands import window
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
 from helios_desktop.cli.options import LOG_LEVEL
-from helios_desktop.cli.output import print_message, write_all
+from helios_desktop.cli.output import print_message
 from helios_desktop.cli.signals import exit_on_signals
 from helios_desktop.core.config.resolve import InvalidSourceError, ResolveError
+from helios_desktop.core.system.command_line import OutputError, check_option_values, collected_output, run_program
 from helios_desktop.core.system.log_file import log_path, logging_to
 from helios_desktop.core.system.process import take_secrets, tune
 from helios_desktop.core.system.unexpected_errors import ErrorReporter
@@ -58,11 +56,7 @@ def _check_arguments(command: click.Command, args: Sequence[str]) -> None:
             "a password or token is never an argument, because every user of this machine could read it: "
             "use HELIOS_PASSWORD or HELIOS_TOKEN, --password-file or --token-file, or the prompt."
         )
-    # For `--out --force`, click would write a file named “--force”.
-    options = [option for option in command.params if isinstance(option, click.Option) and not option.is_flag]
-    for word, following in pairwise(args):
-        if following.startswith("--") and any(word in option.opts for option in options):
-            raise click.UsageError(f"Option '{word}' requires an argument.")
+    check_option_values(command, args)
 
 
 class _Program(click.Group):
@@ -79,16 +73,11 @@ class _Program(click.Group):
         command = load_command(args[0]) if is_command else self
         if not extra.get("resilient_parsing"):
             _check_arguments(command, args)
-        # With the help, click would end in a traceback if the disk is full.
-        printed = io.StringIO()
-        try:
-            with redirect_stdout(printed):
-                if is_command:
-                    name = f"{info_name} {args[0]}"
-                    return command.make_context(name, args[1:], parent, **self.context_settings, **extra)
-                return super().make_context(info_name, args, parent, **extra)
-        finally:
-            write_all(sys.stdout, printed.getvalue().splitlines())
+        with collected_output():
+            if is_command:
+                name = f"{info_name} {args[0]}"
+                return command.make_context(name, args[1:], parent, **self.context_settings, **extra)
+            return super().make_context(info_name, args, parent, **extra)
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         """Parse the arguments of the window. If that fails, suggest the command that the user may mean."""
@@ -163,12 +152,15 @@ def main(arguments: Sequence[str] | None = None) -> int:
     arguments = sys.argv[1:] if arguments is None else arguments
     with exit_on_signals():
         try:
-            code: int = program.main(arguments, PROGRAM, standalone_mode=False, obj=take_secrets(os.environ))
+            code: int = run_program(program, PROGRAM, arguments, obj=take_secrets(os.environ))
         except click.UsageError as error:
             name = f"{PROGRAM} {arguments[0]}" if arguments and arguments[0] in COMMANDS else PROGRAM
             print(f"{name}: error: {error.format_message()}", file=sys.stderr)
             print(f"Try “{name} --help” for more information.", file=sys.stderr)
             return ExitCode.USAGE
+        except OutputError as error:
+            print_message(sys.stderr, error)
+            return ExitCode.FAILURE
         except CommandError as error:
             print_message(sys.stderr, error)
             return error.code

@@ -1,7 +1,6 @@
 """Output of the commands: lines, messages, and the progress of a long job."""
 
 import asyncio
-import contextlib
 import json
 import os
 import sys
@@ -12,7 +11,8 @@ import msgspec
 
 from helios_desktop.cli.exit_codes import CommandError, CommandResult, ExitCode, StopReason
 from helios_desktop.cli.signals import caught_signals
-from helios_desktop.core.model.formatting import plain_numbers, share_text
+from helios_desktop.core.model.formatting import share_text
+from helios_desktop.core.system.command_line import OutputError, is_utf_8, write_output
 from helios_desktop.core.system.terminal import escaped, unescaped
 from helios_desktop.core.system.threads import IsCancelled, Progress, run_with_progress
 
@@ -60,25 +60,11 @@ def write_all(stream: TextIO, lines: Iterable[str]) -> None:
 
 def _write(stream: TextIO, lines: Iterable[str]) -> CommandResult | None:
     """Write and flush the lines. If that fails, return how the command ends."""
-    text = "".join(f"{line}\n" for line in lines)
-    if not is_utf_8(stream):
-        text = plain_numbers(text).replace("µs", "us")
-    encoding = stream.encoding or "utf-8"
     try:
-        # Characters that the encoding does not have become question marks.
-        stream.write(text.encode(encoding, "replace").decode(encoding))
-        stream.flush()
-    except OSError as error:
-        # The interpreter flushes the stream once more at exit, which must not fail.
-        with contextlib.suppress(OSError):
-            null = os.open(os.devnull, os.O_WRONLY)
-            os.dup2(null, stream.fileno())
-            os.close(null)
-        if isinstance(error, BrokenPipeError):
-            return CommandResult(StopReason.OUTPUT_CLOSED)
-        sentence = f"Cannot write the output: {error.strerror}. Choose another destination."
-        return CommandResult(StopReason.OUTPUT_CLOSED, CommandError(ExitCode.FAILURE, sentence))
-    return None
+        is_open = write_output(stream, "".join(f"{line}\n" for line in lines))
+    except OutputError as error:
+        return CommandResult(StopReason.OUTPUT_CLOSED, CommandError(ExitCode.FAILURE, error.message))
+    return None if is_open else CommandResult(StopReason.OUTPUT_CLOSED)
 
 
 def json_text(value: object, stream: TextIO) -> str:
@@ -104,11 +90,6 @@ def print_ending(stream: TextIO, result: CommandResult) -> None:
 def has_colours() -> bool:
     """Return whether standard output is a terminal whose user wants colours."""
     return sys.stdout.isatty() and not os.environ.get("NO_COLOR")
-
-
-def is_utf_8(stream: TextIO) -> bool:
-    """Return whether the stream can show all characters."""
-    return (stream.encoding or "utf-8").lower() in {"utf-8", "utf8"}
 
 
 class ProgressLine:

@@ -17,6 +17,7 @@ from packaging.utils import canonicalize_name
 
 from helios_desktop.cli import main
 from helios_desktop.cli.exit_codes import MEANINGS
+from helios_desktop.core.system.command_line import completion_variable
 from helios_desktop.core.system.version import PROGRAM
 from helios_gateway import cli
 
@@ -82,7 +83,7 @@ def completions() -> dict[str, str]:
     """Return the completion scripts by their file names. They ask the program itself what can follow."""
     shells = {"{}": BashComplete, "_{}": ZshComplete, "{}.fish": FishComplete}
     return {
-        file_name.format(name): shell(program, {}, name, f"_{name.replace('-', '_').upper()}_COMPLETE").source()
+        file_name.format(name): shell(program, {}, name, completion_variable(name)).source()
         for name, program in _PROGRAMS.items()
         for file_name, shell in shells.items()
     }

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Final
 import click
 from click.core import ParameterSource
 
+from helios_desktop.core.system.command_line import Group, run_program, write_output
 from helios_desktop.core.system.terminal import escaped_output
 from helios_gateway.accounts.user_command import user
 
@@ -39,7 +40,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     """
     with escaped_output():
         try:
-            command.main(arguments, PROGRAM, standalone_mode=False)
+            run_program(command, PROGRAM, arguments)
         except click.ClickException as error:
             message = error.format_message().replace("\n\t", " ")  # click lists choices on lines of their own
             print(f"{PROGRAM}: {message}", file=sys.stderr, flush=True)
@@ -51,6 +52,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
 
 @click.group(
     PROGRAM,
+    cls=Group,
     commands=[user],
     invoke_without_command=True,
     subcommand_metavar="[COMMAND]",
@@ -116,7 +118,7 @@ def _serve(options: Mapping[str, Any]) -> None:
     # The defaults of the limits depend on the number of open files, so raise it first.
     raise_open_files()
     if "print_config" in options:
-        print(reading.example_config(), end="")
+        write_output(sys.stdout, reading.example_config())
         return
     secrets, file = take_secrets(os.environ), options.get("config")
     arguments = {
@@ -129,7 +131,7 @@ def _serve(options: Mapping[str, Any]) -> None:
     try:
         config = read_config()
         if "check_config" in options:
-            print(f"{PROGRAM}: {file or 'the configuration'} is valid")
+            write_output(sys.stdout, f"{PROGRAM}: {file or 'the configuration'} is valid\n")
         elif not service.serve(config, read_config, secrets):
             raise click.Abort  # the cause is in the log
     except reading.ConfigError as error:

@@ -24,6 +24,8 @@ from helios_gateway.cli import main
         (["--node", "node4"], "no node 'node4': --node must be one of node1, node2, node3, or all"),
         (["--speed", "99"], "--speed must be a number from 1 to 50"),
         (["--speed", "nan"], "--speed must be a number from 1 to 50"),
+        (["--config", "--port"], "Option '--config' requires an argument"),
+        (["user", "add", "ada", "--accounts", "--role"], "Option '--accounts' requires an argument"),
         (["--colour"], "No such option"),
         (["serve"], "No such command 'serve'"),
         (["--config", "a.toml", "user", "list"], "--config does not apply to `helios-gateway user`"),

@@ -9,6 +9,7 @@ from typing import Final
 
 import click
 
+from helios_desktop.core.system.command_line import Command, Group, collected_output
 from helios_gateway.accounts.account_database import AccountDatabase, AccountFileError, StoredAccount, default_path
 from helios_gateway.accounts.accounts import MAX_PASSWORD_BYTES, AccountRole, Passwords, password_error, username_error
 
@@ -23,7 +24,7 @@ _ROLE: Final = click.Choice([role.value for role in AccountRole])
 _FILE: Final = click.Path(readable=False, path_type=Path)
 
 
-class _Command(click.Command):
+class _Command(Command):
     """Does not repeat unexpected arguments in its errors, because one of them may be a password."""
 
     allow_extra_args = True
@@ -38,6 +39,10 @@ class _Command(click.Command):
         if extra and not ctx.resilient_parsing:
             raise click.UsageError(f"too many arguments; {_PASSWORD_HINT}")
         return extra
+
+    def invoke(self, ctx: click.Context) -> None:
+        with collected_output():
+            super().invoke(ctx)
 
 
 def _check_username(context: click.Context, _parameter: click.Parameter, name: str) -> str:
@@ -59,7 +64,7 @@ _password_option = click.option(
 )
 
 
-@click.group(no_args_is_help=False)
+@click.group(cls=Group, no_args_is_help=False)
 def user() -> None:
     """Manage the accounts that can log in to the gateway."""
 

@@ -1,0 +1,111 @@
+"""What both programs add to click: checks of the arguments, and output that never ends in a traceback."""
+
+import io
+import os
+import sys
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, redirect_stdout, suppress
+from itertools import pairwise
+from typing import Any, TextIO
+
+import click
+
+from helios_desktop.core.model.formatting import plain_numbers
+
+
+class OutputError(click.ClickException):
+    """The output cannot be written, for example because the disk is full. A closed pipe is not such an error."""
+
+
+class Command(click.Command):
+    """A command with `check_option_values`, whose help is written with `collected_output`."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        """Parse the arguments, and return those that are left. Raises `click.UsageError` and `OutputError`."""
+        if not ctx.resilient_parsing:
+            check_option_values(self, args)
+        with collected_output():
+            return super().parse_args(ctx, args)
+
+
+class Group(Command, click.Group):
+    """A `Command` with subcommands."""
+
+
+def run_program(program: click.Command, name: str, arguments: Sequence[str] | None, **extra: Any) -> Any:
+    """Run a program and return its result. `extra` is passed to its context.
+
+    Raises `click.ClickException` and `click.Abort`, and SystemExit after shell completion.
+    """
+    variable = completion_variable(name)
+    if not os.environ.get(variable):
+        return program.main(arguments, name, standalone_mode=False, **extra)
+    try:
+        return program.main(arguments, name, variable, **extra)
+    except (LookupError, ValueError):  # click reads COMP_WORDS and COMP_CWORD without checking them
+        raise click.UsageError(
+            f"{variable} asks for shell completion, but COMP_WORDS or COMP_CWORD is missing or invalid. "
+            f"To run the program, unset {variable}."
+        ) from None
+    except OSError as error:
+        _abandon(sys.stdout, error)
+        sys.exit(0)
+
+
+def completion_variable(name: str) -> str:
+    """Return the environment variable with which a shell asks this program for completion."""
+    return f"_{name.replace('-', '_').upper()}_COMPLETE"
+
+
+def check_option_values(command: click.Command, args: Sequence[str]) -> None:
+    """Raise `click.UsageError` if an option is followed by another one instead of its value.
+
+    For `--out --force`, click would write a file named “--force”.
+    """
+    options = [option for option in command.params if isinstance(option, click.Option) and not option.is_flag]
+    for word, following in pairwise(args):
+        if following.startswith("--") and any(word in option.opts for option in options):
+            raise click.UsageError(f"Option '{word}' requires an argument.")
+
+
+@contextmanager
+def collected_output() -> Iterator[None]:
+    """Collect what is printed, and write it to standard output at the end. Raises `OutputError`."""
+    printed = io.StringIO()
+    try:
+        with redirect_stdout(printed):
+            yield
+    finally:
+        if text := printed.getvalue():
+            write_output(sys.stdout, text)
+
+
+def write_output(stream: TextIO, text: str) -> bool:
+    """Write and flush the text. Return False if the stream is a closed pipe. Raises `OutputError`."""
+    if not is_utf_8(stream):
+        text = plain_numbers(text).replace("µs", "us")
+    encoding = stream.encoding or "utf-8"
+    try:
+        # Characters that the encoding does not have become question marks.
+        stream.write(text.encode(encoding, "replace").decode(encoding))
+        stream.flush()
+    except OSError as error:
+        _abandon(stream, error)
+        return False
+    return True
+
+
+def is_utf_8(stream: TextIO) -> bool:
+    """Return whether the stream can show all characters."""
+    return (stream.encoding or "utf-8").lower() in {"utf-8", "utf8"}
+
+
+def _abandon(stream: TextIO, error: OSError) -> None:
+    """Discard all further output to a stream that failed. Raises `OutputError`, except for a closed pipe."""
+    # The interpreter flushes the stream once more at exit, which must not fail.
+    with suppress(OSError):
+        null = os.open(os.devnull, os.O_WRONLY)
+        os.dup2(null, stream.fileno())
+        os.close(null)
+    if not isinstance(error, BrokenPipeError):
+        raise OutputError(f"Cannot write the output: {error.strerror}. Choose another destination.") from None
