@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 from hypothesis import HealthCheck, settings
 
+from helios_desktop.core.journal import schema
 from tests.examples import HAS_MUTANTS, IS_FUZZING
 
 if os.environ.setdefault("QT_QPA_PLATFORM", "offscreen") == "offscreen":
@@ -40,3 +41,12 @@ def _same_umask() -> Iterator[None]:
 def captures() -> Path:
     """The folder of frames and HTTP answers of a real gateway; its README says what a line holds."""
     return Path(__file__).parent / "fixtures" / "captures"
+
+
+@pytest.fixture
+def without_fts5(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+    """Make SQLite refuse the tables of a journal with “no such module”, like a build without FTS5."""
+    monkeypatch.setattr(schema, "_TABLES", schema._TABLES.replace("USING fts5", "USING absent"))
+    schema.is_supported.cache_clear()
+    yield
+    schema.is_supported.cache_clear()

@@ -25,8 +25,10 @@ from msgspec.structs import replace
 from helios_desktop.core.config.saved_clusters import SavedClusterError, SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
+from helios_desktop.core.journal.errors import UnsupportedSqliteError
 from helios_desktop.core.journal.paths import SUFFIX
 from helios_desktop.core.journal.retention import GIB, free_bytes
+from helios_desktop.core.journal.schema import is_supported
 from helios_desktop.core.model.formatting import age_text, amount_text, size_text
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS
@@ -210,6 +212,8 @@ def _check_versions(found: Versions) -> Finding:
     if found.missing:
         missing = f"{text} Missing: {', '.join(found.missing)}."
         return _failed(missing, "To reinstall the program, run in the project's folder: pip install '.'")
+    if not is_supported():
+        return _failed(f"{text} Cannot record or replay: {UnsupportedSqliteError()}.", UnsupportedSqliteError.ADVICE)
     return ok(text)
 
 

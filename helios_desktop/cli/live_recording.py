@@ -9,8 +9,10 @@ from typing import Final, TextIO
 from helios_desktop.cli.exit_codes import CommandError, CommandResult, ExitCode
 from helios_desktop.cli.live_cluster import EventCounters, LiveCluster, Watch
 from helios_desktop.cli.output import ProgressLine, print_message
+from helios_desktop.core.journal.errors import UnsupportedSqliteError
 from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.journal.retention import RetentionLimits
+from helios_desktop.core.journal.schema import is_supported
 from helios_desktop.core.journal.writer_thread import Opening
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.formatting import age_text, amount_text, size_text
@@ -80,7 +82,8 @@ async def record_live(
             await recorder.close()
             remove(path)
             remove_lock(path)
-            raise CommandError(ExitCode.FAILURE, f"Cannot write {path}: {problem}. {hint}")
+            advice = hint if is_supported() else UnsupportedSqliteError.ADVICE
+            raise CommandError(ExitCode.FAILURE, f"Cannot write {path}: {problem}. {advice}")
         case Opening.RECORDING:
             pass
     monitor = cluster.make_monitor(recorder)

@@ -125,3 +125,10 @@ def test_paths_do_not_contain_the_user_name(monkeypatch: pytest.MonkeyPatch) -> 
     monkeypatch.setattr(Path, "home", lambda: Path("/home/ada"))
     assert diagnostics.short_path(Path("/home/ada/.config/helios-desktop")) == "~/.config/helios-desktop"
     assert diagnostics.short_path(Path("/srv/data")) == "/srv/data"
+
+
+@pytest.mark.usefixtures("without_fts5")
+async def test_sqlite_without_fts5_is_named(machine: Machine) -> None:
+    result = (await results_by_step(machine))[DiagnosticStep.VERSIONS]
+    assert result.outcome is Outcome.FAILED
+    assert "with FTS5" in result.text

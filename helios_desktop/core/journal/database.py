@@ -10,7 +10,13 @@ import msgspec
 
 from helios_desktop.core.journal import schema
 from helios_desktop.core.journal.chunk import HEADER_COLUMNS, MAX_LINES, MIN_LINE_BYTES
-from helios_desktop.core.journal.errors import PRIMARY_CODE, DamagedError, SeparateWalError, wrong_type_error
+from helios_desktop.core.journal.errors import (
+    PRIMARY_CODE,
+    DamagedError,
+    SeparateWalError,
+    UnsupportedSqliteError,
+    wrong_type_error,
+)
 from helios_desktop.core.system.files import PARTS, WAL_SUFFIX, size_of
 from helios_desktop.core.system.root import check_opened, check_owner, is_trusted, resolve_output
 from helios_desktop.core.system.threads import is_cancelled
@@ -80,8 +86,10 @@ def open_journal(path: Path) -> sqlite3.Connection:
     """Open a journal for writing, and create it if necessary. The caller must hold the lock. Others can read meanwhile.
 
     Committed data survives a crash of the program; a power failure can cost the last seconds.
-    Raises `SchemaError` and `DamagedError`; `sqlite3.OperationalError` or OSError if the disk cannot be used.
+    Raises `SchemaError`, `DamagedError` and `UnsupportedSqliteError`; `sqlite3.OperationalError` or OSError if the
+    disk cannot be used.
     """
+    _check_sqlite()
     path = resolve_output(path)
     path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
     with suppress(FileExistsError):
@@ -112,6 +120,7 @@ def open_journal(path: Path) -> sqlite3.Connection:
 
 def open_recording(path: Path) -> GuardedConnection:
     """Create a recording for writing. Once closed, it is a single file. `path` must not exist."""
+    _check_sqlite()
     path = resolve_output(path)
     path.touch(0o600, exist_ok=False)
     connection = _connect_guarded(f"{path.as_uri()}?mode=rw")
@@ -133,6 +142,7 @@ def open_to_read(path: Path) -> GuardedConnection:
 
     Raises the same errors as `open_journal`, FileNotFoundError and `SeparateWalError`.
     """
+    _check_sqlite()
     if not path.exists():
         raise FileNotFoundError(path)
     connection = _connect_guarded(f"{path.resolve().as_uri()}?mode=ro")
@@ -161,6 +171,7 @@ def open_damaged(path: Path) -> GuardedConnection:
 
     Raises the same errors as `open_to_read`.
     """
+    _check_sqlite()
     uri = f"{path.resolve().as_uri()}?mode=ro"
     connection = _connect_guarded(uri)
     try:
@@ -259,6 +270,12 @@ def check_readable_without_wal(path: Path, error: sqlite3.OperationalError) -> N
     log = Path(f"{path.resolve()}{WAL_SUFFIX}")
     if log.exists() and log.stat().st_size:
         raise SeparateWalError from error
+
+
+def _check_sqlite() -> None:
+    """Raise `UnsupportedSqliteError` before a file is touched. Later errors could be mistaken for damage."""
+    if not schema.is_supported():
+        raise UnsupportedSqliteError
 
 
 def _connect(uri: str) -> sqlite3.Connection:

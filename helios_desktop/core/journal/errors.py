@@ -22,6 +22,18 @@ class AlteredSchemaError(SchemaError):
         super().__init__("another program changed its tables")
 
 
+class UnsupportedSqliteError(sqlite3.Error):
+    """The SQLite library is too old, or was built without FTS5. No file is at fault. The message is a clause."""
+
+    ADVICE: Final = "Use a Python with such an SQLite, or a package of Helios Desktop, which includes one."
+
+    def __init__(self) -> None:
+        super().__init__(
+            f"recordings need SQLite 3.38 or later with FTS5, but this Python's SQLite {sqlite3.sqlite_version} "
+            "lacks a required feature"
+        )
+
+
 PRIMARY_CODE: Final = 0xFF
 """Masks the primary part of an extended result code (SQLite, "Result and Error Codes")."""
 

@@ -25,6 +25,7 @@ from helios_desktop.core.journal.errors import (
     Failure,
     SchemaError,
     SeparateWalError,
+    UnsupportedSqliteError,
     damage_reason,
     is_damage,
     reason_of,
@@ -97,6 +98,8 @@ def unreadable(path: Path, error: Failure) -> RecordingError:
         return RecordingError(sentence)
     if isinstance(error, SchemaError):
         sentence = f"Cannot open {path}: {reason_of(error)}. Open it with the program that wrote it."
+    elif isinstance(error, UnsupportedSqliteError):
+        sentence = f"Cannot open {path}: {error}. {error.ADVICE}"
     elif isinstance(error, PermissionError):
         sentence = f"Cannot open {path}: permission denied. Ask its owner for read permission, or open a copy."
     else:
@@ -142,6 +145,8 @@ def _is_content_error(error: Failure) -> bool:
 
 def unwritable(path: Path, error: Failure) -> RecordingError:
     """Return the error for a recording that could not be written."""
+    if isinstance(error, UnsupportedSqliteError):
+        return RecordingError(f"Cannot write {path}: {error}. {error.ADVICE}")
     if is_damage(error) or _is_content_error(error):
         sentence = f"Cannot write {path}: its source is damaged. Recover that first: helios-desktop trim --recover"
         return RecordingError(sentence)

@@ -139,6 +139,18 @@ _Entry = tuple[str, str, str, str | None]
 """Type, name, table and SQL of a row of `sqlite_schema`."""
 
 
+@cache
+def is_supported() -> bool:
+    """Return whether this SQLite has what journals need. Some builds of versions before 3.38 also do."""
+    try:
+        with closing(sqlite3.connect(":memory:")) as connection:
+            create(connection)
+            connection.execute("SELECT iif(1, value, 0) FROM sqlite_schema, json_each('[]')")
+    except sqlite3.OperationalError:
+        return False
+    return True
+
+
 def create(connection: sqlite3.Connection) -> None:
     """Create the tables in an empty file."""
     connection.executescript(

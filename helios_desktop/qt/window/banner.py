@@ -9,6 +9,8 @@ from PySide6.QtGui import QFont, QGuiApplication, QPainter, QPaintEvent
 from PySide6.QtWidgets import QHBoxLayout, QLabel, QLineEdit, QSizePolicy, QWidget
 
 from helios_desktop.core.cluster.health import LOST, Health
+from helios_desktop.core.journal.errors import UnsupportedSqliteError
+from helios_desktop.core.journal.schema import is_supported
 from helios_desktop.core.model.formatting import TimeStyle, date_time_text, plain_numbers
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.sentences import names_text
@@ -99,8 +101,10 @@ class Banner(QWidget):
         elif source is not None and recording is not None and recording.problem:
             folder = "" if source.history is None else source.history.parent
             what = f"Nothing is being recorded: {recording.problem.rstrip('.')}."
-            step = f"Monitoring continues. Make sure that {folder} is writable and has free space."
-            self._show(Health.CRITICAL, what, step)
+            step = f"Make sure that {folder} is writable and has free space."
+            if not is_supported():
+                step = UnsupportedSqliteError.ADVICE
+            self._show(Health.CRITICAL, what, f"Monitoring continues. {step}")
         elif problem is not None:
             self._show_problem(problem)
         elif not self._ask_for_gateways():

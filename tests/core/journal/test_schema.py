@@ -106,3 +106,21 @@ def test_file_that_is_set_aside_replaces_nothing(tmp_path: Path) -> None:
         assert not path.exists()
     assert [found.read_text() for found in aside] == [f"file {number}" for number in range(5)]
     assert [Path(f"{found}-wal").read_text() for found in aside] == [f"log {number}" for number in range(5)]
+
+
+async def test_missing_fts5_is_named_and_no_file_is_changed(tmp_path: Path, request: pytest.FixtureRequest) -> None:
+    path = tmp_path / "a.journal"
+    async with recording(Recorder(path, a_run())) as live:
+        live.record(*live.stream.frames(10))
+    before = path.read_bytes()
+    request.getfixturevalue("without_fts5")
+    message = "need SQLite 3.38 or later with FTS5.*Use a Python"
+    with pytest.raises(RecordingError, match=message):
+        check_recording(path)
+    with pytest.raises(RecordingError, match=message):
+        rebuild(path, tmp_path / "new.helios", Creator("test", 1))
+    recorder = Recorder(path, a_run())
+    await recorder.open()
+    await recorder.close()
+    assert "with FTS5" in recorder.status.problem
+    assert path.read_bytes() == before

@@ -7,6 +7,7 @@ from PySide6.QtGui import QGuiApplication
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.cluster.state import ClusterState, NodeState
+from helios_desktop.core.journal.errors import UnsupportedSqliteError
 from helios_desktop.core.journal.writer_thread import RecordingStatus
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.sources.address_parser import parse_address
@@ -178,3 +179,11 @@ def test_missing_gateways_are_named_and_asked_for(qtbot: QtBot) -> None:
     assert added.args == [banner.addresses.text()]
     banner.dismiss.click()
     assert banner.isHidden()
+
+
+@pytest.mark.usefixtures("without_fts5")
+def test_sqlite_without_fts5_is_not_blamed_on_the_folder(qtbot: QtBot, story: Story) -> None:
+    story.monitor = monitor = _Recorded(story.monitor.config, lambda: story.now_ns)
+    story.go_live()
+    monitor.status = RecordingStatus(False, str(UnsupportedSqliteError()))
+    assert UnsupportedSqliteError.ADVICE in banner_of(qtbot, story).text
