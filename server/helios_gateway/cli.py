@@ -12,6 +12,7 @@ from click.core import ParameterSource
 
 from helios_desktop.core.system.command_line import Group, run_program, write_output
 from helios_desktop.core.system.terminal import escaped_output
+from helios_desktop.core.system.version import DISTRIBUTION
 from helios_gateway.accounts.user_command import user
 
 if TYPE_CHECKING:
@@ -88,6 +89,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     metavar="ORIGIN",
     help="Allow pages of this origin, in addition to loopback. Can be repeated.",
 )
+@click.version_option(package_name=DISTRIBUTION, message="%(prog)s %(version)s")
 @click.pass_context
 def command(context: click.Context, /, **options: Any) -> None:
     """Watch and record Raft clusters, and serve them as a Helios gateway.

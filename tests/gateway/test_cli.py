@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from helios_desktop.core.system.version import program_version
 from helios_gateway.admission.limits import Limits
 from helios_gateway.cli import main
 
@@ -72,3 +73,8 @@ def test_silent_client_is_disconnected_within_60_seconds() -> None:
     pinged_after_s = limits.ping_interval_s + limits.sweep_s
     given_up_after_s = pinged_after_s + limits.pong_timeout_s + limits.sweep_s
     assert given_up_after_s + limits.grace_s < 60.0
+
+
+def test_version_is_that_of_the_distribution(capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["--version"]) == 0
+    assert capsys.readouterr().out == f"helios-gateway {program_version()}\n"
