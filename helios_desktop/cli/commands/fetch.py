@@ -22,8 +22,9 @@ from helios_desktop.cli.signals import caught_signals
 from helios_desktop.cli.source_options import GivenSource, cluster_argument, open_cluster_config
 from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
 from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.model.formatting import log_time_text
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.model.timestamps import NS, format_timestamp
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.recordings.fetching import fetch_parts
 from helios_desktop.core.recordings.saving import Creator, concatenate
@@ -118,8 +119,9 @@ async def fetch(config: ClusterConfig, options: FetchOptions, *, now_ns: Callabl
         line.clear()
     if not parts:
         folder.rmdir()
-        since, until = (format_timestamp(time_ns // NS * NS) for time_ns in (since_ns, until_ns))
-        raise CommandError(ExitCode.FAILURE, f"Nothing was recorded between {since} and {until}.")
+        since, until = (log_time_text(time_ns, None) for time_ns in (since_ns, until_ns))
+        hint = "A gateway records only real clusters (--cluster), and only while it runs."
+        raise CommandError(ExitCode.FAILURE, f"Nothing was recorded between {since} and {until}. {hint}")
     manifest = await run_job(
         lambda progress, is_cancelled: concatenate(
             parts, path, Creator(program_version(), at_ns), progress=progress, is_cancelled=is_cancelled
@@ -162,7 +164,7 @@ async def _fetch_all(
     async with open_download(config.endpoint(config.address)) as download:
         async for part in fetch_parts(download, since_ns, until_ns, folder):
             parts.append(part)
-            begin = format_timestamp(int(part.stem.partition("-")[0]) // NS * NS)
+            begin = log_time_text(int(part.stem.partition("-")[0]), None)
             line.show(f"helios-desktop: fetched back to {begin}")
     return parts
 

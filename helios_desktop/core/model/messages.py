@@ -16,7 +16,7 @@ import msgspec
 from msgspec import Meta, Struct
 from msgspec.structs import replace
 
-from helios_desktop.core.model.formatting import UNKNOWN, latency_text, size_text
+from helios_desktop.core.model.formatting import UNKNOWN, age_text, latency_text, size_text
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import format_duration, parse_duration, parse_timestamp, parse_unix
 
@@ -243,6 +243,12 @@ class UptimeStatistics(Struct, frozen=True, gc=False, omit_defaults=True):
         )
 
 
+def _uptime_text(sent: str) -> str:
+    """Return a Go duration as people read it; any other text unchanged."""
+    duration_ns = parse_duration(sent)
+    return sent if duration_ns is None else age_text(duration_ns)
+
+
 class Uptime(Struct, frozen=True, gc=False, omit_defaults=True):
     """Uptime of one node (guide, "Uptime Update")."""
 
@@ -260,8 +266,8 @@ class Uptime(Struct, frozen=True, gc=False, omit_defaults=True):
 
     def summary(self, _event_type: str) -> str:
         sessions = "" if self.total_sessions is None else f", session {self.total_sessions}"
-        total = "" if self.total_uptime is None else f", {self.total_uptime} in total"
-        return f"up {self.current_uptime}{sessions}{total}"
+        total = "" if self.total_uptime is None else f", {_uptime_text(self.total_uptime)} in total"
+        return f"up {_uptime_text(self.current_uptime)}{sessions}{total}"
 
     def record(self) -> dict[str, object]:
         return {

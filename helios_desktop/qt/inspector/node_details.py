@@ -271,7 +271,7 @@ class NodeDetails(DetailsPage):
             return UNKNOWN if node.snapshot is None else "none"
         size = node.snapshot.value.size_bytes
         index = amount_text(node.snapshot.value.index)
-        return index if size is None else f"{index}, {size_text(size)}"
+        return index if size is None else f"{index} ({size_text(size)})"
 
 
 def _quality(gateway: ObserverState) -> Iterator[DetailLine]:

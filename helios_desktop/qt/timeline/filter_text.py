@@ -99,7 +99,8 @@ def completions(text: str, values: Mapping[str, Iterable[str]]) -> Sequence[str]
     sign, word = ("-", last[1:]) if last.startswith("-") else ("", last)
     key, colon, typed = word.partition(":")
     if not colon:
-        return [f"{before}{space}{sign}{name}:" for name in KEYS if word and name.startswith(word)]
+        # One letter is more often a unit, as in “2 s”, than the beginning of a key.
+        return [f"{before}{space}{sign}{name}:" for name in KEYS if len(word) > 1 and name.startswith(word)]
     listed, comma, part = typed.rpartition(",")
     start = f"{before}{space}{sign}{key}:{listed}{comma}"
     known: Mapping[str, Iterable[str]] = {"type": EVENT_TYPES, "severity": _SEVERITIES, "topic": Topic, **values}

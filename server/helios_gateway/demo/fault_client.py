@@ -9,6 +9,7 @@ import aiohttp
 from helios_desktop.core.model.json_codec import decode_as, encode
 from helios_desktop.core.model.messages import Malformed
 from helios_desktop.core.sources.helios.rest import LOGIN_PATHS, LoginAnswer, LoginRequest
+from helios_gateway.http.openapi import FaultErrorResponse
 from helios_gateway.http.rest import FAULTS_PATH
 
 FAULT_TIMEOUT_S: Final = 5.0
@@ -35,7 +36,11 @@ class DemoClient:
                     status, text = await self._post(http, fault)
         except (aiohttp.ClientError, TimeoutError) as error:
             return f"Demo gateway unreachable: {str(error) or type(error).__name__}"
-        return None if status == 200 else f"The demo gateway rejected the fault: {text}"
+        if status == 200:
+            return None
+        rejection = decode_as(FaultErrorResponse, text)
+        reason = text if isinstance(rejection, Malformed) else rejection.error.removeprefix(f"{rejection.field}: ")
+        return f"The demo gateway rejected the fault: {reason}"
 
     async def _log_in(self, http: aiohttp.ClientSession) -> None:
         body = encode(LoginRequest(self.username, self.password))

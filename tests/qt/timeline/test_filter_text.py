@@ -79,3 +79,4 @@ def test_keys_and_values_are_completed() -> None:
     assert completions("type:pong,leader_c", {}) == ["type:pong,leader_change"]
     assert completions("severity:crit", {}) == ["severity:critical"]
     assert completions("", {}) == []
+    assert completions("2.4 s", {}) == []
