@@ -1,11 +1,10 @@
 """Ctrl-C, SIGTERM and SIGHUP end every command.
 
 By default a signal exits at once. A command that has something to finish asks for the first signal with
-`caught_signals`. If the process does not react within `DEADLINE_S`, it ends without cleaning up.
+`caught_signals`. If the process does not react within `EXIT_DEADLINE_S`, it ends without cleaning up.
 """
 
 import asyncio
-import os
 import signal
 import threading
 from collections.abc import Callable, Iterator
@@ -14,10 +13,8 @@ from types import FrameType
 from typing import Final
 
 from helios_desktop.cli.exit_codes import CommandResult, StopReason
-from helios_desktop.core.system.process import exit_signals
+from helios_desktop.core.system.process import exit_signals, start_exit_deadline
 
-DEADLINE_S: Final = 5.0
-"""A thread cannot be stopped, and a write to a full pipe blocks, so nothing else guarantees an end."""
 _WAKE_UP_INTERVAL_S: Final = 0.2
 
 
@@ -30,7 +27,7 @@ def exit_on_signals() -> AbstractContextManager[None]:
 def caught_signals(on_signal: Callable[[CommandResult], None]) -> Iterator[None]:
     """Call `on_signal` on the running loop for the first signal, with the result of a command that it stops.
 
-    The block must then be left within `DEADLINE_S`. A second signal raises SystemExit.
+    The block must then be left within `EXIT_DEADLINE_S`. A second Ctrl-C raises SystemExit.
     """
     # Not `loop.add_signal_handler`: signals must work even if the loop is blocked.
     loop = asyncio.get_running_loop()
@@ -61,12 +58,12 @@ def _signal_handlers(on_first_signal: Callable[[CommandResult], object] | None) 
             # A closing terminal often sends it twice, and the files must still be finished.
             signal.signal(number, signal.SIG_IGN)
         if deadline is None:
-            deadline = threading.Timer(DEADLINE_S, os._exit, [result.code])
-            deadline.daemon = True
-            deadline.start()
+            deadline = start_exit_deadline(result.code)
             if on_first_signal is not None:
                 on_first_signal(result)
                 return
+        elif number != signal.SIGINT:
+            return  # `timeout` sends SIGTERM twice, and the files must still be finished
         is_exiting = True
         raise SystemExit(result.code)
 

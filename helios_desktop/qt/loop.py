@@ -21,6 +21,8 @@ import qasync
 from PySide6.QtCore import QAbstractEventDispatcher, QEvent, QEventLoop, QObject, QTimer, qInstallMessageHandler
 from PySide6.QtWidgets import QApplication, QWidget
 
+from helios_desktop.core.system.process import start_exit_deadline
+
 _GC_BUSY_MS: Final = 200
 """Interval of the garbage collection after a check that found work."""
 _GC_IDLE_MS: Final = 1_000
@@ -141,9 +143,9 @@ def run(
 ) -> int:
     """Run `main` on a loop that also processes Qt's events, and return its exit code.
 
-    The `exit_signals` cancel `main`, which leaves its `async with` blocks; then the code is 130 after SIGINT, otherwise
-    0. The loss of the display does the same, with code 1. Inside, never call `exec()` of a dialog: other tasks would
-    hang forever; see `dialogs.show_dialog`.
+    The `exit_signals` cancel `main`, which has `EXIT_DEADLINE_S` to clean up; then the code is 130 after SIGINT,
+    otherwise 0. The loss of the display cancels it too, with code 1. Inside, never call `exec()` of a dialog: other
+    tasks would hang forever; see `dialogs.show_dialog`.
     """
     # qasync raises an error if Qt quits because the last window was closed.
     app.setQuitOnLastWindowClosed(False)
@@ -207,14 +209,16 @@ async def _run(
 ) -> int:
     loop = asyncio.get_running_loop()
     task = loop.create_task(main())
-    received: list[signal.Signals] = []
+    signal_code: int | None = None
     is_stopped_by_qt = False
 
     def end(number: signal.Signals) -> None:
-        # A closing terminal often sends SIGHUP twice, which must not cut the shutdown short.
-        if not received or number in {signal.SIGINT, signal.SIGTERM}:
+        # `timeout` and closing terminals send their signal twice. If that cut the shutdown short, Qt would crash.
+        nonlocal signal_code
+        if signal_code is None:
+            signal_code = INTERRUPTED if number is signal.SIGINT else 0
+            stack.callback(start_exit_deadline(signal_code).cancel)
             task.cancel()
-        received.append(number)
 
     def end_without_display() -> None:
         nonlocal is_stopped_by_qt
@@ -231,8 +235,8 @@ async def _run(
         try:
             return await task
         except asyncio.CancelledError:
-            if received:
-                return INTERRUPTED if received[0] is signal.SIGINT else 0
+            if signal_code is not None:
+                return signal_code
             if is_stopped_by_qt:
                 return STOPPED_BY_QT
             raise

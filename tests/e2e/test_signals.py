@@ -12,7 +12,8 @@ from tests.e2e.conftest import DEADLINE_S
 STUCK = """
 import asyncio, sys, threading
 from helios_desktop.cli.commands import info
-from helios_desktop.cli import main, signals
+from helios_desktop.cli import main
+from helios_desktop.core.system import process
 from helios_desktop.cli.output import run_job
 
 def work(*_functions):
@@ -25,7 +26,7 @@ async def in_job(*_arguments, **_streams):
 async def in_thread(*_arguments, **_streams):
     await asyncio.to_thread(work)
 
-signals.DEADLINE_S = 0.1
+process.EXIT_DEADLINE_S = 0.1
 info.info = globals()[sys.argv[1]]
 sys.exit(main.main(["info", "a.helios"]))
 """
@@ -48,3 +49,24 @@ def test_one_signal_ends_a_command_that_never_checks_for_it(where: str, number: 
         finally:
             process.kill()
     assert (process.returncode, err) == (code, b"")
+
+
+TWICE = """
+import asyncio, signal
+from helios_desktop.cli.signals import caught_signals
+
+async def main():
+    stopped = asyncio.Event()
+    with caught_signals(lambda _result: stopped.set()):
+        signal.raise_signal(signal.SIGTERM)
+        await stopped.wait()
+        signal.raise_signal(signal.SIGTERM)
+        print("finished")
+
+asyncio.run(main())
+"""
+
+
+def test_repeated_sigterm_lets_a_command_finish_its_files() -> None:
+    ended = subprocess.run([sys.executable, "-c", TWICE], capture_output=True, text=True, timeout=DEADLINE_S)
+    assert (ended.stdout, ended.stderr) == ("finished\n", "")

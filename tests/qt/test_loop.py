@@ -79,21 +79,37 @@ def test_lost_display_lets_main_finish_its_cleanup() -> None:
     assert (ended.returncode, ended.stdout, ended.stderr) == (1, "left cleanly\n", "")
 
 
-def test_second_hangup_does_not_interrupt_the_cleanup() -> None:
-    ended = run_program("""
+@pytest.mark.parametrize("name", ["SIGHUP", "SIGTERM"])
+def test_repeated_signal_does_not_interrupt_the_cleanup(name: str) -> None:
+    ended = run_program(f"""
         from functools import partial
-        run = partial(run, exit_signals=[signal.SIGHUP])
+        run = partial(run, exit_signals=[signal.{name}])
 
         async def main():
             try:
-                os.kill(os.getpid(), signal.SIGHUP)
+                os.kill(os.getpid(), signal.{name})
                 await asyncio.Event().wait()
             finally:
-                os.kill(os.getpid(), signal.SIGHUP)
+                os.kill(os.getpid(), signal.{name})
                 await asyncio.sleep(0.1)
                 print("left cleanly")
     """)
     assert (ended.returncode, ended.stdout, ended.stderr) == (0, "left cleanly\n", "")
+
+
+def test_signal_ends_the_process_although_the_cleanup_hangs() -> None:
+    ended = run_program("""
+        from helios_desktop.core.system import process
+        process.EXIT_DEADLINE_S = 0.1
+
+        async def main():
+            try:
+                os.kill(os.getpid(), signal.SIGINT)
+                await asyncio.Event().wait()
+            finally:
+                await asyncio.Event().wait()
+    """)
+    assert (ended.returncode, ended.stderr) == (130, "")
 
 
 def test_a_thread_may_run_a_loop_of_its_own() -> None:

@@ -1,9 +1,11 @@
 """Prepares the process of either program: secrets in the environment, the interpreter, and signals."""
 
 import gc
+import os
 import re
 import signal
 import sys
+import threading
 from collections.abc import MutableMapping
 from typing import Final
 
@@ -40,3 +42,15 @@ def exit_signals() -> tuple[signal.Signals, ...]:
     """Return the signals that ask this process to exit. SIGHUP is not one of them under `nohup`, which ignores it."""
     optional = (number for number in _OPTIONAL_SIGNALS if signal.getsignal(number) is not signal.SIG_IGN)
     return (signal.SIGINT, signal.SIGTERM, *optional)
+
+
+EXIT_DEADLINE_S: Final = 5.0
+"""A thread cannot be stopped, and a write to a full pipe blocks, so nothing else guarantees an end."""
+
+
+def start_exit_deadline(code: int) -> threading.Timer:
+    """End the process with this code after `EXIT_DEADLINE_S`, without cleaning up, unless the timer is cancelled."""
+    deadline = threading.Timer(EXIT_DEADLINE_S, os._exit, [code])
+    deadline.daemon = True
+    deadline.start()
+    return deadline

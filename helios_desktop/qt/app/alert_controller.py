@@ -61,7 +61,7 @@ class AlertController:
         self._tasks.start(self._notifier.run())
 
     async def close(self) -> None:
-        """Stop desktop, and remove the tray icon and the notifications that are still shown."""
+        """Stop alerting, and remove the tray icon and the notifications that are still shown."""
         self.alerting.stop()
         self.tray.set_enabled(False)
         await self._tasks.close()

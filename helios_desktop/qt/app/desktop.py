@@ -135,12 +135,12 @@ async def _main(
             window.resize(*start.screenshot.size)
         opened(window)
         window.show()
-        await first_paint(window)
-        settings.watch(program.saved_clusters.path)
-        if instance is not None:
-            notifications.begin()
-            instance.serve(lambda request: requests.start(_open_request(request, program, host)))
         try:
+            await first_paint(window)
+            settings.watch(program.saved_clusters.path)
+            if instance is not None:
+                notifications.begin()
+                instance.serve(lambda request: requests.start(_open_request(request, program, host)))
             if start.screenshot is not None and start.screenshot.path is None:
                 return await _run_without_display(start, program, window)
             restore = partial(session.run, window.say, restores=settings.current.window.reopen)
