@@ -79,6 +79,13 @@ def take(app: QApplication, folder: Path) -> None:
         save_small(whole, folder / f"{name}.png")
 
 
+def _fill(widget: QWidget, colour: QColor) -> None:
+    palette = widget.palette()
+    palette.setColor(QPalette.ColorRole.Window, colour)
+    widget.setPalette(palette)
+    widget.setAutoFillBackground(True)
+
+
 def _grid(theme: Theme, widgets: Iterable[QWidget]) -> QFrame:
     frame = QFrame()
     _fill(frame, theme.background)
@@ -118,10 +125,3 @@ def main(arguments: list[str]) -> None:
 
 if __name__ == "__main__":
     main(sys.argv[1:])
-
-
-def _fill(widget: QWidget, colour: QColor) -> None:
-    palette = widget.palette()
-    palette.setColor(QPalette.ColorRole.Window, colour)
-    widget.setPalette(palette)
-    widget.setAutoFillBackground(True)
