@@ -16,15 +16,25 @@ from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Final
 
-from helios_desktop.core.cluster.health import ClusterHealth, Health, MemberHealth, Reachability, Reason, assess
-from helios_desktop.core.cluster.state import Role
+from helios_desktop.core.cluster.health import (
+    ClusterHealth,
+    Finding,
+    Health,
+    MemberHealth,
+    Reachability,
+    Reason,
+    Writes,
+)
+from helios_desktop.core.cluster.state import assess
 from helios_desktop.core.config.resolve import MissingLoginError, ResolveError, SourceOptions, resolve_cluster
 from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.export.event_json import event_record
-from helios_desktop.core.model.event import Event, Incident, IncidentCause
+from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.incident import Incident, Outage
 from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.report import Role
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.first_connection import FirstConnection
 from helios_desktop.core.monitor.monitor import Monitor
@@ -35,14 +45,16 @@ __all__ = [
     "ClusterHealth",
     "ConnectError",
     "Event",
+    "Finding",
     "Health",
     "Incident",
-    "IncidentCause",
     "MemberHealth",
+    "Outage",
     "Reachability",
     "Reason",
     "Role",
     "Severity",
+    "Writes",
     "connect",
     "event_record",
 ]
@@ -69,7 +81,7 @@ class Cluster:
 
     @property
     def health(self) -> ClusterHealth:
-        """The current health: headline, leader, term, members, and the reasons."""
+        """The current health: headline, writes, leader, term, members, and the reasons."""
         return assess(self._monitor.state, self._monitor.now_ns())
 
     async def events(self) -> AsyncIterator[Event]:
@@ -100,8 +112,11 @@ class Cluster:
             remove_listener()
 
     async def incidents(self) -> AsyncIterator[Incident]:
-        """Yield each incident when it begins, and again when it is resolved. Active incidents come first."""
-        for incident in self._monitor.state.open_incidents.incidents:
+        """Yield each incident when it begins, changes or is resolved. Active incidents come first.
+
+        All versions of one incident have the same `key`.
+        """
+        for incident in self._monitor.state.open_incidents:
             yield incident
         async for event in self.events():
             if isinstance(event.body, Incident):

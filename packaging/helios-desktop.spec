@@ -33,8 +33,11 @@ analysis = Analysis(
     [str(script) for script in SCRIPTS.values()],
     # With their metadata, the versions of all distributions can be read.
     datas=[*collect_data_files("helios_resources"), *chain(*map(copy_metadata, DISTRIBUTIONS))],
-    # The commands are imported by their names.
-    hiddenimports=collect_submodules("helios_desktop.cli.commands"),
+    # The commands and the rules are imported by their names.
+    hiddenimports=[
+        *collect_submodules("helios_desktop.cli.commands"),
+        *collect_submodules("helios_desktop.core.cluster.rules"),
+    ],
     excludes=EXCLUDED,
     noarchive=False,
 )

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from helios_desktop import api
-from helios_desktop.api import ConnectError, Health, IncidentCause, connect
+from helios_desktop.api import ConnectError, Health, connect
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
 from helios_gateway.admission.limits import Limits
 from helios_gateway.gateway import Gateway, GatewayOptions
@@ -47,7 +47,7 @@ async def test_program_reads_health_and_incidents(nodes: Nodes, monkeypatch: pyt
         assert cluster.health.members[leader].role is api.Role.LEADER
         await nodes.cluster.apply(Stop(leader))
         async for incident in cluster.incidents():
-            assert (incident.node, incident.cause) == (leader, IncidentCause.STOPPED)
+            assert (incident.node, incident.cause) == (leader, "stopped")
             break
         await until(lambda: cluster.health.level is Health.DEGRADED)
 

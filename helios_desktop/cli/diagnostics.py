@@ -32,7 +32,7 @@ from helios_desktop.core.journal.schema import is_supported
 from helios_desktop.core.model.formatting import age_text, amount_text, size_text
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.check_results import Finding, Outcome, note, ok, skipped
+from helios_desktop.core.sources.check_results import Outcome, Verdict, note, ok, skipped
 from helios_desktop.core.system.files import size_of
 from helios_desktop.core.system.system_libraries import install_command, missing_libraries
 from helios_desktop.core.system.version import DISTRIBUTION, program_version
@@ -152,11 +152,11 @@ async def examine(machine: Machine) -> AsyncIterator[DiagnosticResult]:
     """Run all checks, and yield each result as soon as it is known. Changes nothing, and does not use the network."""
     facts: list[QtFacts] = []
 
-    async def check_qt() -> Finding:
+    async def check_qt() -> Verdict:
         facts.append(await asyncio.to_thread(machine.probe_qt))
         return _check_qt(facts[0])
 
-    checks: dict[DiagnosticStep, Callable[[], Finding | Awaitable[Finding]]] = {
+    checks: dict[DiagnosticStep, Callable[[], Verdict | Awaitable[Verdict]]] = {
         DiagnosticStep.VERSIONS: lambda: _check_versions(machine.versions()),
         DiagnosticStep.QT: check_qt,
         DiagnosticStep.DISPLAY: lambda: _check_display(facts[0]),
@@ -171,13 +171,13 @@ async def examine(machine: Machine) -> AsyncIterator[DiagnosticResult]:
     for step, run_check in checks.items():
         started = time.monotonic()
         result = run_check()
-        finding = result if isinstance(result, Finding) else await result
+        finding = result if isinstance(result, Verdict) else await result
         duration_s = 0.0 if finding.outcome is Outcome.SKIPPED else time.monotonic() - started
         yield DiagnosticResult(step, finding.outcome, duration_s, finding.text, finding.advice)
 
 
-def _failed(text: str, advice: str) -> Finding:
-    return Finding(Outcome.FAILED, text, advice)
+def _failed(text: str, advice: str) -> Verdict:
+    return Verdict(Outcome.FAILED, text, advice)
 
 
 def versions() -> Versions:
@@ -207,7 +207,7 @@ def versions() -> Versions:
     )
 
 
-def _check_versions(found: Versions) -> Finding:
+def _check_versions(found: Versions) -> Verdict:
     text = f"Helios Desktop {found.program}, {found.python}, {found.system}."
     if found.missing:
         missing = f"{text} Missing: {', '.join(found.missing)}."
@@ -242,7 +242,7 @@ def _run_probe() -> QtFacts:
         return QtFacts(failure=messages[0] if messages else f"exit code {done.returncode}")
 
 
-def _check_qt(facts: QtFacts) -> Finding:
+def _check_qt(facts: QtFacts) -> Verdict:
     missing, advice = [*facts.libraries], list[str]()
     if facts.missing:
         missing.insert(0, facts.missing)
@@ -260,7 +260,7 @@ def _check_qt(facts: QtFacts) -> Finding:
     return ok(f"Qt {facts.qt}, platform “{facts.platform}”.")
 
 
-def _check_display(facts: QtFacts) -> Finding:
+def _check_display(facts: QtFacts) -> Verdict:
     if not facts.qt:
         return _WITHOUT_QT
     if not facts.has_display:
@@ -271,7 +271,7 @@ def _check_display(facts: QtFacts) -> Finding:
     return ok(f"One screen: {screens}." if len(facts.screens) == 1 else f"{len(facts.screens)} screens: {screens}.")
 
 
-def _check_fonts(facts: QtFacts) -> Finding:
+def _check_fonts(facts: QtFacts) -> Verdict:
     if not facts.qt:
         return _WITHOUT_QT
     if facts.font_problem:
@@ -279,7 +279,7 @@ def _check_fonts(facts: QtFacts) -> Finding:
     return ok("Fonts OK.")
 
 
-def _check_drawing(facts: QtFacts) -> Finding:
+def _check_drawing(facts: QtFacts) -> Verdict:
     if not facts.qt:
         return _WITHOUT_QT
     if not facts.draws:
@@ -287,7 +287,7 @@ def _check_drawing(facts: QtFacts) -> Finding:
     return ok("Software rendering; no GPU needed.")
 
 
-async def _check_keyring(secrets: Secrets) -> Finding:
+async def _check_keyring(secrets: Secrets) -> Verdict:
     try:
         async with asyncio.timeout(KEYRING_TIMEOUT_S):
             await secrets.prepare()
@@ -300,7 +300,7 @@ async def _check_keyring(secrets: Secrets) -> Finding:
     )
 
 
-def _check_settings(file: SettingsFile, saved_clusters: SavedClusters) -> Finding:
+def _check_settings(file: SettingsFile, saved_clusters: SavedClusters) -> Verdict:
     _settings, mistakes = file.read()
     if mistakes:
         lines = ", ".join(str(line) for line in sorted({mistake.line for mistake in mistakes}))
@@ -318,7 +318,7 @@ def _check_settings(file: SettingsFile, saved_clusters: SavedClusters) -> Findin
     return ok(f"Settings OK, {plural(count, 'saved cluster')}.")
 
 
-def _check_folders(machine: Machine) -> Finding:
+def _check_folders(machine: Machine) -> Verdict:
     folders = (machine.settings.path.parent, machine.journals, machine.log.parent)
     for folder in folders:
         if not os.access(_nearest_existing(folder), os.W_OK | os.X_OK):
@@ -343,7 +343,7 @@ def _nearest_existing(folder: Path) -> Path:
     return next(path for path in (folder, *folder.parents) if os.access(path, os.F_OK))
 
 
-def _check_disk(machine: Machine) -> Finding:
+def _check_disk(machine: Machine) -> Verdict:
     min_free_gb = machine.settings.read()[0].recording.free_gb
     free = free_bytes(_nearest_existing(machine.journals))
     used = sum(size_of(path) for path in _journals_in(machine.journals))
@@ -353,7 +353,7 @@ def _check_disk(machine: Machine) -> Finding:
     return ok(text)
 
 
-def _check_clock() -> Finding:
+def _check_clock() -> Verdict:
     zone = f"{datetime.now().astimezone():%Z, %z}"
     match is_clock_synchronised():
         case None:

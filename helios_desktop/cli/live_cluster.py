@@ -13,7 +13,7 @@ from helios_desktop.cli.exit_codes import CommandError, CommandResult, ExitCode,
 from helios_desktop.cli.output import Output, print_ending, print_message
 from helios_desktop.cli.signals import caught_signals
 from helios_desktop.cli.source_options import GivenSource, open_cluster_config
-from helios_desktop.core.cluster.role_history import leaderless_ns, leadership_intervals, unknown_ns
+from helios_desktop.core.cluster.role_history import unknown_ns
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.settings import AlertSettings
@@ -37,7 +37,7 @@ from helios_desktop.core.monitor.first_connection import (
 from helios_desktop.core.monitor.login_path import remember_login_path
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.failures import explain
-from helios_desktop.core.sources.registry import READERS
+from helios_desktop.core.sources.registry import is_message
 from helios_desktop.core.system.terminal import escaped_line
 
 RETRY_INTERVAL_S: Final = 30.0
@@ -196,11 +196,6 @@ class Watch:
             self.stop(_failed(self._first_connection.timeout_failure()))
 
 
-def is_message(observation: Observation) -> bool:
-    """Return whether it is a message of the cluster: a frame, or a response of a source that is polled."""
-    return observation.kind is Kind.FRAME or observation.source in READERS
-
-
 class EventCounters:
     """Counts messages and events for the summary at the end of a command."""
 
@@ -239,11 +234,14 @@ class EventCounters:
         dropped = sum(observer.lost for observer in state.observers.values())
         if dropped:
             parts.append(f"{plural(dropped, 'gap')} in the messages")
-        if state.leader is not None:
-            verb = "is" if all(last.is_known for last in leadership_intervals(state)[-1:]) else "was"
-            parts.append(f"{state.leader} {verb} leader in term {state.cluster_term}")
-        if without_leader_ns := leaderless_ns(state, self._since_ns, state.now_ns):
-            parts.append(f"{duration_text(without_leader_ns)} without a leader")
+        if state.health.leader is not None:
+            parts.append(f"{state.health.leader} is leader in term {state.health.term}")
+        elif state.leaderships:
+            parts.append(f"{state.leaderships[-1].leader} was leader in term {state.leaderships[-1].term}")
+        if state.outages:
+            longest = max(state.outages, key=lambda outage: (outage.shortest_ns, outage.longest_ns or 0))
+            count = len(state.outages)
+            parts.append(longest.phrase + (f" (the longest of {count})" if count > 1 else ""))
         if without_data_ns := unknown_ns(state, self._since_ns, state.now_ns):
             parts.append(f"{duration_text(without_data_ns)} without data")
         lines = ["helios-desktop: " + ", ".join(parts), *("  " + line for line in quality_lines(state))]

@@ -6,12 +6,14 @@ from typing import Final, TextIO
 from helios_desktop.cli.event_lines import line_start
 from helios_desktop.cli.live_cluster import Listener, print_live
 from helios_desktop.cli.output import Output
-from helios_desktop.core.cluster.health import LOST, ClusterHealth, Health, MemberHealth, assess
-from helios_desktop.core.cluster.problems import IN_FLIGHT_LAG
-from helios_desktop.core.cluster.state import ClusterState, Role
-from helios_desktop.core.model.event import Event, Incident, summary
+from helios_desktop.core.cluster.health import ClusterHealth, Health, MemberHealth
+from helios_desktop.core.cluster.replication import IN_FLIGHT_LAG
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.event import Event, summary
 from helios_desktop.core.model.formatting import time_text
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Kind, Observation
+from helios_desktop.core.model.report import Role
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.system.terminal import escaped, printable, unescaped
 
@@ -29,13 +31,14 @@ _RESET: Final = "\x1b[0m"
 async def show_overview(monitor: Monitor, *, out: TextIO, err: TextIO, colour: bool) -> int:
     """Run `monitor`, and write the status of the cluster. Returns the exit code.
 
-    A terminal is redrawn at each tick. A pipe or file gets a new paragraph if the headline or a member changes.
+    A terminal is redrawn at each tick. A pipe or file gets a new paragraph if the headline, the verdict on writes
+    or a member changes.
     """
     incidents: deque[str] = deque(maxlen=MAX_INCIDENTS)
     is_terminal = out.isatty()
 
     def make_listener(output: Output) -> Listener:
-        shown: list[str] = []
+        shown: object = None
 
         def listener(observation: Observation, events: tuple[Event, ...]) -> None:
             nonlocal shown
@@ -47,14 +50,17 @@ async def show_overview(monitor: Monitor, *, out: TextIO, err: TextIO, colour: b
             if observation.kind is not Kind.TICK:
                 return
             state = monitor.state
-            health = assess(state, state.now_ns)
-            lines = [*_headline(health, is_coloured=colour), *_members(health, state), *incidents]
+            health = state.health
+            rows = [*_members(health, state), *incidents]
+            lines = [*_headline(health, is_coloured=colour), *rows]
+            # Without the detail, whose durations change each second.
+            content = health.headline, health.writes, health.tolerance, [one.cause for one in health.findings], rows
             if is_terminal:
                 now = time_text(state.now_ns, None)
                 output.write(f"{_CLEAR}{printable(monitor.config.name)}  {now}\n\n" + "\n".join(lines))
-            elif lines != shown:
+            elif content != shown:
                 output.write("\n".join(lines) + "\n")
-            shown = lines
+            shown = content
 
         return listener
 
@@ -68,21 +74,22 @@ def _headline(health: ClusterHealth, *, is_coloured: bool) -> tuple[str, ...]:
 
 def _members(health: ClusterHealth, state: ClusterState) -> list[str]:
     """Return a line for each member, those that are lost first, and an empty line."""
-    members = sorted(health.members.values(), key=lambda one: (one.reachability not in LOST, one.id))
+    members = sorted(health.members.values(), key=lambda one: (not one.is_lost, one.id))
     width = max((len(printable(member.id)) for member in members), default=0)
-    problems = {problem.node: f", {problem.word.lower()} ({problem.detail})" for problem in reversed(health.problems)}
-    return [
-        f"  {printable(member.id):{width}}  {_member_status(member, state)}{printable(problems.get(member.id, ''))}"
-        for member in members
-    ] + [""]
+    return [f"  {printable(member.id):{width}}  {_member_status(member, state)}" for member in members] + [""]
 
 
 def _member_status(member: MemberHealth, state: ClusterState) -> str:
-    if member.reachability in LOST:
-        return f"✖ {member.reachability}" if member.is_started else "✖ never started"
-    sign = "★" if member.role is Role.LEADER else " "
+    label = printable(member.label[:1].lower() + member.label[1:])
+    if member.is_lost:
+        return f"✖ {label or member.reachability}"
     node = state.nodes.get(member.id)
-    term = "" if node is None or node.term is None else f", term {node.term}"
+    parts = [member.role.value]
+    if node is not None and not node.is_stale and node.term is not None:
+        parts.append(f"term {node.term}")
     # A small lag is only entries in flight, which are not worth a new line each second.
-    lag = "" if node is None or (node.lag or 0) <= IN_FLIGHT_LAG else f", lag {node.lag}"
-    return f"{sign} {str(member.role).lower()}{term}{lag}"
+    if node is not None and (node.lag or 0) > IN_FLIGHT_LAG:
+        parts.append(f"lag {node.lag}")
+    if label:
+        parts.append(label)
+    return f"{'★' if member.role is Role.LEADER else ' '} {', '.join(parts)}"

@@ -4,8 +4,8 @@ from typing import Final
 
 from PySide6.QtCore import QObject, Signal
 
-from helios_desktop.core.cluster.health import ClusterHealth, Health, assess, health_since_ns
-from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.cluster.health import ClusterHealth, Health
+from helios_desktop.core.cluster.state import ClusterState, assess
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource
@@ -41,7 +41,6 @@ class ViewContext(QObject):
         self.live: ClusterSource | None = None
         self._source: ClusterSource | None = None
         self._frozen: tuple[ClusterState, int] | None = None
-        self._assessed: tuple[ClusterState, int, ClusterHealth] | None = None
         self._node: str | None = None
 
     @property
@@ -105,13 +104,8 @@ class ViewContext(QObject):
 
     @property
     def health(self) -> ClusterHealth:
-        """The health of the cluster at that time. It is calculated once for all parts."""
-        state, now_ns = self.state, self.now_ns
-        if self._source is None:
-            return ClusterHealth(Health.UNKNOWN, "")
-        if self._assessed is None or self._assessed[0] is not state or self._assessed[1] // NS != now_ns // NS:
-            self._assessed = (state, now_ns, assess(state, now_ns))
-        return self._assessed[2]
+        """The health of the cluster at that time."""
+        return ClusterHealth(headline="", detail="") if self._source is None else assess(self.state, self.now_ns)
 
     @property
     def is_calm(self) -> bool:
@@ -125,5 +119,4 @@ class ViewContext(QObject):
             or connection_summary(self.state, now_ns).level is not Health.HEALTHY
         ):
             return False
-        since_ns = health_since_ns(health, self.state)
-        return since_ns is None or now_ns - since_ns >= _CALM_AFTER_NS
+        return health.since_ns is None or now_ns - health.since_ns >= _CALM_AFTER_NS

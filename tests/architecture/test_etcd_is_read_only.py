@@ -28,8 +28,11 @@ def network_uses(text: str) -> list[str]:
 def test_only_one_call_sends_requests() -> None:
     uses = {path.name: network_uses(path.read_text("utf-8")) for path in FOLDER.glob("*.py")}
     assert {name: found for name, found in uses.items() if found} == {
-        # The connection is only for the handshake, which shows the certificate.
-        "client.py": ["HttpClient", "proxy_of", "read_body", "redactor", "close", "request", "open_connection"],
+        # The two connections are only for handshakes, which show the round trip and the certificate.
+        "client.py": [
+            *("HttpClient", "failure_of_error", "parse_date", "proxy_of", "read_body", "redactor", "close", "request"),
+            *("open_connection", "open_connection"),
+        ],
     }
 
 

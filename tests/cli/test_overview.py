@@ -7,6 +7,7 @@ import pytest
 from helios_desktop.cli.overview import show_overview
 from helios_desktop.core.model.observation import Phase, tick
 from tests.cli.scripted import START_NS, STATUS, OutputStream, monitor_of, phase
+from tests.core.export.story import story
 from tests.core.sources.etcd.captures import observations
 
 
@@ -26,6 +27,16 @@ async def test_overview_has_headline_and_members_and_is_kept_up_to_date(*, is_te
     assert text.count("node1  ★") == (2 if is_terminal else 1)
 
 
+async def test_pipe_gets_no_paragraph_only_because_a_duration_counts() -> None:
+    monitor = monitor_of(*story(90, writes_s=3))
+    out = OutputStream()
+    showing = asyncio.create_task(show_overview(monitor, out=out, err=OutputStream(), colour=False))
+    await monitor.has_played.wait()
+    showing.cancel()
+    await asyncio.wait({showing})
+    assert out.getvalue().count("No writes for") == 1
+
+
 async def test_overview_says_what_is_wrong_with_a_member_that_takes_part() -> None:
     monitor = monitor_of(*observations("slow_disk_of_leader"))
     out = OutputStream()
@@ -34,4 +45,4 @@ async def test_overview_says_what_is_wrong_with_a_member_that_takes_part() -> No
     showing.cancel()
     await asyncio.wait({showing})
     assert "n1 has a slow disk\n" in out.getvalue()
-    assert "  n1  ★ leader, term 7, slow disk (p99 WAL fsync 510 ms)\n" in out.getvalue()
+    assert "  n1  ★ leader, term 3, slow disk\n" in out.getvalue()

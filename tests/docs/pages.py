@@ -8,6 +8,7 @@ from helios_desktop.core.config.settings import Settings
 from helios_gateway.config.schema import Config
 from tests.docs import performance
 from tests.docs.commands import commands_page
+from tests.docs.rules import rules_page
 from tests.docs.settings import DESKTOP_HEAD, GATEWAY_HEAD, settings_page
 from tests.docs.troubleshooting import troubleshooting_page
 
@@ -17,6 +18,7 @@ PAGES: Final[dict[str, Callable[[], str]]] = {
     "settings.md": lambda: settings_page(Settings, DESKTOP_HEAD),
     "gateway-configuration.md": lambda: settings_page(Config, GATEWAY_HEAD),
     "troubleshooting.md": troubleshooting_page,
+    "rules.md": rules_page,
     **performance.PAGES,
 }
 

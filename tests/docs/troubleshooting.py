@@ -21,6 +21,7 @@ GROUPS: Final[dict[str, tuple[str, tuple[Cause, ...]]]] = {
             Cause.UNKNOWN_HOST,
             Cause.UNREACHABLE,
             Cause.TIMEOUT,
+            Cause.NO_RESPONSE,
             Cause.TLS,
             Cause.PROXY,
             Cause.NOT_FOUND,

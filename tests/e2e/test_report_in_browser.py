@@ -75,7 +75,7 @@ async def record_an_election(path: Path) -> str:
         watching = asyncio.create_task(monitor.run())
         access = DemoClient(gateway.url, gateway.username, gateway.password)
         await demo.wait_until(lambda: demo.count("leader_change") == 1 and demo.count("latency") > 3)
-        stopped = str(monitor.state.leader)
+        stopped = str(monitor.state.health.leader)
         await access.fault({"fault": "stop", "node": stopped})
         # If it is started again before that, nothing shows that it was stopped.
         await demo.wait_until(lambda: demo.count("leader_change") == 2 and demo.count("incident") > 0)
@@ -114,10 +114,8 @@ def test_report_of_the_demo_has_the_election(recorded: tuple[Path, str]) -> None
     report, stopped = recorded
     page = read_page(report.read_text(encoding="utf-8"))
     text = "\n".join(sentences(page))
-    assert re.search(
-        rf"^\S+ {stopped}(, the leader,)? (was )?(probably )?(stopped|unreachable)\.", text, re.MULTILINE
-    ), text
-    assert re.search(r"^\S+ node\d became leader of term \d+", text, re.MULTILINE), text
+    line = rf"^\S+ {stopped} (is|was) (probably )?(stopped|unreachable); node\d took over; writes .* It was the leader"
+    assert re.search(line, text, re.MULTILINE), text
     assert page.one("span", class_="environment").text == "DEMO"
     assert [name.text for name in section(page, "Timeline").all("bdi")] == ["node1", "node2", "node3"]
 

@@ -124,6 +124,7 @@ class Story:
             self.phase(node, Phase.SYNCING)
             self.phase(node, Phase.LIVE)
             self.status(node)
+        self.tick()
 
 
 def strict_tasks() -> Tasks:

@@ -32,7 +32,7 @@ class SimulatedStory:
     @property
     def leader(self) -> str:
         """Who leads, as the window sees it."""
-        return str(self.story.monitor.state.leader)
+        return str(self.story.monitor.state.health.leader)
 
     async def run(self, seconds: int) -> None:
         """Let time go by, with the messages that come by the clock."""

@@ -21,9 +21,10 @@ from helios_desktop.core.cluster.incidents import open_incident_events
 from helios_desktop.core.export.event_source import EventSource
 from helios_desktop.core.journal.copying import Within
 from helios_desktop.core.journal.files import opened
-from helios_desktop.core.model.event import Event, Incident, summary
+from helios_desktop.core.model.event import Event, summary
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.formatting import duration_text
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.incident_list import INCIDENT_TYPES, IncidentRow, incident_rows
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.timestamps import NS
@@ -69,7 +70,7 @@ async def command(
 async def print_incidents(
     monitor: Monitor, options: IncidentsOptions, *, out: TextIO, err: TextIO, colour: bool
 ) -> int:
-    """Run `monitor`, and write a line when an incident begins and when it is over. Returns the exit code."""
+    """Run `monitor`, and write a line when an incident begins, changes or is over. Returns the exit code."""
     format_row = _formatter(out, as_json=options.as_json, colour=colour)
 
     def make_listener(output: Output) -> Listener:
@@ -77,7 +78,7 @@ async def print_incidents(
             for event in events:
                 incident = event.body
                 if isinstance(incident, Incident):
-                    at_ns = incident.since_ns if incident.until_ns is None else incident.until_ns
+                    at_ns = event.at_ns if event.type == "incident_changed" else incident.until_ns or incident.since_ns
                     output.write(format_row(IncidentRow(event, event, incident, event.severity, at_ns, event.at_ns)))
 
         return listener

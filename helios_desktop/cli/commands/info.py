@@ -19,8 +19,9 @@ from helios_desktop.core.journal.manifest import Manifest, MissingSpan, find_man
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.reader import JournalReader, RunRow
 from helios_desktop.core.journal.search import Search
-from helios_desktop.core.model.event import Gap, timestamp_or_none
+from helios_desktop.core.model.event import Gap
 from helios_desktop.core.model.formatting import age_text, log_time_text, size_text
+from helios_desktop.core.model.timestamps import timestamp_or_none
 from helios_desktop.core.system.files import size_of
 from helios_desktop.core.system.terminal import printable
 from helios_desktop.core.system.threads import Progress

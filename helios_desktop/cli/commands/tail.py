@@ -15,7 +15,7 @@ from helios_desktop.cli import options as shared
 from helios_desktop.cli import time_options
 from helios_desktop.cli.event_lines import line_formatter, line_stream, raw_line, warn_of_unknown_types
 from helios_desktop.cli.exit_codes import CommandError, CommandResult, ExitCode, StopReason
-from helios_desktop.cli.live_cluster import Listener, is_message, open_cluster, print_live
+from helios_desktop.cli.live_cluster import Listener, open_cluster, print_live
 from helios_desktop.cli.output import Output, has_colours, print_ending
 from helios_desktop.cli.recordings import resolve_range
 from helios_desktop.cli.signals import caught_signals
@@ -29,6 +29,7 @@ from helios_desktop.core.model.event_types import PERIODIC_TYPES, Severity
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.time_arguments import Instant
+from helios_desktop.core.sources.registry import is_message
 from helios_desktop.core.system.threads import in_thread
 
 

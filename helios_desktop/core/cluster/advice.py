@@ -1,89 +1,138 @@
-"""What to do about the problems that the reports of members show, and how urgent that is."""
+"""What to do about the state of a cluster: the advice of the rules behind its incidents, filled in for its members."""
 
-from collections.abc import Mapping, Sequence
+import shlex
+from collections import Counter
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Final
 
-from helios_desktop.core.model.event import Incident, IncidentCause
-from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.cluster.health import Health
+from helios_desktop.core.cluster.replication import HIGH_LAG
+from helios_desktop.core.cluster.rule import Step
+from helios_desktop.core.cluster.rules import RULES
+from helios_desktop.core.cluster.state import ClusterState, observers_by_node
+from helios_desktop.core.model.sentences import members_text
+from helios_desktop.core.sources.failures import explain
 
-URGENT_DAYS: Final = 7
-"""A certificate that expires in fewer days gets a critical alert."""
-_URGENT_PERCENT: Final = 95
-_PLANNED: Final = frozenset({IncidentCause.DEFRAGMENTATION, IncidentCause.CAUGHT_UP})
-"""These follow from maintenance, so they get no alert."""
-_CRITICAL: Final = frozenset({IncidentCause.NO_SPACE, IncidentCause.DATA_DIFFERS})
-
-_FREE_SPACE: Final = (
-    ("Back up the data, then compact the history.", "That deletes the old versions of all keys for good."),
-    (
-        "Then defragment one member after the other, the leader last.",
-        "Only that makes the file smaller. A member does not respond meanwhile.",
-    ),
-)
-ADVICE: Final[Mapping[IncidentCause, Sequence[tuple[str, str]]]] = {
-    IncidentCause.SLOW_DISK: (
-        (
-            "Find out what else writes to the disk of {node}.",
-            "It needs a fast disk that it does not share, if possible an SSD.",
-        ),
-        ("If it has to share the disk, give its process a higher disk priority.", ""),
-        (
-            "If {node} is leader, transfer leadership until its disk is fast again.",
-            "Each write waits for the disk of the leader, and so do its heartbeats.",
-        ),
-    ),
-    IncidentCause.LOW_SPACE: (
-        *_FREE_SPACE,
-        ("If the data needs that much space, raise the quota.", "It is the same for all members."),
-    ),
-    IncidentCause.NO_SPACE: (
-        *_FREE_SPACE,
-        ("Finally, disarm the alarm.", "Writes are refused until then, even if there is space again."),
-    ),
-    IncidentCause.DATA_DIFFERS: (
-        ("Back up the data of all members", "before you restart or change anything."),
-        ("Compare the data of all members,", "because an alarm does not always name the one that is damaged."),
-        (
-            "Replace no member unless the comparison advises that.",
-            "It does if a second comparison confirms that the member differs from the majority.",
-        ),
-        ("Finally, disarm the alarm, if there is one.", ""),
-    ),
-    IncidentCause.DEFRAGMENTATION: (("Wait until it is finished.", "Do not defragment another member meanwhile."),),
-    IncidentCause.NOT_STARTED: (
-        (
-            "Start the new member, or remove it again.",
-            "Unless it is a learner, the quorum counts its vote already.",
-        ),
-    ),
-    IncidentCause.CAUGHT_UP: (
-        ("Promote {node}.", "Until then it has no vote, and the cluster tolerates no more failures with it."),
-    ),
-    IncidentCause.CERTIFICATE: (
-        (
-            "Renew the certificate of {node}.",
-            "When it expires, clients and other members can no longer connect. The others may be as old.",
-        ),
-    ),
-    IncidentCause.OTHER_CLUSTER: (
-        ("Remove the address from this connection.", "Each cluster needs a connection of its own."),
-        (
-            "If it should be the same cluster, check how its members were started.",
-            "One that was started as a new cluster never joins another one.",
-        ),
-    ),
-}
-"""The steps to take, in order, each with its reason. `{node}` is filled in."""
+MAX_STEPS: Final = 5
+TimeText = Callable[[int], str]
+"""Formats a time in nanoseconds since the Unix epoch."""
 
 
-def alert_severity(incident: Incident) -> Severity | None:
-    """Return the severity of the alert for an incident whose cause is in `PROBLEMS`; None if it gets no alert."""
-    if incident.cause in _PLANNED:
-        return None
-    value = incident.value or 0
-    is_urgent = (
-        incident.cause in _CRITICAL
-        or (incident.cause is IncidentCause.LOW_SPACE and value >= _URGENT_PERCENT)
-        or (incident.cause is IncidentCause.CERTIFICATE and value < URGENT_DAYS)
-    )
-    return Severity.CRITICAL if is_urgent else Severity.WARNING
+def steps(cause: str, nodes: Sequence[str], since_text: str, state: ClusterState) -> list[Step]:
+    """Return the advice for these members; none for a cause that only another version knows.
+
+    Values in commands are quoted for a POSIX shell. A command that needs an unknown value is left out.
+    """
+    rule = RULES.get(cause)
+    if rule is None:
+        return []
+    hosts = _find_hosts(state)
+    node = nodes[0] if nodes else ""
+    own = observers_by_node(state.observers.values()).get(node)
+    peers = [hosts.get(one, one) for one in state.members if one not in nodes]
+    values = {
+        "nodes": members_text(nodes),
+        "node": node,
+        "host": hosts.get(node, node),
+        "member_id": state.members[node].member_id if node in state.members else "",
+        "endpoint": "" if own is None else own.name,
+        "peers": members_text(peers),
+        "at": since_text,
+    }
+    words = {
+        name: value or ("the other members" if name == "peers" else "the cluster") for name, value in values.items()
+    }
+    values["host"] = _host(state, node)  # a command cannot use the id instead
+    arguments = {name: shlex.quote(value) for name, value in values.items() if _is_safe_argument(value)}
+    for observer in state.observers.values():
+        arguments |= observer.capabilities.programs
+    return [
+        Step(step.what.format_map(words), step.why.format_map(words), _command(step.command, arguments))
+        for step in rule.advice
+    ]
+
+
+def cluster_steps(state: ClusterState, time_text: TimeText) -> list[Step]:
+    """Return the steps for the whole cluster, most useful first."""
+    found = list(_connection_steps(state)) if state.health.level is Health.UNKNOWN else []
+    if found:
+        return found[:MAX_STEPS]  # the causes of incidents are from before the connections were lost
+    found += _quorum_steps(state)
+    incidents = sorted(state.open_incidents, key=lambda one: RULES[one.cause].rank if one.cause in RULES else 0)
+    for incident in incidents:
+        own = steps(incident.cause, incident.nodes, time_text(incident.since_ns), state)
+        found += own[:1] if len(incidents) > 1 else own
+    found = found or [step for node in state.nodes for step in _lag_steps(state, node)]
+    return list(dict.fromkeys(found))[:MAX_STEPS]
+
+
+def node_steps(node: str, state: ClusterState, time_text: TimeText) -> list[Step]:
+    """Return the steps for one member."""
+    found = [
+        step
+        for incident in state.open_incidents
+        if node in incident.nodes
+        for step in steps(incident.cause, sorted(incident.nodes, key=node.__ne__), time_text(incident.since_ns), state)
+    ]
+    return found or list(_lag_steps(state, node))
+
+
+def _is_safe_argument(value: str) -> bool:
+    """Return whether a value from a server cannot be taken for an option, or control the terminal."""
+    return bool(value) and value.isprintable() and not value.startswith("-")
+
+
+def _command(template: str, arguments: Mapping[str, str]) -> str:
+    try:
+        return template.format_map(arguments)
+    except KeyError:
+        return ""
+
+
+def _quorum_steps(state: ClusterState) -> Iterator[Step]:
+    """Yield how many members must come back, if that is not all of them."""
+    votes = state.health.votes
+    lost = [
+        node
+        for node, member in state.health.members.items()
+        if member.is_lost and node in state.members and not state.members[node].is_learner
+    ]
+    if votes is not None and 0 < (missing := votes.quorum - votes.left) < len(lost):
+        which = " or ".join(lost) if missing == 1 else f"{missing} of {', '.join(lost)}"
+        yield Step(f"Bring back {which}.", f"A leader needs {votes.quorum} of {votes.voters} votes.")
+
+
+def _connection_steps(state: ClusterState) -> Iterator[Step]:
+    """Yield what to do so that more is known about the cluster."""
+    servers: dict[str, list[str]] = {}
+    for observer in state.observers.values():
+        if step := explain(observer.cause, "", observer.server).next_step:
+            servers.setdefault(step, []).append(observer.name)
+    for step, names in servers.items():
+        yield Step(step, ", ".join(names))
+    missing = sorted(state.members.keys() - observers_by_node(state.observers.values(), connected_only=True).keys())
+    if missing and state.health.leader is None:
+        if any(observer.capabilities.is_own_process for observer in state.observers.values()):
+            yield Step(f"Add the addresses of {members_text(missing)} to this connection.")
+        else:
+            what = f"Add the {state.server}s of {', '.join(missing[:3])} to this connection."
+            yield Step(what, f"Only the leader's {state.server} reports who the leader is.")
+
+
+def _lag_steps(state: ClusterState, node: str) -> Iterator[Step]:
+    if node in state.nodes and (state.nodes[node].lag or 0) >= HIGH_LAG:
+        what = f"Check the disk of {node} and its network to the leader."
+        yield Step(what, "It is behind, and does not count towards committing new entries until it has caught up.")
+
+
+def _host(state: ClusterState, node: str) -> str:
+    """Return the host in the address of a member; "" if that is unknown."""
+    address = state.members[node].address if node in state.members else ""
+    return address.rpartition("://")[2].rpartition(":")[0].strip("[]")
+
+
+def _find_hosts(state: ClusterState) -> dict[str, str]:
+    """Return the host of each member; its id if several are on one host, like those of the demo."""
+    hosts = {node: _host(state, node) for node in state.members}
+    counts = Counter(hosts.values())
+    return {node: host if host and counts[host] == 1 else node for node, host in hosts.items()}

@@ -10,13 +10,12 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.advice import alert_severity
-from helios_desktop.core.cluster.connection_stats import is_reported_down
-from helios_desktop.core.cluster.health import LOST, ClusterHealth, Health, Reachability, assess
+from helios_desktop.core.cluster.health import Reachability, Writes
 from helios_desktop.core.cluster.state import NOT_CONNECTED, ClusterState, ObserverState
 from helios_desktop.core.model.alert import Alert, AlertKey, AlertKind, Condition
-from helios_desktop.core.model.event import PROBLEMS, Event, Incident, IncidentCause
+from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import RECEIVING
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
@@ -41,85 +40,55 @@ class ConditionReport(Struct, frozen=True, gc=False):
     ended: Mapping[AlertKey, EndedCondition] = MappingProxyType({})
 
 
-def find_conditions(
-    state: ClusterState, events: Iterable[Event] = (), data_losses: Iterable[Incident] = ()
-) -> ConditionReport:
+def find_conditions(state: ClusterState, events: Iterable[Event] = ()) -> ConditionReport:
     """Find the conditions as of the last tick. Unknown data neither starts nor ends a condition.
 
-    events:      the events of the last tick, which contain the final causes of incidents
-    data_losses: earlier incidents of data loss. They end immediately, but still need attention
+    events: the events of the last tick, which contain the final causes of incidents
     """
     expected = [observer for observer in state.observers.values() if observer.phase not in NOT_CONNECTED]
     missing = [observer for observer in expected if _is_missing(observer)]
     are_all_lost = len(missing) == len(expected)
     unknown: set[AlertKind] = set()
     if are_all_lost and (expected or not state.observers):
-        unknown.add("observer_lost")  # if all gateways are lost together, that is one condition
+        unknown.add("observer_lost")  # if all servers are lost together, that is one condition
     if not state.members:
         unknown.add("incident")
-    nodes = {incident.node for incident in state.open_incidents.incidents if incident.cause not in PROBLEMS}
-    conditions = (
-        *_lost_observers(missing, nodes, are_all_lost=are_all_lost),
-        *map(_data_loss, data_losses),
-        *_open_incidents(state),
-    )
-    return ConditionReport(conditions, frozenset(unknown), dict(_ended_incidents(events)))
+    nodes = {node for incident in state.open_incidents for node in incident.nodes if _explains_silence(state, node)}
+    conditions = (*_lost_observers(missing, nodes, are_all_lost=are_all_lost), *_open_incidents(state))
+    return ConditionReport(conditions, frozenset(unknown), dict(_ended_incidents(state, events)))
 
 
-def _data_loss(loss: Incident) -> Condition:
-    subject = f"{loss.cause.value}:{loss.node}"
-    return Condition("incident", subject, loss.sentence, Severity.CRITICAL, loss.since_ns)
+def _explains_silence(state: ClusterState, node: str) -> bool:
+    member = state.health.members.get(node)
+    return member is not None and member.reachability is not Reachability.REACHABLE
 
 
 def _open_incidents(state: ClusterState) -> Iterator[Condition]:
-    incidents = state.open_incidents.incidents
-    if not incidents:
-        return
-    health = assess(state)
-    last = next((incident for incident in reversed(incidents) if incident.cause not in PROBLEMS), None)
-    for incident in incidents:
-        if incident.cause in PROBLEMS:
-            urgency = alert_severity(incident)
-            if urgency is not None:
-                yield Condition("incident", incident.subject, incident.sentence, urgency, incident.since_ns)
+    health = state.health
+    for incident in state.open_incidents:
+        if incident.severity <= Severity.NOTICE:
             continue
-        member = health.members.get(incident.node)
-        text, severity = incident.sentence, Severity.WARNING
-        # An incident is open until its final cause is known, and as long as the state of its node is not.
-        is_back = member is not None and member.reachability is Reachability.REACHABLE
-        if member is not None and member.reachability not in LOST:
-            present = "It is reachable again." if is_back else "Its present state is unknown."
-            text = f"{replace(incident, until_ns=state.now_ns).sentence} {present}"
-        if incident.cause is IncidentCause.SPLIT_BRAIN:
-            severity = Severity.CRITICAL
-        elif incident is last:
-            # Of several lost members, the last one has stopped the writes.
-            if _are_writes_stopped(health):
-                text, severity = f"{text} Writes are stopped.", Severity.CRITICAL
-            elif health.level is Health.DEGRADED:
-                text = f"{text} {health.detail}"
-        yield Condition("incident", incident.subject, text, severity, incident.since_ns, is_back)
+        text = incident.sentence if health.writes is Writes.WORKING else f"{incident.sentence} {health.writes_text}"
+        is_ending = incident.back_ns is not None
+        yield Condition("incident", incident.subject, text, incident.severity, incident.since_ns, is_ending)
 
 
-def _are_writes_stopped(health: ClusterHealth) -> bool:
-    leader = health.members.get(health.leader or "")
-    is_leader_lost = leader is not None and leader.reachability in LOST
-    return health.is_quorum_lost or health.has_leader is False or is_leader_lost
-
-
-def _ended_incidents(events: Iterable[Event]) -> Iterator[tuple[AlertKey, EndedCondition]]:
+def _ended_incidents(state: ClusterState, events: Iterable[Event]) -> Iterator[tuple[AlertKey, EndedCondition]]:
     for event in events:
         if isinstance(event.body, Incident) and event.body.until_ns is not None:
             yield ("incident", event.body.subject), EndedCondition(event.body.sentence, event.body.until_ns)
+    for incident in state.open_incidents:
+        if incident.severity <= Severity.NOTICE:  # it may have had an alert before it turned out to be planned work
+            yield ("incident", incident.subject), EndedCondition(incident.sentence, state.now_ns)
 
 
 def _is_reporting(observer: ObserverState) -> bool:
-    """Return whether the gateway reports on its node at present, even if only that the node is stopped."""
-    return observer.phase in RECEIVING and (not observer.is_stale or is_reported_down(observer))
+    """Return whether the server reports on its node at present, even if only that the node is stopped."""
+    return observer.phase in RECEIVING and (not observer.is_stale or observer.report.stopped is not None)
 
 
 def _is_missing(observer: ObserverState) -> bool:
-    """Return whether reports should arrive and do not. A gateway that never sent a status may have none to send."""
+    """Return whether reports should arrive and do not. A server that never sent a status may have none to send."""
     if _is_reporting(observer):
         return False
     is_due = observer.topics[Topic.STATUS].requested and observer.last_status_ns is not None
@@ -127,17 +96,17 @@ def _is_missing(observer: ObserverState) -> bool:
 
 
 def _lost_observers(missing: list[ObserverState], nodes: Container[str], *, are_all_lost: bool) -> Iterator[Condition]:
-    """Find the gateways that are lost. `nodes` are those that have an incident."""
+    """Find the servers that are lost. `nodes` are those that have an incident."""
     if are_all_lost and missing:
         last_ns = max((observer.last_ns for observer in missing if observer.last_ns is not None), default=None)
-        text = "No data from any gateway: the state of the cluster is unknown."
+        text = f"No data from any {missing[0].server}: the state of the cluster is unknown."
         yield Condition("observer_lost", "", text, Severity.WARNING, last_ns)
         return
     for observer in missing:
         if observer.node in nodes:
             continue  # the incident explains it
         name = observer.name if observer.node in (None, observer.name) else f"{observer.name} ({observer.node})"
-        text = f"No status from gateway {name}."
+        text = f"No status from {observer.server} {name}."
         since_ns = observer.last_ns if observer.phase not in RECEIVING else observer.last_status_ns
         yield Condition("observer_lost", observer.name, text, Severity.WARNING, since_ns)
 

@@ -13,12 +13,13 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import fields, replace
 
-from helios_desktop.core.cluster.state import ClusterState, PendingEvent, PendingKey
+from helios_desktop.core.cluster.state import ClusterState, ObserverState, PendingEvent, PendingKey
 from helios_desktop.core.model.compression import compress, decompress
 from helios_desktop.core.model.event import Event, StoredFact, restore_fact, store_fact
 from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.sources.registry import SOURCES
 
-FOLD_VERSION: Final = 21
+FOLD_VERSION: Final = 22
 """Raise it whenever the same observations lead to another state, or the fields of the state change.
 
 Checkpoints of another version are ignored, and created again from the observations.
@@ -116,13 +117,24 @@ def restore(stored: bytes) -> ClusterState:
     try:
         read = _decoder.decode(decompress(stored, MAX_STATE_BYTES))
         pending = {kept.key: _restore_pending(kept) for kept in read.pending_events}
+        observers = {name: _restore_memory(observer) for name, observer in read.observers.items()}
     except (zlib.error, msgspec.MsgspecError, UnicodeDecodeError, RecursionError) as error:
         raise CheckpointError(str(error)) from None
     plain = {field.name: getattr(read, field.name) for field in _PLAIN_FIELDS}
-    state = replace(ClusterState(**plain), pending_events=pending)
+    state = replace(ClusterState(**plain), observers=observers, pending_events=pending)
     if _has_impossible_time(state):
         raise CheckpointError("the state has impossible times")
     return state
+
+
+def _restore_memory(observer: ObserverState) -> ObserverState:
+    """Convert the memory from plain JSON values to the type that only its source knows."""
+    source = SOURCES.get(observer.source)
+    if source is None:
+        raise CheckpointError(f"unknown source: {observer.source!r}")
+    if observer.memory is None:
+        return observer
+    return replace(observer, memory=msgspec.json.decode(_encode(observer.memory), type=source.reader.memory))
 
 
 def _store_pending(key: PendingKey, known: PendingEvent) -> _StoredPendingEvent:

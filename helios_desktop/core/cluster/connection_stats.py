@@ -4,84 +4,131 @@ These are message rates, lost messages and subscriptions, and the gaps: periods 
 in the state from its start and becomes an event at its end.
 """
 
-from typing import Final
+from typing import Any, Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.problems import is_defragmenting
 from helios_desktop.core.cluster.state import (
+    MAX_MESSAGE_TYPES,
     MAX_SPANS,
     ClusterState,
     ObserverState,
     RateSample,
-    Role,
 )
 from helios_desktop.core.model.event import Event, Gap
-from helios_desktop.core.model.messages import DecodedFrame, ServerError
+from helios_desktop.core.model.messages import PUSHED, Unknown
 from helios_desktop.core.model.observation import (
     RECEIVING,
     STATUS_PERIOD_NS,
     STATUS_PERIOD_S,
     Cause,
+    Kind,
     Observation,
     Phase,
 )
+from helios_desktop.core.model.report import Sourced
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.model.topics import Topic
-from helios_desktop.core.sources.reader import SentFrame
+from helios_desktop.core.model.topics import TOPICS_BY_TYPE, Topic
+from helios_desktop.core.sources.reader import Reading
 
 Gaps = tuple[Gap, ...]
 
 STATUS_OVERDUE_NS: Final = STATUS_PERIOD_NS + NS
 """If the WebSocket has not delivered a status for this long, one is requested over REST."""
+OTHER_TYPES: Final = "other"
 _RATE_WINDOW_NS: Final = 10 * NS
 _PERIODS_S: Final[dict[Topic, float]] = {Topic.STATUS: STATUS_PERIOD_S, Topic.LATENCY: 1.0, Topic.UPTIME: 10.0}
 _DEFAULT_PERIOD_S: Final = 5.0
 """For topics without a period: an unsubscribe counts as confirmed after twice as long without a message."""
 
 
-def has_lost_messages(observer: ObserverState, message: DecodedFrame, observation: Observation) -> bool:
-    """Return whether messages are missing between the last one and this one.
+def apply_reading(before: ObserverState, reading: Reading[Any], observation: Observation) -> ObserverState:
+    """Return the observer with what its reader has found in an observation, which is counted."""
+    now_ns, status = observation.received_ns, reading.report.status
+    after = replace(
+        before,
+        memory=reading.memory,
+        report=reading.report,
+        capabilities=reading.capabilities or before.capabilities,
+        epoch=observation.epoch,
+    )
+    is_status = status is not None and status.observation is observation
+    if observation.kind in {Kind.FRAME, Kind.REST}:
+        after = _count(after, reading, observation, is_status=is_status)
+    if is_status:
+        is_late = now_ns - (before.last_status_ns or 0) > after.valid_ns
+        after = replace(
+            after,
+            last_status_ns=now_ns,
+            steady_ns=now_ns if is_late else before.steady_ns,
+            is_stale=False,
+            is_silent=False,
+            raft_disabled=None,
+        )
+    if reading.is_resumed:
+        after = replace(after, is_catching_up=True)
+    if reading.rtt_ns is not None:
+        # The response to a ping follows the messages that the server repeats.
+        after = replace(after, rtt_ns=reading.rtt_ns, clock_offset_ns=reading.clock_offset_ns, is_catching_up=False)
+    if reading.is_raft_disabled and after.raft_disabled is None:
+        after = replace(after, raft_disabled=Sourced(observation.text, observation))
+    return after if reading.topics is None else _subscribe(after, reading.topics, now_ns)
 
-    The demo gateway names the previous message in `prev`, and sends an `error` after it has dropped messages.
-    """
-    if message.prev is None:
-        return False
-    if type(message.body) is ServerError and (message.body.lost or 0) > 0:
-        return True
-    return (
-        observer.seq is not None
-        and message.prev != observer.seq
-        and message.boot == observer.boot
-        and observation.epoch == observer.epoch
+
+def _count(
+    observer: ObserverState, reading: Reading[Any], observation: Observation, *, is_status: bool
+) -> ObserverState:
+    known, frame, now_ns = observer.counters, reading.frame, observation.received_ns
+    by_type, body_type = known.by_type, None if frame is None else type(frame.body)
+    if frame is not None:
+        name = "malformed" if reading.is_malformed else frame.type
+        if name not in by_type and len(by_type) >= MAX_MESSAGE_TYPES:
+            name = OTHER_TYPES  # a hostile server could invent a new type for each message
+        by_type = {**by_type, name: by_type.get(name, 0) + 1}
+    counters = replace(
+        known,
+        by_type=by_type,
+        unknown=known.unknown + (body_type is Unknown),
+        partly_parsed=known.partly_parsed + reading.is_partly_parsed,
+        out_of_order=known.out_of_order + reading.is_out_of_order,
+        missed_statuses=known.missed_statuses + reading.missed_statuses,
+        rest_responses=known.rest_responses + (observation.kind is Kind.REST),
+        rest_failures=known.rest_failures + reading.is_error,
+        pushed=known.pushed + (body_type in PUSHED),
+    )
+    if frame is None and observer.capabilities.has_topics:
+        return replace(observer, counters=counters)  # it only stands in for a message
+    # The statuses of a source that is polled count as those of a subscription.
+    topic = TOPICS_BY_TYPE.get(frame.type) if frame is not None else Topic.STATUS if is_status else None
+    topics = observer.topics
+    if topic is not None:
+        seen = topics[topic]
+        # A message that was sent before its topic was turned off confirms nothing.
+        topics = {
+            **topics,
+            topic: replace(seen, is_confirmed=seen.requested, count=seen.count + 1, last_seen_ns=now_ns),
+        }
+    return replace(
+        observer,
+        last_ns=now_ns,
+        messages=observer.messages + 1,
+        malformed=observer.malformed + reading.is_malformed,
+        lost=observer.lost + (reading.lost is not None),
+        topics=topics,
+        counters=counters,
+        # A frame without a type is not a message, so it says nothing about the server.
+        is_simulated=frame.simulated if frame is not None and frame.type else observer.is_simulated,
     )
 
 
-def lost_messages(observer: ObserverState, message: DecodedFrame, observation: Observation) -> Gap:
-    """Return the gap that `has_lost_messages` found.
-
-    Only an `error` says how many messages are missing, because `seq` also counts the messages to other clients.
-    """
-    since_ns = observation.received_ns if observer.last_ns is None else observer.last_ns
-    lost = message.body.lost or 0 if isinstance(message.body, ServerError) else 0
-    return Gap(observer.name, "lost", since_ns, observation.received_ns, lost=lost if lost > 0 else None)
-
-
-def apply_sent(observer: ObserverState, sent: SentFrame, observation: Observation) -> ObserverState:
-    """Apply a message that we sent: remember the time of a ping and the topics of a subscription."""
-    now_ns = observation.received_ns
-    if sent.is_ping:
-        return replace(observer, epoch=observation.epoch, ping_ns=now_ns)
-    wanted = sent.topics
-    if wanted is None:
-        return observer
+def _subscribe(observer: ObserverState, wanted: frozenset[Topic], now_ns: int) -> ObserverState:
     topics = {
         topic: known
         if known.is_confirmed and known.requested == (topic in wanted)
         else replace(known, requested=topic in wanted, requested_ns=now_ns, is_confirmed=False)
         for topic, known in observer.topics.items()
     }
-    return replace(observer, epoch=observation.epoch, topics=topics)
+    return replace(observer, topics=topics)
 
 
 def close_connection(observer: ObserverState) -> ObserverState:
@@ -90,17 +137,10 @@ def close_connection(observer: ObserverState) -> ObserverState:
         topic: replace(known, is_confirmed=False) if known.is_confirmed else known
         for topic, known in observer.topics.items()
     }
-    report = observer.report
-    if report.data_hashes:
-        report = replace(report, data_hashes=())  # the member may come back with other data
     return replace(
         observer,
-        report=report,
         opened_ns=None,
         is_stale=True,
-        ping_ns=None,
-        seq=None,
-        previous_seq=observer.previous_seq if observer.seq is None else observer.seq,
         is_catching_up=False,
         raft_disabled=None,
         topics=topics,
@@ -192,16 +232,31 @@ def end_gaps_of_removed(gaps: Gaps, now_ns: int, observers: frozenset[str]) -> G
     )
 
 
-def gaps_after_phase_change(
+def gaps_after(
+    state: ClusterState, before: ObserverState, after: ObserverState, reading: Reading[Any], observation: Observation
+) -> tuple[Gaps, list[Gap]]:
+    """Return all gaps after an observation, and those that it has ended."""
+    now_ns = observation.received_ns
+    if reading.topics is not None:
+        return _gaps_after_subscription(state.gaps, before, after, observation)
+    gaps, ended = state.gaps, None
+    if before.phase is not after.phase and not (after.phase is Phase.LIVE and reading.may_resume):
+        gaps, ended = _gaps_after_phase_change(state, before, after, observation)
+    elif reading.is_resumed is not None:
+        # If the server continued where the last connection ended, nothing was missed.
+        gaps, ended = end_gap(gaps, now_ns, after.name, "disconnected", lost=0 if reading.is_resumed else None)
+    found = [] if ended is None else [ended]
+    if reading.lost is None:
+        return gaps, found
+    lost = Gap(after.name, "lost", before.last_ns or now_ns, now_ns, lost=reading.lost or None)
+    return add_gap(gaps, lost), [lost, *found]
+
+
+def _gaps_after_phase_change(
     state: ClusterState, before: ObserverState, after: ObserverState, observation: Observation
 ) -> tuple[Gaps, Gap | None]:
-    """Open a gap when a connection is lost, and end it when it is live again.
-
-    If the demo gateway may continue where the last connection ended, the first message ends the gap instead.
-    """
+    """Open a gap when a connection is lost, and end it when it is live again."""
     gaps, now_ns = state.gaps, observation.received_ns
-    if after.phase is Phase.LIVE and after.previous_seq is not None:
-        return gaps, None
     if after.phase in RECEIVING:
         return end_gap(gaps, now_ns, after.name, "disconnected")
     if before.phase not in RECEIVING or _open_gap(gaps, after.name, "disconnected", None) is not None:
@@ -214,7 +269,7 @@ def gaps_after_phase_change(
     return add_gap(gaps, Gap(after.name, "disconnected", since_ns)), None
 
 
-def gaps_after_subscription(
+def _gaps_after_subscription(
     gaps: Gaps, before: ObserverState, after: ObserverState, observation: Observation
 ) -> tuple[Gaps, list[Gap]]:
     """Open a gap for each topic that was turned off, and end the gaps of topics that were turned on."""
@@ -232,7 +287,7 @@ def gaps_after_subscription(
 
 def is_reported_down(observer: ObserverState) -> bool:
     """Return whether the gateway reports that its node is stopped. Then no status is expected."""
-    return observer.report.has_role(Role.UNREACHABLE)
+    return observer.report.stopped is not None
 
 
 def is_missing_status(observer: ObserverState, now_ns: int, within_ns: int = STATUS_OVERDUE_NS) -> bool:
@@ -249,7 +304,10 @@ def missing_status_cause(observer: ObserverState, now_ns: int) -> Cause:
     """Return why there is no status; `Cause.NONE` if there is one, none is subscribed to, or it may still arrive."""
     if observer.raft_disabled is not None and observer.phase is Phase.LIVE and not is_reported_down(observer):
         return Cause.RAFT_NOT_ENABLED
-    if not is_missing_status(observer, now_ns, observer.stale_after_ns) or is_defragmenting(observer, now_ns):
+    if not is_missing_status(observer, now_ns, observer.stale_after_ns):
+        return Cause.NONE
+    measured = observer.report.measurements
+    if measured and measured[-1].is_defragmenting and now_ns - measured[-1].at_ns <= observer.stale_after_ns:
         return Cause.NONE
     has_status = (
         observer.last_status_ns is not None

@@ -3,8 +3,8 @@
 from itertools import chain
 from typing import NamedTuple
 
-from helios_desktop.core.cluster.state import ClusterState, Sourced, observers_by_node
-from helios_desktop.core.model.messages import DataHash
+from helios_desktop.core.cluster.state import ClusterState, observers_by_node
+from helios_desktop.core.model.report import DataHash, Sourced
 from helios_desktop.core.model.sentences import names_text
 
 

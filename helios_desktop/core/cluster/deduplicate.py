@@ -8,11 +8,11 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.apply_message import PUSHED, role_of
 from helios_desktop.core.cluster.state import ClusterState, ObserverState, PendingEvent, PendingKey
 from helios_desktop.core.model.event import Event, Fact
-from helios_desktop.core.model.messages import Body, CustomMetrics, PeerChange, Snapshot, StateChange
+from helios_desktop.core.model.messages import PUSHED, Body, CustomMetrics, PeerChange, Snapshot, StateChange
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Observation
+from helios_desktop.core.model.report import role_of
 
 SAME_CHANGE_WITHIN_NS: Final = 3 * STATUS_PERIOD_NS
 """A later report is about another change."""
@@ -27,11 +27,11 @@ def fill_push(state: ClusterState, observer: ObserverState, body: Body) -> tuple
     """
     if type(body) is StateChange:
         old, known = body.old_state, observer.report.role
-        if not old and known is not None and known.value is not role_of(body.new_state):
+        is_running = observer.report.stopped is None
+        if not old and known is not None and is_running and known.value is not role_of(body.new_state):
             old = known.value.value.capitalize()
-        if body.term > 0:
-            return (body if old == body.old_state else replace(body, old_state=old)), ""
-        return replace(body, old_state=old, term=observer.report.term or 0), "term"
+        # The known term is not filled in: it is that of the old role.
+        return replace(body, old_state=old, term=max(0, body.term)), "" if body.term > 0 else "term"
     if type(body) is PeerChange and not body.peer_address:
         node = state.nodes.get(body.peer_id)
         address = "" if node is None else node.address
@@ -39,29 +39,22 @@ def fill_push(state: ClusterState, observer: ObserverState, body: Body) -> tuple
     return body, ""
 
 
-def merge_duplicate(state: ClusterState, event: Event, missing: str) -> Event:
-    """Return the event that completes an earlier one about the same change, or `event` itself if it is a new one.
-
-    missing: what `fill_push` could not fill in
-    """
-    key = _key(event) if state.pending_events else None
+def merge_duplicate(state: ClusterState, pushed: Event) -> Event:
+    """Return the event that completes an earlier one about the same change, or `pushed` itself if it is a new one."""
+    key = _key(pushed) if state.pending_events else None
     known = None if key is None else state.pending_events.get(key)
-    if known is None or event.at_ns - known.event.at_ns > SAME_CHANGE_WITHIN_NS:
-        return event
-    pushed = event
-    if missing == "term" and isinstance(event.body, StateChange):
-        # Another gateway of the node may have reported a later term than the one that was filled in here.
-        pushed = replace(event, body=replace(event.body, term=0))
+    if known is None or pushed.at_ns - known.event.at_ns > SAME_CHANGE_WITHIN_NS:
+        return pushed
     earlier = known.event
     if not _is_same_change(earlier, pushed):
-        return event
+        return pushed
     # A server's report takes precedence over an inferred event, whose interval and evidence are kept.
     first, second = (pushed, earlier) if earlier.is_derived and not pushed.is_derived else (earlier, pushed)
     return replace(
         earlier,
         body=_fill_body(first.body, second.body),
         timestamp=first.timestamp,
-        evidence=(*earlier.evidence, event.observation),
+        evidence=(*earlier.evidence, pushed.observation),
         completes=earlier,
         is_pushed=True,
     )
@@ -73,10 +66,10 @@ def complete_pushes(state: ClusterState, after: ObserverState, observation: Obse
         return ()
     status = after.report.status.value
     found: list[tuple[PendingEvent, Fact]] = []
-    role = state.pending_events.get(("state_change", after.node, role_of(status.state)))
+    role = state.pending_events.get(("state_change", after.node, status.role))
     if role is not None and role.missing == "term" and isinstance(role.event.body, StateChange) and status.term:
         found.append((role, replace(role.event.body, term=status.term)))
-    for peer in status.peer_details:
+    for peer in () if after.report.members is None else after.report.members.value:
         added = state.pending_events.get(("peer_change", peer.id, "added"))
         if (
             added is not None

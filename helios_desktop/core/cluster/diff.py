@@ -11,21 +11,22 @@ from typing import Final
 
 from msgspec import Struct
 
-from helios_desktop.core.cluster.health import HIGH_LAG
-from helios_desktop.core.cluster.inferred_events import RESTART_TOLERANCE_NS
-from helios_desktop.core.cluster.merge import SAME_PERIOD_NS
-from helios_desktop.core.cluster.role_history import leaderless_ns, unknown_ns
+from helios_desktop.core.cluster.health import LOST, MemberHealth, Writes
+from helios_desktop.core.cluster.replication import HIGH_LAG
+from helios_desktop.core.cluster.role_history import kept_since_ns, leaderless_ns, unknown_ns
 from helios_desktop.core.cluster.state import (
     STALE_AFTER_NS,
     ClusterState,
+    LeadershipSpan,
     NodeState,
     ObserverState,
-    Role,
     observers_by_node,
 )
-from helios_desktop.core.model.event_types import Severity, severity_of
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.messages import Stats
 from helios_desktop.core.model.observation import Phase
+from helios_desktop.core.model.report import Role
 
 _LATENCY_VALID_NS: Final = 2 * STALE_AFTER_NS
 """Latency is reported less often than the status."""
@@ -35,14 +36,18 @@ TAIL_RATIO: Final = 2.0
 """The same for p99, which is the second slowest RPC. The slowest one alone says nothing."""
 MIN_LATENCY_CHANGE_MS: Final = 0.1
 MIN_LAG_CHANGE: Final = 10
+_SAME_PERIOD_NS: Final = 500_000_000
+"""The statuses from which a lag is computed can be this far apart."""
+_UPTIME_TOLERANCE_NS: Final = 1_500_000_000
+"""Uptimes are rounded to seconds, so a smaller step back means nothing."""
 
 
 class FactKind(StrEnum):
     """What a fact is about, most important first. The values are part of the JSON output."""
 
-    DISAGREEMENT = "disagreement"
+    INCIDENT = "incident"
     LEADER = "leader"
-    STALL = "commit_stalled"
+    WRITES = "writes"
     ROLE = "role"
     MEMBER = "member"
     RESTART = "restart"
@@ -77,10 +82,14 @@ class FactKey(Struct, frozen=True, gc=False, order=True):
 
 
 class Fact(Struct, frozen=True, gc=False):
-    """A value, and when it was reported. `at_ns` is 0 for a fact that does not exist."""
+    """A value, and when it was reported. `at_ns` is 0 for a fact that does not exist.
+
+    severity: of an incident
+    """
 
     value: Value
     at_ns: int
+    severity: Severity = Severity.NOTICE
 
 
 class FactSet(Struct, frozen=True, gc=False):
@@ -109,7 +118,7 @@ def is_old(fact: Fact, now_ns: int) -> bool:
 
 
 def has_data(state: ClusterState) -> bool:
-    """Return whether the cluster is known, and at least one gateway is sending its status."""
+    """Return whether the cluster is known, and at least one server is sending its status."""
     return bool(state.members or state.leaderships) and not (
         state.blind_spans and state.blind_spans[-1].until_ns is None
     )
@@ -121,14 +130,15 @@ def known_facts(state: ClusterState) -> FactSet:
     complete = {(FactKind.CONNECTION, "")}
     if has_data(state):
         facts.update(_cluster_facts(state))
-        complete.add((FactKind.DISAGREEMENT, ""))
+        complete.add((FactKind.INCIDENT, ""))
         if state.members:
             complete.add((FactKind.MEMBER, ""))
         observers = observers_by_node(state.observers.values())
         for node in state.nodes.values():
-            facts.update(_node_facts(node, state.now_ns))
+            member = state.health.members.get(node.id, MemberHealth(node.id))
+            facts.update(_node_facts(node, member, state.now_ns))
             observer = observers.get(node.id)
-            if observer is not None and not observer.is_stale and node.role is not Role.UNREACHABLE:
+            if observer is not None and not observer.is_stale and not node.is_stale:
                 facts.update(_process_facts(node, observer))
                 if observer.report.metrics is not None and observer.report.metrics.value.is_complete:
                     complete.add((FactKind.METRIC, node.id))
@@ -142,28 +152,29 @@ def _connection_facts(state: ClusterState) -> Iterator[tuple[FactKey, Fact]]:
 
 
 def _cluster_facts(state: ClusterState) -> Iterator[tuple[FactKey, Fact]]:
-    now_ns = state.now_ns
+    now_ns, health = state.now_ns, state.health
     for member in state.members:
         yield FactKey(FactKind.MEMBER, member), Fact(True, now_ns)
-    for conflict in state.disagreements:
-        yield FactKey(FactKind.DISAGREEMENT, conflict.subject, conflict.kind.value), Fact(True, conflict.since_ns)
-    if state.leaderships and state.leaderships[-1].until_ns is None:
-        yield FactKey(FactKind.LEADER), Fact(state.leaderships[-1].leader, state.leaderships[-1].since_ns)
-    if state.cluster_term is not None:
-        yield FactKey(FactKind.TERM), Fact(state.cluster_term, now_ns)
-    if state.commit_index is not None:
-        yield FactKey(FactKind.STALL), Fact(state.is_commit_stalled, state.commit_moved_ns or now_ns)
+    for incident in state.open_incidents:
+        key = FactKey(FactKind.INCIDENT, ", ".join(incident.nodes), incident.cause)
+        yield key, Fact(True, incident.since_ns, incident.severity)
+    if health.leader is not None or health.has_leader is False:
+        yield FactKey(FactKind.LEADER), Fact(health.leader, health.leader_since_ns or now_ns)
+    if health.term is not None:
+        yield FactKey(FactKind.TERM), Fact(health.term, now_ns)
+    if health.writes is not Writes.UNKNOWN:
+        yield FactKey(FactKind.WRITES), Fact(health.writes.value, now_ns)
 
 
-def _node_facts(node: NodeState, now_ns: int) -> Iterator[tuple[FactKey, Fact]]:
-    is_lost = node.role is Role.UNREACHABLE or node.is_reachable is False
-    reported_ns = node.reported_ns or now_ns
+def _node_facts(node: NodeState, member: MemberHealth, now_ns: int) -> Iterator[tuple[FactKey, Fact]]:
+    is_lost = member.is_lost
+    reported_ns = (member.reason and member.reason.at_ns) or now_ns
     if is_lost:
-        yield FactKey(FactKind.ROLE, node.id), Fact(Role.UNREACHABLE.value, reported_ns)
-    elif node.role is not Role.UNKNOWN and not node.is_stale:
-        yield FactKey(FactKind.ROLE, node.id), Fact(node.role.value, reported_ns)
-    if not node.is_own_report_stale and node.role is not Role.UNREACHABLE:
-        own_report_ns = node.own_report_ns or now_ns
+        yield FactKey(FactKind.ROLE, node.id), Fact(member.reachability.value, reported_ns)
+    elif member.role is not Role.UNKNOWN:
+        yield FactKey(FactKind.ROLE, node.id), Fact(member.role.value, reported_ns)
+    if not node.is_stale:
+        own_report_ns = node.reported_ns or now_ns
         for kind, index in ((FactKind.COMMIT_INDEX, node.commit_index), (FactKind.APPLIED_INDEX, node.last_applied)):
             if index is not None:
                 yield FactKey(kind, node.id), Fact(index, own_report_ns)
@@ -181,7 +192,7 @@ def _node_facts(node: NodeState, now_ns: int) -> Iterator[tuple[FactKey, Fact]]:
 
 
 def _process_facts(node: NodeState, observer: ObserverState) -> Iterator[tuple[FactKey, Fact]]:
-    """Yield what only the node's own gateway reports."""
+    """Yield what only the node's own server reports."""
     if observer.report.uptime is not None and node.uptime_ns is not None:
         run = ProcessRun(node.uptime_ns, observer.report.uptime.value.total_sessions)
         yield FactKey(FactKind.RESTART, node.id), Fact(run, observer.report.uptime.at_ns)
@@ -222,18 +233,13 @@ class FactChange(Struct, frozen=True, gc=False):
     def severity(self) -> Severity:
         """How severe the new value is."""
         match self.key.kind, self.after.value:
-            case FactKind.DISAGREEMENT, None:
-                return Severity.NOTICE
-            case FactKind.DISAGREEMENT, _:
-                return severity_of(self.key.name)
-            case (
-                (FactKind.LEADER, None)
-                | (FactKind.ROLE, Role.UNREACHABLE)
-                | (FactKind.STALL, True)
-                | (FactKind.CRASHES, _)
-            ):
+            case FactKind.INCIDENT, _:
+                return self.after.severity
+            case (FactKind.LEADER, None) | (FactKind.WRITES, Writes.STOPPED) | (FactKind.CRASHES, _):
                 return Severity.CRITICAL
-            case FactKind.RESTART, _:
+            case FactKind.ROLE, str(role) if role in LOST:
+                return Severity.CRITICAL
+            case (FactKind.RESTART, _) | (FactKind.WRITES, Writes.SLOW):
                 return Severity.WARNING
             case FactKind.CONNECTION, Phase.BACKOFF | Phase.REJECTED:
                 return Severity.WARNING
@@ -249,7 +255,7 @@ class UnknownFacts(Struct, frozen=True, gc=False):
     """What is unknown at one of the two points in time.
 
     node:             "" for the cluster
-    kinds:            empty if no gateway was sending a status
+    kinds:            empty if no server was sending a status
     is_missing_first: whether it is unknown at the earlier time
     """
 
@@ -262,15 +268,17 @@ class LeadershipSummary(Struct, frozen=True, gc=False):
     """Statistics about the leaders between the two points in time.
 
     elections:     how often a leader was elected, including the same node in a later term
-    leaderless_ns: how long there was no leader
-    unknown_ns:    how long the leader was unknown
+    leaderless_ns: how long there was no leader, at least
+    unknown_ns:    how long no server sent a status
     is_complete:   False if the state does not reach back to the first point in time, so that these can be too low
+    outages:       the times without a leader
     """
 
     elections: int = 0
     leaderless_ns: int = 0
     unknown_ns: int = 0
     is_complete: bool = True
+    outages: tuple[Outage, ...] = ()
 
 
 class Difference(Struct, frozen=True, gc=False):
@@ -347,8 +355,8 @@ def _has_restarted(old: ProcessRun, new: ProcessRun, reported_ns: int, since_ns:
     if old.session is not None and new.session is not None:
         return new.session != old.session
     # The uptime does not rise while the node's machine is suspended, so it only shows a restart if it is too low.
-    return reported_ns - new.uptime_ns > since_ns + RESTART_TOLERANCE_NS or (
-        new.uptime_ns < old.uptime_ns - RESTART_TOLERANCE_NS
+    return reported_ns - new.uptime_ns > since_ns + _UPTIME_TOLERANCE_NS or (
+        new.uptime_ns < old.uptime_ns - _UPTIME_TOLERANCE_NS
     )
 
 
@@ -376,22 +384,38 @@ def _is_beyond_noise(old: Stats, new: Stats) -> bool:
 def _lag_noise(before: ClusterState, after: ClusterState) -> float:
     """Return the lag that a healthy follower seems to have, as its status and the leader's are not simultaneous."""
     passed_ns = after.now_ns - before.now_ns
-    if before.commit_index is None or after.commit_index is None or passed_ns <= 0:
+    first, last = (max((node.commit_index or 0 for node in one.nodes.values()), default=0) for one in (before, after))
+    if not first or passed_ns <= 0:
         return MIN_LAG_CHANGE
-    return max(MIN_LAG_CHANGE, (after.commit_index - before.commit_index) / passed_ns * SAME_PERIOD_NS)
+    return max(MIN_LAG_CHANGE, (last - first) / passed_ns * _SAME_PERIOD_NS)
 
 
 def _leadership_summary(before: ClusterState, after: ClusterState) -> LeadershipSummary:
     since_ns, until_ns = before.now_ns, after.now_ns
     spans = after.leaderships
-    # The first known leader was not necessarily elected at that time.
-    elections = sum(span.leader is not None and since_ns < span.since_ns <= until_ns for span in spans[1:])
+    # An election can have been missed while there was no data. Another leader or term still proves it.
+    elections = sum(
+        since_ns < span.since_ns <= until_ns and (span.elected_ns is not None or _is_other_leadership(previous, span))
+        for previous, span in zip((None, *spans), spans, strict=False)
+    )
+    first_ns = kept_since_ns(after) or (spans[0].since_ns if spans else since_ns)
     return LeadershipSummary(
         elections,
         leaderless_ns(after, since_ns, until_ns),
         unknown_ns(after, since_ns, until_ns),
-        is_complete=not spans or spans[0].since_ns <= since_ns,
+        is_complete=first_ns <= since_ns,
+        outages=tuple(
+            outage
+            for outage in after.outages
+            if outage.is_leaderless and outage.is_proved and (outage.ended_ns is None or outage.ended_ns > since_ns)
+        ),
     )
+
+
+def _is_other_leadership(previous: LeadershipSpan | None, span: LeadershipSpan) -> bool:
+    if previous is None:
+        return False
+    return previous.leader != span.leader or (None not in (previous.term, span.term) and previous.term != span.term)
 
 
 def _unknown_facts(

@@ -14,17 +14,10 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from helios_desktop.core.model.alert import Alert, AlertKind
-from helios_desktop.core.model.event import (
-    CommitProgress,
-    Disagreement,
-    Event,
-    LeaderChange,
-    LeaderLost,
-    NodeReach,
-    summary,
-)
+from helios_desktop.core.model.event import Event, LeaderChange, LeaderLost, NodeReach, summary
 from helios_desktop.core.model.event_filter import EventFilter, TextMatcher, matches_event
 from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.incident import Incident
 
 Int64s = npt.NDArray[np.int64]
 Codes = npt.NDArray[np.uint16]
@@ -42,7 +35,7 @@ MAX_EXAMINED: Final = 40
 _MAX_NUMBERS_BACK: Final = 2_000
 NOTABLE: Final = EventFilter(severities=frozenset({Severity.NOTICE, Severity.WARNING, Severity.CRITICAL}))
 _ALERT_TYPES: Final[Mapping[AlertKind, frozenset[str]]] = {
-    "incident": frozenset({"incident", "outage"}),
+    "incident": frozenset({"incident", "outage", "incident_changed"}),
     "observer_lost": frozenset({"connection_lost", "connection_rejected", "status_timeout"}),
 }
 _ALERT_DELAY_NS: Final = 2_000_000_000
@@ -290,9 +283,7 @@ def _is_end(began: Event, ended: Event) -> bool:
         case NodeReach() as lost, NodeReach() as found:
             is_pair = (began.type, ended.type) in _REACHABILITY_PAIRS
             return is_pair and (lost.node_id, lost.since_ns) == (found.node_id, found.since_ns)
-        case CommitProgress(), CommitProgress():
-            return (began.type, ended.type) == ("commit_stalled", "commit_resumed")
-        case Disagreement(until_ns=None) as conflict, Disagreement(until_ns=int()) as end:
-            return (conflict.kind, conflict.subject, conflict.since_ns) == (end.kind, end.subject, end.since_ns)
+        case Incident(until_ns=None) as incident, Incident(until_ns=int()) as end:
+            return incident.key == end.key
         case _:
             return False

@@ -1,50 +1,50 @@
-"""What is known about the members of a cluster at one point in time, from the reports that are still valid."""
+"""The reports that are still valid at one point in time. A statement about the present rests only on these."""
 
 from collections.abc import Iterator, Mapping
 from typing import Final
 
 from msgspec import Struct
 
-from helios_desktop.core.cluster.problems import STORAGE_VALID_NS, find_problems
 from helios_desktop.core.cluster.role_history import member_since_ns
-from helios_desktop.core.cluster.state import ClusterState, ObserverState, Role, observers_by_node
-from helios_desktop.core.model.observation import Cause, Observation
-from helios_desktop.core.model.timestamps import NS, parse_timestamp
+from helios_desktop.core.cluster.state import ClusterState, ObserverState, observers_by_node
+from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.report import Capabilities, Measurement, MemberStatus, Role
+from helios_desktop.core.model.timestamps import NS
 
-CONTACT_NS: Final = 4 * NS
-"""A peer that has not responded for this long is lost, and a write or an election that takes longer will not succeed. A
-slow disk or network can delay them for seconds."""
+MEASUREMENT_VALID_NS: Final = 7 * NS // 2
 
 
-class Contact(Struct, frozen=True, gc=False):
-    """What a leader or candidate reports about its RPCs to a peer.
+class PeerContact(Struct, frozen=True, gc=False):
+    """Whether a member receives the messages that it expects from a peer.
 
-    is_lost:   None if the report proves nothing: `reachable: true` alone stays so for minutes while packets are dropped
-    silent_ns: for how long the peer should have responded, and did not, when that was reported
-    last_ns:   when the peer last responded, by this machine's clock
+    is_lost:   None if the report proves nothing
+    silent_ns: for how long messages were due and none arrived, when that was reported
+    contact_ns: a message arrived at this time or later
     """
 
     is_lost: bool | None
     silent_ns: int
-    last_ns: int | None
+    contact_ns: int | None
     observation: Observation
 
 
 class Evidence:
-    """The reports that are valid at `now_ns`.
+    """The reports that are valid at the time of a state.
 
-    duplicates:  the ids that two nodes claim
-    observers:   the observer of each node, whether its report is valid or not
-    valid:       the observers of members whose last report is still current
-    voters:      the valid observers of members that vote
-    quorum:      how many voting members are a majority
-    problems:    what needs attention although it does not keep a member from taking part
-    not_started: the members that were added and never started, each with the status that lists it
+    capabilities: of its servers
+    duplicates:   the ids that two nodes claim
+    observers:    the observer of each member, whether its report is valid or not
+    valid:        the observers of members whose last status or role is still current
+    voters:       the members that vote
+    quorum:       how many of them are a majority
+    cut_off_ns:   a peer that is silent, but still reports to the monitor, counts as slow until this time has passed
     """
 
-    def __init__(self, state: ClusterState, now_ns: int) -> None:
+    def __init__(self, state: ClusterState) -> None:
         self.state = state
-        self.now_ns = now_ns
+        self.now_ns = state.now_ns
+        self.capabilities = next((one.capabilities for one in state.observers.values() if one.node), Capabilities())
+        self.cut_off_ns = self.capabilities.contact_timeout_ns + self.capabilities.status_period_ns
         self.duplicates = self._find_duplicates()
         # Of two nodes with one id, only a leader's reports are useful: those about the other members are still right.
         unique = [
@@ -52,119 +52,130 @@ class Evidence:
             for observer in state.observers.values()
             if observer.node not in self.duplicates or observer.report.has_role(Role.LEADER)
         ]
-        self.observers = observers_by_node(unique, connected_only=True)
-        self.valid = {
-            node: observer
-            for node, observer in self.observers.items()
-            if node in state.members and self._is_valid(observer)
-        }
-        self.voters = {node: observer for node, observer in self.valid.items() if node in state.voters}
-        self.quorum = len(state.voters) // 2 + 1
-        self.problems = find_problems(state, now_ns)
-        self.not_started = self._find_not_started()
-        self._contacts: dict[str, Mapping[str, Contact]] = {}
+        by_node = observers_by_node(unique, connected_only=True)
+        self.observers = {node: by_node[node] for node in state.members if node in by_node}
+        self.valid = {node: observer for node, observer in self.observers.items() if self._is_valid(observer)}
+        dropped = {change.node for change in state.changes if change.kind == "dropped"}
+        self.voters = frozenset(node for node, one in state.members.items() if not one.is_learner) - dropped
+        self.quorum = quorum_of(len(self.voters))
+        self._contacts: dict[str, Mapping[str, PeerContact]] = {}
 
     def _is_valid(self, observer: ObserverState) -> bool:
-        if observer.is_catching_up or observer.is_down or observer.report.role is None:
+        report = observer.report
+        if observer.is_catching_up or observer.is_refused or report.stopped is not None or report.role is None:
             return False
-        return self.now_ns - observer.last_report_ns <= observer.valid_ns
-
-    def _find_not_started(self) -> Mapping[str, Observation]:
-        statuses = [one.report.status for one in self.valid.values() if one.report.status is not None]
-        latest = max(statuses, key=lambda status: status.at_ns, default=None)
-        if latest is None:
-            return {}
-        return {peer.id: latest.observation for peer in latest.value.peer_details if not peer.is_started}
+        return self.now_ns - report.reported_ns <= observer.valid_ns
 
     def _find_duplicates(self) -> frozenset[str]:
         """Return the ids that two nodes claim: a configuration error, and no change of a role.
 
-        Such a node lists its own id among its peers, or another gateway reports another role for the same id.
+        Such a node lists its own id among its peers, or another server reports another role for the same id.
         """
-        found = set()
         by_node: dict[str, list[ObserverState]] = {}
         for observer in self.state.observers.values():
-            status = observer.report.status
-            if observer.node is None or status is None or not self._is_valid(observer):
-                continue
-            if observer.node in (status.value.peer_ids or ()):
-                found.add(observer.node)
-            by_node.setdefault(observer.node, []).append(observer)
+            if observer.node is not None and observer.report.status is not None and self._is_valid(observer):
+                by_node.setdefault(observer.node, []).append(observer)
+        found = set()
         for node, observers in by_node.items():
             roles = [observer.report.role for observer in observers if observer.report.role is not None]
             first_ns = max(role.at_ns for role in roles)
-            if len({role.value for role in roles}) > 1 and all(
-                observer.last_report_ns > first_ns + NS for observer in observers
+            is_repeated = all(observer.report.reported_ns > first_ns + NS for observer in observers)
+            if any(one.report.lists_itself_twice for one in observers) or (
+                len({role.value for role in roles}) > 1 and is_repeated
             ):
                 found.add(node)
         return frozenset(found)
 
-    def contacts(self, node: str) -> Mapping[str, Contact]:
-        """Return what a node reports about its RPCs to each peer; empty if it sends none."""
-        found = self._contacts.get(node)
-        if found is None:
-            found = self._contacts[node] = dict(self._find_contacts(self.valid[node]))
-        return found
+    def status(self, node: str) -> MemberStatus | None:
+        """Return the member's status if it is valid, and no later change of its role is known."""
+        report = self.valid[node].report if node in self.valid else None
+        if report is None or report.status is None or not report.has_role(report.status.value.role):
+            return None
+        return report.status.value if self.now_ns - report.status.at_ns <= self.valid[node].valid_ns else None
 
-    def _find_contacts(self, observer: ObserverState) -> Iterator[tuple[str, Contact]]:
-        report = observer.report
-        results, role = report.peer_latency, report.role
-        if role is None or role.value not in (Role.LEADER, Role.CANDIDATE):
-            return
-        if results is None:
-            yield from self._find_silent_peers(observer, role.at_ns)
-            return
-        if results.at_ns <= role.at_ns or self.now_ns - results.at_ns > observer.valid_ns:
-            return  # from before its present role, or too old
-        # The gateway's clock when the report was made, since it may have arrived late.
-        made_ns = parse_timestamp(report.latency_timestamp) if report.latency_timestamp else None
-        offset_ns = (observer.clock_offset_ns or 0) if made_ns is None else made_ns - results.at_ns
-        for peer, result in results.value.items():
-            last_s = result.last_contact_unix
-            last_ns = None if last_s is None or last_s <= 0 else last_s * NS - offset_ns
-            # The peer got no RPCs before both had their roles, so an older response does not count.
-            silent_ns = results.at_ns - max(role.at_ns, member_since_ns(self.state, peer), last_ns or 0)
-            is_lost: bool | None = silent_ns > CONTACT_NS
-            if last_s is None:
-                is_lost = True if result.reachable is False else None
-            elif not is_lost and results.at_ns - (last_ns or 0) > CONTACT_NS:
-                is_lost = None  # there was no response yet
-            yield peer, Contact(is_lost, silent_ns, last_ns, results.observation)
+    def measurements(self, node: str) -> tuple[Measurement, ...]:
+        """Return the member's last measurements, oldest first; none if the latest is not current."""
+        observer = self.observers.get(node)
+        found = () if observer is None or observer.is_refused else observer.report.measurements
+        return found if found and self.now_ns - found[-1].at_ns <= MEASUREMENT_VALID_NS else ()
 
-    def _find_silent_peers(self, observer: ObserverState, since_ns: int) -> Iterator[tuple[str, Contact]]:
-        """Find the members from which a leader received nothing between two reports about its connections."""
-        reports = [report for report in observer.report.storage if report.at_ns >= since_ns]
-        if not reports or self.now_ns - reports[-1].at_ns > STORAGE_VALID_NS:
+    def has_no_leader(self, node: str) -> bool:
+        """Return whether the member reports that it knows no leader, as opposed to not naming one (wire.md §4)."""
+        status = self.status(node)
+        is_candidate = node in self.valid and self.valid[node].report.has_role(Role.CANDIDATE)
+        return is_candidate or (status is not None and status.has_leader is False)
+
+    def is_running(self, node: str, since_ns: int) -> bool:
+        """Return whether the member has responded to the monitor during the whole time since then."""
+        observer = self.valid.get(node)
+        if observer is None or observer.steady_ns is None:
+            return False
+        restart = observer.report.restart
+        return max(observer.steady_ns, 0 if restart is None else restart.at_ns) <= since_ns
+
+    def missing_links(self, node: str) -> int:
+        """Return how many of its links to other members are proved to have been down lately."""
+        latest = next(reversed(self.measurements(node)), None)
+        if latest is None or latest.links is None or latest.links_since_ns is None:
+            return 0
+        peers = [peer for peer, one in self.state.members.items() if peer != node and one.is_started]
+        new = sum(self.has_joined(peer, self.now_ns - latest.links_since_ns + 2 * NS) for peer in peers)
+        return max(0, len(peers) - new - latest.links)
+
+    def is_cut_off(self, node: str) -> bool:
+        """Return whether it misses all its links, or more than those to members that may be down."""
+        peers = [peer for peer, one in self.state.members.items() if peer != node and one.is_started]
+        missing = self.missing_links(node)
+        return missing > sum(not self.measurements(peer) for peer in peers) or 0 < missing == len(peers)
+
+    def contacts(self, node: str) -> Mapping[str, PeerContact]:
+        """Return whether the member has contact with each peer from which it expects messages in its present role."""
+        if node not in self._contacts:
+            self._contacts[node] = dict(self._find_contacts(self.valid[node])) if node in self.valid else {}
+        return self._contacts[node]
+
+    def _find_contacts(self, observer: ObserverState) -> Iterator[tuple[str, PeerContact]]:
+        report, timeout_ns = observer.report, observer.capabilities.contact_timeout_ns
+        contacts, role = report.contacts, report.role
+        if contacts is None or role is None or contacts.at_ns <= role.at_ns:
             return
-        latest = reports[-1]
-        for peer in latest.value.silent_peers:
-            last_ns = max(
-                (one.at_ns for one in reports if peer not in one.value.silent_peers), default=reports[0].at_ns
-            )
-            of_peer = self.observers.get(peer)
-            if of_peer is not None and (of_peer.cause is Cause.REFUSED or (of_peer.steady_ns or 0) > last_ns):
-                continue  # it is stopped, or has returned since
-            if latest.at_ns - last_ns > CONTACT_NS:
-                yield peer, Contact(True, latest.at_ns - last_ns, last_ns, latest.observation)
+        if self.now_ns - contacts.at_ns > max(observer.valid_ns, MEASUREMENT_VALID_NS):
+            return
+        since_ns = role.at_ns
+        if role.value not in (Role.LEADER, Role.CANDIDATE):
+            if observer.capabilities.reports_latency or report.term is None:
+                return  # a follower sends no RPCs, and only repeats what it measured in another role
+            since_ns = max(since_ns, report.term.at_ns)
+        for peer, contact in contacts.value.items():
+            # No messages were due before both had their roles.
+            silent_ns = contacts.at_ns - max(since_ns, member_since_ns(self.state, peer), contact.quiet_ns or 0)
+            is_lost: bool | None = silent_ns > timeout_ns
+            if contact.quiet_ns is None:
+                is_lost = contact.is_failing or None
+            elif not is_lost and (contact.contact_ns is None or contacts.at_ns - contact.quiet_ns > timeout_ns):
+                is_lost = None  # there was no message yet
+            yield peer, PeerContact(is_lost, silent_ns, contact.contact_ns, contacts.observation)
 
     def lacks_quorum_without(self, voters: int) -> bool:
         """Return whether the cluster has no quorum without this many voters."""
-        return len(self.state.voters) - voters < self.quorum
+        return len(self.voters) - voters < self.quorum
 
     def has_joined(self, node: str, within_ns: int) -> bool:
-        """Return whether a member was added within that time, and not only known since the connection began."""
-        since_ns = member_since_ns(self.state, node)
-        known_ns = min(member_since_ns(self.state, other) for other in self.state.members)
-        return since_ns > known_ns and self.now_ns - since_ns <= within_ns
+        """Return whether the member was added within that time."""
+        added = (one for one in self.state.changes if one.kind == "added" and one.node == node)
+        return any(self.now_ns - change.at_ns <= within_ns for change in added)
 
-    def has_majority(self, node: str, within_ns: int = CONTACT_NS) -> bool | None:
-        """Return whether a majority responded to a leader within that time; None if it does not report that."""
-        lost = unknown = 0
-        contacts, voters = self.contacts(node), self.state.voters
-        for peer in voters:
-            if peer != node:
-                contact = contacts.get(peer)
-                lost += contact is not None and contact.is_lost is True and contact.silent_ns > within_ns
-                unknown += contact is None or contact.is_lost is None
-        responding = len(voters) - lost
-        return False if responding < self.quorum else None if responding - unknown < self.quorum else True
+    def has_majority(self, node: str, within_ns: int = 0) -> bool | None:
+        """Return whether a majority responds to a leader; None if it does not report that.
+
+        within_ns: a lost peer still counts if it responded within this time
+        """
+        contacts = [self.contacts(node).get(peer) for peer in self.voters - {node}]
+        lost = sum(one is not None and one.is_lost is True and one.silent_ns > within_ns for one in contacts)
+        unknown = sum(one is None or one.is_lost is None for one in contacts)
+        return False if self.lacks_quorum_without(lost) else None if self.lacks_quorum_without(lost + unknown) else True
+
+
+def quorum_of(voters: int) -> int:
+    """Return how many votes a leader needs (Raft paper §5.2)."""
+    return voters // 2 + 1

@@ -1,135 +1,153 @@
-"""Finds the leader in the reports of all observers."""
+"""Who is the leader? This is the only place that decides it."""
 
 from collections.abc import Mapping
 
 from msgspec import Struct
 
-from helios_desktop.core.cluster.state import ClusterState, ObserverState, Role
+from helios_desktop.core.cluster.evidence import Evidence
+from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan, ObserverState
+from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.timestamps import NS
 
 
-class LeadershipClaim(Struct, frozen=True, gc=False):
-    """A report that `leader` is leader in `term`, from the node itself (`is_direct`) or from another one."""
+class Leadership(Struct, frozen=True, gc=False):
+    """`leader` can be None although `exists` is True: not all followers name it (wire.md §4).
 
-    term: int
-    is_direct: bool
-    at_ns: int
-    leader: str
-
-
-def find_leader(state: ClusterState, observers: Mapping[str, ObserverState]) -> LeadershipClaim | None:
-    """Return the claim with the highest term, preferably a node's own claim; None if no leader is known.
-
-    If two nodes claim the same term, the present leader stays; the conflict is reported separately. A claim about
-    another node does not count if that node has denied it since. Without new reports the last known leader stays, until
-    its own report, a majority or a later term shows otherwise.
+    exists:            False only if so many members have no leader that the rest cannot have one
+    gets_no_responses: a majority follows the leader, but its responses are lost, so that nothing can be committed
     """
-    claims = [claim for observer in observers.values() if (claim := _claim(observer, observers)) is not None]
-    best = max(
-        claims,
-        key=lambda claim: (claim.term, claim.is_direct, claim.leader == state.leader, claim.at_ns, claim.leader),
-        default=None,
+
+    exists: bool | None = None
+    leader: str | None = None
+    term: int | None = None
+    gets_no_responses: bool = False
+
+
+def find_leadership(evidence: Evidence) -> Leadership:
+    """Return the leader of the latest term that a majority does not contradict."""
+    voters = {node: observer for node, observer in evidence.valid.items() if node in evidence.voters}
+    # A member that became leader without naming its term is in the latest one.
+    claims = sorted(
+        (observer.report.present_term or evidence.state.term or 0, observer.report.reported_ns, node)
+        for node, observer in voters.items()
+        if observer.report.has_role(Role.LEADER)
     )
-    # A claim for an earlier term comes from a deposed leader that does not know about its successor yet.
-    if best is not None and best.term >= state.last_led_term:
-        return best
-    if state.leader is None or why_lost(state, state.leader, observers):
-        return None
-    return LeadershipClaim(state.last_led_term, False, state.leader_since_ns or 0, state.leader)
+    # In a split brain, the known leader stays. Otherwise each status would be a change of the leader.
+    claims.sort(key=lambda claim: (claim[0], claim[2] == evidence.state.health.leader))
+    leaderless = set(filter(evidence.has_no_leader, voters))
+    for term, at_ns, node in reversed(claims):
+        later = _count_later(term, voters)
+        without = sum(voters[other].report.reported_ns > at_ns for other in leaderless)
+        is_deposed = evidence.lacks_quorum_without(max(later, without)) or _is_replaced(node, term, evidence)
+        if not is_deposed and evidence.has_majority(node) is not False:
+            return Leadership(True, node, voters[node].report.present_term)
+        followers = {other for other, one in voters.items() if _term(one) == term and _is_steady_follower(one)}
+        is_cut_off = evidence.has_majority(node, evidence.cut_off_ns) is False
+        if not is_deposed and len(followers) + 1 >= evidence.quorum:
+            # Until then it may only be slow, and while it commits, a majority responds.
+            rises = evidence.state.writes.rises
+            is_deaf = is_cut_off and (not rises or evidence.now_ns - rises[-1].at_ns > evidence.cut_off_ns)
+            return Leadership(True, node if is_deaf else None, term or None, is_deaf)
+        if is_cut_off:
+            leaderless |= {node, *followers}  # nothing that it accepts is committed
+    named = _find_named_leader(evidence)
+    if named is not None and not evidence.lacks_quorum_without(_count_later(named.term or 0, voters)):
+        return named
+    terms: dict[int, list[int]] = {}
+    for node, observer in voters.items():
+        if node not in leaderless and _is_steady_follower(observer) and not observer.capabilities.names_leader:
+            terms.setdefault(_term(observer), []).append(observer.report.reported_ns)
+    for term, reported_ns in terms.items():
+        # Without heartbeats, they would have become candidates.
+        if len(reported_ns) >= evidence.quorum:
+            return Leadership(True, _find_earlier_leader(term, max(reported_ns), evidence), term or None)
+    stopped = [node for node, one in evidence.observers.items() if node in evidence.voters and is_reported_stopped(one)]
+    return Leadership(False if evidence.lacks_quorum_without(len(leaderless) + len(stopped)) else None)
 
 
-def is_leader_unknown(state: ClusterState, observers: Mapping[str, ObserverState], now_ns: int) -> bool:
-    """Return whether there probably is a leader that no gateway names: a member without a status.
+def is_reported_stopped(observer: ObserverState) -> bool:
+    """Return whether a connected server reports that its member is stopped."""
+    return observer.report.stopped is not None and observer.opened_ns is not None
 
-    A follower receives heartbeats from a leader, or it would become a candidate (Raft paper §5.2). Behind a Go gateway
-    it does not know which node that is (wire.md §4, row 10).
+
+def find_elections(state: ClusterState, since_ns: int) -> list[LeadershipSpan]:
+    """Return the first span of each leader whose election was seen after `since_ns`, oldest first."""
+    return [span for span in state.leaderships if span.elected_ns == span.since_ns > since_ns]
+
+
+def _term(observer: ObserverState) -> int:
+    return observer.report.present_term or 0
+
+
+def _count_later(term: int, voters: Mapping[str, ObserverState]) -> int:
+    """Return how many voters are in a later term. They never follow the leader of this one again."""
+    return sum(_term(one) > term for one in voters.values()) if term else 0
+
+
+def _is_replaced(node: str, term: int, evidence: Evidence) -> bool:
+    """Return whether another member was leader in a later term. The old one may never learn that."""
+    last = next(reversed(evidence.state.leaderships), None)
+    if last is None or last.leader == node or not term < (last.term or 0) <= (evidence.state.term or 0):
+        return False
+    return evidence.has_majority(node) is not True and len(evidence.voters) > 1
+
+
+def _find_named_leader(evidence: Evidence) -> Leadership | None:
+    """Return the leader that followers name, unless it denies that or may be lost."""
+    found: Leadership | None = None
+    for node, observer in evidence.valid.items():
+        status = evidence.status(node)
+        if status is None or status.leader in (None, node) or status.term != observer.report.present_term:
+            continue
+        leader = status.leader or ""
+        is_later = found is None or (found.term or 0) < (status.term or 0)
+        is_possible = _may_lead(leader, status.term, status.at_ns, evidence) and _has_contact(leader, node, evidence)
+        if is_later and is_possible and not _is_replaced(leader, status.term or 0, evidence):
+            found = Leadership(True, leader, status.term)
+    return found
+
+
+def _has_contact(leader: str, follower: str, evidence: Evidence) -> bool:
+    """Return whether a follower had contact with its leader later than the monitor, as far as it reports that.
+
+    It goes on naming a dead leader until its election timeout, which can be many seconds.
     """
-    if not state.leaderships:
-        return False
-    last, fresh = state.leaderships[-1], [observer for observer in observers.values() if not observer.is_stale]
-    if last.until_ns is not None and not fresh:
-        return True  # it was unknown before
-    lost_ns = last.since_ns if last.leader is None else last.until_ns or now_ns
-    return any(_follows_unnamed(observer, lost_ns) for observer in fresh) and any(
-        node not in state.unreachable
-        and (node not in observers or (observers[node].is_stale and not observers[node].is_down))
-        for node in state.voters
-    )
-
-
-def _follows_unnamed(observer: ObserverState, since_ns: int) -> bool:
-    status = observer.report.status
-    if status is None or status.at_ns < since_ns or not observer.report.has_role(Role.FOLLOWER):
-        return False
-    return status.value.leader_id is None and not _knows_no_leader(observer)
-
-
-def _claim(observer: ObserverState, observers: Mapping[str, ObserverState]) -> LeadershipClaim | None:
-    if observer.is_stale or observer.report.role is None or observer.report.status is None or observer.node is None:
-        return None
-    if observer.report.role.value is Role.LEADER:
-        return LeadershipClaim(observer.report.term or 0, True, observer.last_report_ns, observer.node)
-    status = observer.report.status.value
-    named = status.leader_id
-    if named is None or named == observer.node or observer.report.role.value is not Role.FOLLOWER:
-        return None
-    if observer.report.term is not None and status.term is not None and observer.report.term > status.term:
-        return None  # it named the leader of an earlier term
-    other = observers.get(named)
-    if other is not None and (
-        other.is_down or other.report.cannot_lead(status.term) or _denies(other, observer.report.status.at_ns)
-    ):
-        return None
-    return LeadershipClaim(status.term or 0, False, observer.report.status.at_ns, named)
-
-
-def _denies(observer: ObserverState, since_ns: int) -> bool:
-    """Return whether the node itself reported, at `since_ns` or later, that it is not the leader."""
-    return (
-        observer.report.role is not None
-        and observer.report.role.value not in (Role.LEADER, Role.UNKNOWN)
-        and observer.last_report_ns >= since_ns
-    )
-
-
-def why_lost(state: ClusterState, leader: str, observers: Mapping[str, ObserverState]) -> str:
-    """Return why `leader`, the last known one, lost leadership, as a phrase; "" if it may still be leader."""
-    old = observers.get(leader)
-    if old is not None and old.is_down:
-        if old.report.has_role(Role.UNREACHABLE):
-            return "its gateway reports that the node is stopped"
-        # Without a status from another node, the leader is unknown, which does not mean that there is none.
-        if any(not observer.is_stale for observer in observers.values()):
-            return "it refuses connections" if old.is_member else "its gateway refuses connections"
-    if (
-        old is not None
-        and not old.is_stale
-        and old.report.role is not None
-        and old.report.role.value is not Role.LEADER
-    ):
-        return f"its new role is {old.report.role.value.value}"
-    if not state.last_led_term and not state.leader:
-        return "the cluster was reset"
-    fresh = [
-        observer for observer in observers.values() if not observer.is_stale and observer.report.status is not None
-    ]
-    if not fresh:
-        return ""
-    term = next((led.term for led in reversed(state.leaderships) if led.leader == leader), None)
-    if term is not None and any(observer.report.term is not None and observer.report.term > term for observer in fresh):
-        return "a later term has begun"
-    if leader in state.unreachable:
-        return "it is unreachable"
-    if leader not in state.members:
-        return "it was removed from the cluster"
-    # A node that is stuck in an earlier term does not know the leader of this one.
-    up_to_date = [
-        observer for observer in fresh if term is None or observer.report.term is None or observer.report.term >= term
-    ]
-    return "no node knows a leader" if up_to_date and all(map(_knows_no_leader, up_to_date)) else ""
-
-
-def _knows_no_leader(observer: ObserverState) -> bool:
-    """Return whether the node reports that it knows no leader, as opposed to not naming one (wire.md §4, row 10)."""
-    if observer.report.has_role(Role.CANDIDATE):
+    contact, observer = evidence.contacts(follower).get(leader), evidence.observers.get(leader)
+    if contact is None or leader in evidence.valid:
         return True
-    return observer.report.status is not None and observer.report.status.value.leader == ""
+    last_ns = 0 if observer is None or evidence.measurements(leader) else observer.last_ns or 0
+    return contact.is_lost is False and (contact.contact_ns or 0) > last_ns + evidence.capabilities.status_period_ns
+
+
+def _find_earlier_leader(term: int, reported_ns: int, evidence: Evidence) -> str | None:
+    """Return the leader of a term by earlier reports, since a term has only one; None if it no longer leads.
+
+    reported_ns: when a follower last reported that the term continues
+    """
+    last = next(reversed(evidence.state.leaderships), None)
+    if last is None or last.term != term or last.leader in evidence.valid:
+        return None
+    return last.leader if _may_lead(last.leader, term, reported_ns, evidence) else None
+
+
+def _may_lead(leader: str, term: int | None, reported_ns: int, evidence: Evidence) -> bool:
+    """Return whether a member that does not report that it leads may do so, as others reported at `reported_ns`."""
+    if leader not in evidence.voters:
+        return False
+    observer = evidence.observers.get(leader)
+    if observer is None:
+        return True
+    if leader in evidence.valid:
+        has_denied = observer.report.has_role(Role.FOLLOWER) and _term(observer) >= (term or 0)
+        return observer.report.reported_ns < reported_ns and not has_denied
+    if is_reported_stopped(observer):
+        return False
+    # If the member stopped together with its server, the others notice that soon.
+    return not observer.is_refused or reported_ns > (observer.last_ns or 0) + evidence.capabilities.contact_timeout_ns
+
+
+def _is_steady_follower(observer: ObserverState) -> bool:
+    """Return whether the member has been a follower in one term for longer than an election timeout."""
+    report = observer.report
+    since_ns = max(known.at_ns for known in (report.role, report.term) if known is not None)
+    return report.has_role(Role.FOLLOWER) and report.reported_ns - since_ns >= NS

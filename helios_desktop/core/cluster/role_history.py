@@ -1,17 +1,21 @@
 """Which role each node had at what time, and which node was leader.
 
-The state has a `RoleSpan` for the start of each change. The functions here return periods with a start and an end. A
-period without a status from any gateway is unknown: it counts neither as time with a leader nor without one.
+The state has a `RoleSpan` for each change of the view. The functions here return periods with a start and an end. A
+period counts as time with a leader, or without one, only if that is proved. The rest is unknown.
 """
 
-from collections.abc import Iterable, Iterator, Mapping
-from itertools import takewhile, zip_longest
+from bisect import bisect_right
+from collections.abc import Mapping, Sequence
+from itertools import pairwise, takewhile
 from typing import Final
 
 from msgspec import Struct
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan, NodeState, Role, RoleSpan
+from helios_desktop.core.cluster.health import ClusterHealth, MemberHealth, Reachability
+from helios_desktop.core.cluster.state import MAX_SPANS, ClusterState, NodeState, RoleSpan
+from helios_desktop.core.model.incident import Outage
+from helios_desktop.core.model.report import Role
 
 MAX_ROLE_SPANS: Final = 500
 """The maximum number of spans that are kept per node."""
@@ -28,16 +32,23 @@ class RoleInterval(Struct, frozen=True, gc=False):
     term: int | None
     since_ns: int
     until_ns: int
+    reachability: Reachability = Reachability.UNKNOWN
 
 
 class LeadershipInterval(Struct, frozen=True, gc=False):
-    """`leader` was leader in `term`. If `leader` is None, there was none, or it is unknown (`is_known` False)."""
+    """`leader` was leader in `term`. If `leader` is None, there was none, or it is unknown (`is_known` False).
+
+    outage:   if there was none: the outage of which this is the certain part. Its `text` is the duration to show
+    is_blind: it is unknown because no server sent a status
+    """
 
     leader: str | None
     term: int | None
     since_ns: int
     until_ns: int
     is_known: bool = True
+    outage: Outage | None = None
+    is_blind: bool = False
 
     @property
     def duration_ns(self) -> int:
@@ -46,45 +57,46 @@ class LeadershipInterval(Struct, frozen=True, gc=False):
 
 
 def update_role_spans(
-    spans: Mapping[str, Spans], changed: Iterable[NodeState], removed: Iterable[str], now_ns: int
+    spans: Mapping[str, Spans], health: ClusterHealth, nodes: Mapping[str, NodeState], now_ns: int
 ) -> Mapping[str, Spans]:
-    """Begin a new span for each node whose role, term or staleness changed, and end those of removed nodes."""
+    """Begin a new span for each member whose role, term or reachability changed, and end those of removed members.
+
+    Returns `spans` itself if nothing changed.
+    """
     updated = dict(spans)
-    for node in changed:
-        updated[node.id] = _begin_span(spans.get(node.id, ()), present_role(node), present_term(node), now_ns)
-    for name in removed:
-        updated[name] = _begin_span(spans.get(name, ()), None, None, now_ns)
-    gone = [name for name, node_spans in updated.items() if node_spans[-1].role is None]
-    gone.sort(key=lambda name: updated[name][-1].since_ns)
-    for name in gone[:-MAX_REMOVED]:
+    for name, member in health.members.items():
+        term = _present_term(member, nodes.get(name), health)
+        updated[name] = _begin_span(spans.get(name, ()), RoleSpan(member.role, term, now_ns, member.reachability))
+    for name in spans.keys() - health.members.keys():
+        updated[name] = _begin_span(spans[name], RoleSpan(None, None, now_ns))
+    gone = sorted((own[-1].since_ns, name) for name, own in updated.items() if own[-1].role is None)
+    for _since_ns, name in gone[:-MAX_REMOVED]:
         del updated[name]
-    return updated
+    return spans if updated == spans else updated
 
 
-def _begin_span(spans: Spans, role: Role | None, term: int | None, now_ns: int) -> Spans:
-    # A later change at the same time replaces the earlier one, so that no span is empty.
-    if spans and spans[-1].since_ns >= now_ns:
-        now_ns, spans = spans[-1].since_ns, spans[:-1]
-    if spans and spans[-1].role is role and spans[-1].term == term:
+def _present_term(member: MemberHealth, node: NodeState | None, health: ClusterHealth) -> int | None:
+    if member.role is Role.UNKNOWN:
+        return None
+    if member.role is not Role.LEADER and node is not None and not node.is_stale:
+        return node.term
+    return health.term if member.reachability is Reachability.REACHABLE or member.role is Role.LEADER else None
+
+
+def _begin_span(spans: Spans, span: RoleSpan) -> Spans:
+    if spans and replace(span, since_ns=spans[-1].since_ns) == spans[-1]:
         return spans
-    return (*spans, RoleSpan(role, term, now_ns))[-MAX_ROLE_SPANS:]
-
-
-def present_role(node: NodeState) -> Role:
-    """Return the present role. An old one is unknown, but a node stays unreachable until it is reported reachable."""
-    return Role.UNKNOWN if node.is_stale and node.role is not Role.UNREACHABLE else node.role
-
-
-def present_term(node: NodeState) -> int | None:
-    """Return the present term; None if the last one is old."""
-    return None if node.is_stale or node.role is Role.UNREACHABLE else node.term
+    # A later change at the same time replaces the earlier one, so that no span is empty.
+    if spans and spans[-1].since_ns >= span.since_ns:
+        return _begin_span(spans[:-1], replace(span, since_ns=spans[-1].since_ns))
+    return (*spans, span)[-MAX_ROLE_SPANS:]
 
 
 def role_intervals(spans: Spans, now_ns: int) -> tuple[RoleInterval, ...]:
     """Return the roles of one node until `now_ns`, oldest first, without the times when it was not a member."""
     ends_ns = [*(span.since_ns for span in spans[1:]), now_ns]
     return tuple(
-        RoleInterval(span.role, span.term, span.since_ns, until_ns)
+        RoleInterval(span.role, span.term, span.since_ns, until_ns, span.reachability)
         for span, until_ns in zip(spans, ends_ns, strict=False)
         if span.role is not None and until_ns > span.since_ns
     )
@@ -105,56 +117,68 @@ def member_since_ns(state: ClusterState, node: str) -> int:
 
 
 def leadership_intervals(state: ClusterState) -> tuple[LeadershipInterval, ...]:
-    """Return the leaders until `state.now_ns`, oldest first, with the periods in which the leader is unknown.
+    """Return the leaders until `state.now_ns`, oldest first, with the periods without one and the unknown ones.
 
-    The next leader may have led for a while before a gateway reported it. That time is unknown, and not leaderless.
+    The uncertain ends of an outage are unknown: a leader may have led for a while before a server reported it.
     """
+
+    def end_ns(until_ns: int | None) -> int:
+        return state.now_ns if until_ns is None else until_ns
+
+    blind = [
+        LeadershipInterval(None, None, span.since_ns, end_ns(span.until_ns), is_known=False, is_blind=True)
+        for span in state.blind_spans
+    ]
+    leaderless = [
+        LeadershipInterval(None, None, outage.began_ns[1], _certain_until_ns(outage, state), outage=outage)
+        for outage in state.outages
+        if outage.is_leaderless and outage.is_proved
+    ]
+    led = [LeadershipInterval(one.leader, one.term, one.since_ns, end_ns(one.until_ns)) for one in state.leaderships]
+    # A leader's span ends when the monitor notices it, which can be after the outage began.
+    layers = (blind, leaderless, led)
+    edges_ns = {edge_ns for layer in layers for one in layer for edge_ns in (one.since_ns, one.until_ns)}
+    first_ns = kept_since_ns(state) or min(edges_ns, default=state.now_ns)
+    unknown = LeadershipInterval(None, None, 0, 0, is_known=False)
     found: list[LeadershipInterval] = []
-    for span, following in zip_longest(state.leaderships, state.leaderships[1:]):
-        for interval in _split_at_blind_spans(span, state):
-            if span.leader is not None or span.until_ns is None or not interval.is_known:
-                found.append(interval)
-                continue
-            certain_ns = span.since_ns if following is None or following.after_ns is None else following.after_ns
-            certain_ns = min(max(certain_ns, interval.since_ns), interval.until_ns)
-            if certain_ns > interval.since_ns:
-                found.append(replace(interval, until_ns=certain_ns))
-            if certain_ns < interval.until_ns:
-                found.append(replace(interval, since_ns=certain_ns, is_known=False))
+    previous = None
+    for since_ns, until_ns in pairwise(sorted({first_ns, state.now_ns, *edges_ns})):
+        if since_ns < first_ns or until_ns > state.now_ns:
+            continue
+        whole = next(filter(None, (_interval_at(layer, since_ns) for layer in layers)), unknown)
+        begin_ns = found.pop().since_ns if whole is previous else since_ns
+        found.append(replace(whole, since_ns=begin_ns, until_ns=until_ns))
+        previous = whole
     return tuple(found)
 
 
-def leaderless_since_ns(state: ClusterState) -> int | None:
-    """Return since when there is no leader; None if there is one, or if it is unknown."""
-    last = state.leaderships[-1] if state.leaderships else None
-    return last.since_ns if last is not None and last.leader is None and last.until_ns is None else None
+def kept_since_ns(state: ClusterState) -> int | None:
+    """Return since when the state has all leaders and outages; None if it has not dropped any."""
+    starts_ns = [spans[0].since_ns for spans in (state.leaderships, state.blind_spans) if len(spans) >= MAX_SPANS]
+    if len(state.outages) >= MAX_SPANS:
+        starts_ns.append(state.outages[0].began_ns[1])
+    return max(starts_ns, default=None)
+
+
+def _certain_until_ns(outage: Outage, state: ClusterState) -> int:
+    return state.now_ns if outage.ended_ns is None and state.health.has_leader is False else outage.lasted_ns
+
+
+def _interval_at(intervals: Sequence[LeadershipInterval], at_ns: int) -> LeadershipInterval | None:
+    position = bisect_right(intervals, at_ns, key=lambda one: one.since_ns)
+    return intervals[position - 1] if position and at_ns < intervals[position - 1].until_ns else None
 
 
 def leaderless_ns(state: ClusterState, since_ns: int, until_ns: int) -> int:
-    """Return how long there was no leader in that period. Unknown time does not count."""
-    leaderless = (one for one in leadership_intervals(state) if one.is_known and one.leader is None)
+    """Return how long there was no leader in that period, at least. Unknown time does not count."""
+    leaderless = (one for one in leadership_intervals(state) if one.outage is not None)
     return sum(_overlap_ns(interval, since_ns, until_ns) for interval in leaderless)
 
 
 def unknown_ns(state: ClusterState, since_ns: int, until_ns: int) -> int:
-    """Return how long the leader was unknown in that period, because no gateway sent a status."""
-    return sum(_overlap_ns(one, since_ns, until_ns) for one in leadership_intervals(state) if not one.is_known)
+    """Return how long the leader was unknown in that period, because no server sent a status."""
+    return sum(_overlap_ns(one, since_ns, until_ns) for one in leadership_intervals(state) if one.is_blind)
 
 
 def _overlap_ns(interval: LeadershipInterval, since_ns: int, until_ns: int) -> int:
     return max(0, min(interval.until_ns, until_ns) - max(interval.since_ns, since_ns))
-
-
-def _split_at_blind_spans(span: LeadershipSpan, state: ClusterState) -> Iterator[LeadershipInterval]:
-    at_ns, end_ns = span.since_ns, state.now_ns if span.until_ns is None else span.until_ns
-    for blind in state.blind_spans:
-        since_ns = max(blind.since_ns, at_ns)
-        until_ns = min(state.now_ns if blind.until_ns is None else blind.until_ns, end_ns)
-        if until_ns <= since_ns:
-            continue
-        if since_ns > at_ns:
-            yield LeadershipInterval(span.leader, span.term, at_ns, since_ns)
-        yield LeadershipInterval(None, None, since_ns, until_ns, is_known=False)
-        at_ns = until_ns
-    if end_ns > at_ns:
-        yield LeadershipInterval(span.leader, span.term, at_ns, end_ns)

@@ -14,7 +14,8 @@ import numpy as np
 import numpy.typing as npt
 from msgspec import Struct
 
-from helios_desktop.core.cluster.state import ClusterState, ObserverState, Role
+from helios_desktop.core.cluster.rules import GRAPHS
+from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.model.messages import MAX_TEXT, Latency, Stats
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS, STATUS_PERIOD_S, Kind, Observation
 from helios_desktop.core.model.timestamps import NS
@@ -41,9 +42,7 @@ _FLOAT_BYTES: Final = 8
 
 Array = npt.NDArray[np.float64]
 Stat = Literal["p50", "p90", "p99", "max", "value"]
-SeriesKind = Literal[
-    "rpc", "peer", "commit_rate", "lag", "term", "messages", "gauge", "counter", "disk", "late_heartbeats", "quota"
-]
+SeriesKind = Literal["rpc", "peer", "commit_rate", "lag", "term", "messages", "gauge", "counter", "measured"]
 
 
 class SeriesKey(Struct, frozen=True, order=True):
@@ -51,12 +50,10 @@ class SeriesKey(Struct, frozen=True, order=True):
 
     kind:     "rpc" and "peer" are latencies in milliseconds, "commit_rate" is in entries per second, "lag" in entries,
               "term" is the highest one known, and "messages" the number per second. "gauge" and "counter" are custom
-              metrics as reported; graphs show how fast a counter grows. "disk" is how long writes to a member's disk
-              took in milliseconds, "late_heartbeats" the number per second, and "quota" how full its database is in
-              percent
-    name:     the kind of RPC (`append_entries`, …) or of write, the id of the peer or follower, or the metric; or ""
+              metrics as reported; graphs show how fast a counter grows. "measured" is the graph of a rule
+    name:     the kind of RPC (`append_entries`, …), the id of the peer or follower, the metric, the `Graph.key`; or ""
     stat:     "value" if there is only one
-    observer: the gateway that reported the values; "" if they come from the cluster's leader, whichever node that was
+    observer: the server that reported the values; "" if they come from the cluster's leader, whichever node that was
     rpc:      for a peer, "" for AppendEntries (or the mix of all kinds, if only that is known), otherwise another kind
     """
 
@@ -280,6 +277,8 @@ class SeriesStore:
         """Add the samples that follow from the step of the fold from `before` to `after`."""
         if after.term != before.term:
             self._add_term(after, observation.received_ns)
+        if after.nodes is not before.nodes:
+            self._add_lags(before, after)
         observer = after.observers.get(observation.observer)
         if observer is None:
             if observation.kind is Kind.TICK:
@@ -292,17 +291,11 @@ class SeriesStore:
         latency, status = observer.report.latency, observer.report.status
         has_latency = latency is not None and latency is not last_latency
         has_status = status is not None and status is not last_status
+        if known is not None and observer.report.measurements is not known.report.measurements:
+            self._add_measured(after, observer, observation.received_ns)
         if not (has_latency or has_status):
-            self._add_storage(after, known, observer)
             return
-        if has_status:
-            # The lags that follow from this status, which is the leader's or the follower's own.
-            for node in after.nodes.values():
-                if node.lag_ns == observation.received_ns and node.lag is not None:
-                    # Each leader measures by its own log.
-                    key = SeriesKey("lag", node.id, "value")
-                    self._append(key, node.lag, after, None, observation.received_ns, str(after.leader))
-        is_leader = observer.node is not None and observer.node == after.leader
+        is_leader = observer.node is not None and observer.node == after.health.leader
         key_observer = "" if is_leader else _follower_key_observer(after, observer)
         if key_observer is None:
             return
@@ -337,23 +330,19 @@ class SeriesStore:
                 if value is not None:
                     self._append(SeriesKey(kind, name, stat, key_observer, rpc), value, state, observer, at_ns, source)
 
-    def _add_storage(self, state: ClusterState, known: ObserverState | None, observer: ObserverState) -> None:
-        """Add what a member reports about its own disk, if that is new. Followers have these series as well."""
-        if known is None or not observer.report.storage or observer.report.storage is known.report.storage:
-            return
-        *before, latest = observer.report.storage
-        storage, at_ns = latest.value, latest.at_ns
-        for writes in storage.writes:
-            if writes.stats.p99_value_ms is not None:
-                key = SeriesKey("disk", writes.name, "p99", observer.name)
-                self._append(key, writes.stats.p99_value_ms, state, observer, at_ns)
-        if before:
-            key = SeriesKey("late_heartbeats", "", "value", observer.name)
-            passed_s = max(_MIN_INTERVAL_S, (at_ns - before[-1].at_ns) / NS)
-            self._append(key, storage.late_heartbeats / passed_s, state, observer, at_ns)
-        if storage.size_bytes is not None and storage.quota_bytes:
-            key = SeriesKey("quota", "", "value", observer.name)
-            self._append(key, 100 * storage.size_bytes / storage.quota_bytes, state, observer, at_ns)
+    def _add_lags(self, before: ClusterState, after: ClusterState) -> None:
+        for node in after.nodes.values():
+            known = before.nodes.get(node.id)
+            if node.lag is not None and node.lag_ns is not None and (known is None or known.lag_ns != node.lag_ns):
+                # Each leader measures by its own log.
+                key = SeriesKey("lag", node.id, "value")
+                self._append(key, node.lag, after, None, node.lag_ns, str(after.health.leader))
+
+    def _add_measured(self, state: ClusterState, observer: ObserverState, at_ns: int) -> None:
+        """Add a sample to the graphs of the rules. Followers have these series as well."""
+        for graph in GRAPHS.values() if observer.report.measurements else ():
+            if (value := graph.value(observer.report)) is not None:
+                self._append(SeriesKey("measured", graph.key, "value", observer.name), value, state, observer, at_ns)
 
     def _add_commit_rate(
         self, state: ClusterState, before: ObserverState, after: ObserverState, key_observer: str
@@ -401,7 +390,7 @@ class SeriesStore:
                     continue
                 count += 1
             # The demo gateway sends a metric only when it changes, so an old value is still the present one.
-            if not observer.is_go_gateway or now_ns - metrics.at_ns < _METRICS_VALID_NS:
+            if observer.capabilities.pushes_changes or now_ns - metrics.at_ns < _METRICS_VALID_NS:
                 self._append(key, metric.value, state, observer, now_ns)
 
     def _append(
@@ -413,7 +402,7 @@ class SeriesStore:
         at_ns: int,
         source: str = "",
     ) -> None:
-        """Add a value that one gateway reported; without `observer`, one of the merged key_observer.
+        """Add a value that one gateway reported; without `observer`, one of the merged view.
 
         source: what was measured, if that can change
         """
@@ -423,7 +412,7 @@ class SeriesStore:
                 return
             series = self._series[key] = Series()
         if observer is None:
-            # Only a time without any status is a gap in the merged key_observer.
+            # Only a time without any status is a gap in the merged view.
             blind = state.blind_spans[-1] if state.blind_spans else None
             is_after_gap = blind is not None and (blind.until_ns is None or blind.until_ns > series.last_s * NS)
         else:
@@ -438,10 +427,10 @@ class SeriesStore:
 def _follower_key_observer(state: ClusterState, observer: ObserverState) -> str | None:
     """Return `SeriesKey.observer` for the values of a follower; None if the leader reports better ones."""
     has_leader = any(
-        other.node is not None and other.node == state.leader and not other.is_stale
+        other.node is not None and other.node == state.health.leader and not other.is_stale
         for other in state.observers.values()
     )
-    if has_leader or observer.report.role is None or observer.report.role.value is Role.UNREACHABLE:
+    if has_leader or observer.report.role is None or observer.report.stopped is not None:
         return None
     return observer.name
 

@@ -7,31 +7,20 @@ All `*_ns` are nanoseconds; times are those of this machine's clock, since the U
 """
 
 from collections.abc import Iterable, Mapping
-from enum import StrEnum
 from types import MappingProxyType
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from msgspec import Struct
 
-from helios_desktop.core.model.event import DataLost, Disagreement, Event, Gap, Incident, IncidentCause
-from helios_desktop.core.model.messages import (
-    Certificate,
-    CustomMetrics,
-    DataHash,
-    Latency,
-    PeerLatency,
-    Snapshot,
-    Stats,
-    Status,
-    StorageReport,
-    Uptime,
-    UptimeHistory,
-)
+from helios_desktop.core.cluster.health import ClusterHealth, Reachability
+from helios_desktop.core.model.event import Event, Gap
+from helios_desktop.core.model.formatting import age_text
+from helios_desktop.core.model.incident import Incident, Outage
+from helios_desktop.core.model.messages import Snapshot, Stats, UptimeHistory
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Cause, Observation, Phase
+from helios_desktop.core.model.report import Capabilities, ListedMember, MemberReport, Role, Sourced
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
-
-T = TypeVar("T")
 
 STALE_AFTER_NS: Final = 2 * STATUS_PERIOD_NS + NS
 """A status is stale after two missed periods, plus a second for the network."""
@@ -39,29 +28,6 @@ MAX_SPANS: Final = 2_000
 MAX_MESSAGE_TYPES: Final = 32
 NOT_CONNECTED: Final = frozenset({Phase.IDLE, Phase.CLOSED})
 """Phases in which the monitor does not try to connect."""
-
-
-class Role(StrEnum):
-    """A node's role, or why it is unknown."""
-
-    LEADER = "leader"
-    FOLLOWER = "follower"
-    CANDIDATE = "candidate"
-    LEARNER = "learner"  # receives the log, but does not vote
-    UNREACHABLE = "unreachable"  # reported as such, or connections are refused; a missing status is not enough
-    UNKNOWN = "unknown"
-
-
-class Sourced(Struct, Generic[T], frozen=True, gc=False):
-    """A value and the observation that reported it."""
-
-    value: T
-    observation: Observation
-
-    @property
-    def at_ns(self) -> int:
-        """When it was received."""
-        return self.observation.received_ns
 
 
 class TopicState(Struct, frozen=True, gc=False):
@@ -116,88 +82,33 @@ class MessageCounters(Struct, frozen=True, gc=False):
     confirmed: int = 0
 
 
-class NodeReport(Struct, frozen=True, gc=False):
-    """Everything that a node has reported through its gateway, each value with its source.
-
-    `NodeReport()` is the report of a node that has not sent anything yet, so a reset cannot miss a field.
-
-    role:                from `status`, `state_change` or the error of a stopped node, whichever came last
-    term:                from `status` or `state_change`, whichever came last
-    metrics:             the latest value of each metric
-    uptime_history:      earlier runs of the process, as REST reports them
-    peer_latency:        the latest latency of the node's RPCs to each peer, from a status, a push or REST
-    status_timestamp:    the server's own timestamp of the last status, "" if it had none
-    latency_timestamp:   the same for `peer_latency`; a REST response has none
-    max_commit_index:    the highest commit index since the node's process started
-    pending_since_ns:    since when each status has shown entries that wait to be committed; None if the last did not
-    term_before_restart: the term before the process ended, until a status shows that the node still knows it
-    term_source, members: the term and the members of the last status, with the first status that reported them
-    storage:             what it reported about its disk and its database in the last half minute, oldest first
-    growth:              how many bytes of the database had data, once per minute in the last hour: time, size
-    certificate:         the TLS certificate of its server, if the connection is encrypted
-    data_hashes:         its hashes from the last data comparisons, oldest first
-    """
-
-    status: Sourced[Status] | None = None
-    role: Sourced[Role] | None = None
-    term: int | None = None
-    latency: Sourced[Latency] | None = None
-    peer_latency: Sourced[Mapping[str, PeerLatency]] | None = None
-    uptime: Sourced[Uptime] | None = None
-    uptime_history: Sourced[UptimeHistory] | None = None
-    snapshot: Sourced[Snapshot] | None = None
-    metrics: Sourced[CustomMetrics] | None = None
-    status_timestamp: str = ""
-    latency_timestamp: str = ""
-    max_commit_index: Sourced[int] | None = None
-    pending_since_ns: int | None = None
-    term_before_restart: int | None = None
-    term_source: Sourced[int] | None = None
-    members: Sourced[frozenset[str]] | None = None
-    storage: tuple[Sourced[StorageReport], ...] = ()
-    growth: tuple[tuple[int, int], ...] = ()
-    certificate: Sourced[Certificate] | None = None
-    data_hashes: tuple[Sourced[DataHash], ...] = ()
-
-    def has_role(self, role: Role) -> bool:
-        """Return whether `role` is the last role that was reported."""
-        return self.role is not None and self.role.value is role
-
-    def cannot_lead(self, term: int | None) -> bool:
-        """Return whether the node is a follower in `term` or a later one, so that it cannot be the leader of `term`."""
-        return self.has_role(Role.FOLLOWER) and self.term is not None and self.term >= (term or 0)
-
-
 class ObserverState(Struct, frozen=True, gc=False):
     """One observer: the connection to a gateway or an etcd member, and what that server has reported.
 
-    node:           the node that it observes; None before the first status
-    since_ns:       when the phase began
-    opened_ns:      when the connection became live; None without one
-    last_ns:        when the last message of any type arrived; last_status_ns: the last status
-    steady_ns:      since when no status has been late; None before the first
-    ping_ns:        when the JSON ping was sent that has no pong yet
-    rtt_ns:         round trip time of the last JSON ping
-    clock_offset_ns: the server's clock minus ours, from the same ping
-    status_period_ns: how often a status should arrive
-    is_member:      the server is the member itself, so a refused connection means that the member is stopped
-    context:        the response that names the members, for sources that report them by number
-    is_stale:       not connected, or no status for `stale_after_ns`
-    is_silent:      there was a `status_timeout` event, and no `status_resumed` since
+    source:          the name of its source in the registry
+    memory:          the private state of that source; only its reader knows the type
+    since_ns:        when the phase began
+    opened_ns:       when the connection became live; None without one
+    last_ns:         when the last message of any type arrived; last_status_ns: the last status
+    steady_ns:       since when no status has been late; None before the first
+    rtt_ns:          round trip time of the last ping
+    clock_offset_ns: how far the server's clock is at least ahead of ours, or behind it if negative; 0 if the round
+                     trip explains the difference
+    is_stale:        not connected, or no status for `stale_after_ns`
+    is_silent:       there was a `status_timeout` event, and no `status_resumed` since
     messages, malformed, lost: counts since the session began; `lost` counts the gaps, each at least one message
-    boot, seq:      from the envelope of the demo gateway's last message on this connection
-    previous_seq:   `seq` of the last connection, until the first message shows whether the gateway continues there
-    is_catching_up: the gateway is sending what happened while there was no connection; a pong ends that
-    rate_samples:   the message counts at the last ticks, oldest first
-    login_path:     where the last login worked, "" before the first
-    is_go_gateway:  its status has the Go gateway's form, so that most topics are never pushed (wire.md §3)
-    is_simulated:   the gateway reports that its cluster is simulated
-    raft_disabled:  the REST response that reported that Raft is not enabled
-    recent_pushes:  texts of the last pushed changes, to recognise one that arrives twice
-    other_cluster:  the id of its cluster, if that is not the one of the other servers. Its reports are then ignored
+    is_catching_up:  the server is sending what happened while there was no connection
+    rate_samples:    the message counts at the last ticks, oldest first
+    login_path:      where the last login worked, "" before the first
+    is_simulated:    the server reports that its cluster is simulated
+    raft_disabled:   the REST response that reported that Raft is not enabled
+    other_cluster:   the id of its cluster, if that is not the one of the other servers. Its reports are then ignored
     """
 
     name: str
+    source: str = ""
+    capabilities: Capabilities = Capabilities()
+    memory: object = None
     phase: Phase = Phase.IDLE
     cause: Cause = Cause.NONE
     detail: str = ""
@@ -210,118 +121,92 @@ class ObserverState(Struct, frozen=True, gc=False):
     last_ns: int | None = None
     last_status_ns: int | None = None
     steady_ns: int | None = None
-    ping_ns: int | None = None
     rtt_ns: int | None = None
     clock_offset_ns: int | None = None
-    status_period_ns: int = STATUS_PERIOD_NS
     is_stale: bool = True
     is_silent: bool = False
     messages: int = 0
     rate_hz: float = 0.0
     malformed: int = 0
     lost: int = 0
-    boot: str | None = None
-    seq: int | None = None
-    previous_seq: int | None = None
     is_catching_up: bool = False
     topics: Mapping[Topic, TopicState] = MappingProxyType({topic: TopicState() for topic in Topic})
     rate_samples: tuple[RateSample, ...] = ()
-    node: str | None = None
-    report: NodeReport = NodeReport()
+    report: MemberReport = MemberReport()
     counters: MessageCounters = MessageCounters()
     login_path: str = ""
-    is_go_gateway: bool = False
     is_simulated: bool = False
     raft_disabled: Sourced[str] | None = None
-    recent_pushes: tuple[str, ...] = ()
-    is_member: bool = False
-    context: str = ""
     other_cluster: Sourced[str] | None = None
+
+    @property
+    def node(self) -> str | None:
+        """The member that it observes; None until that is known."""
+        return self.report.node
 
     @property
     def server(self) -> str:
         """The kind of server, for messages: "member" or "gateway"."""
-        return "member" if self.is_member else "gateway"
+        return self.capabilities.server
 
     @property
     def valid_ns(self) -> int:
         """How long a report is evidence for the present after it was received: until the next one is overdue."""
-        return self.status_period_ns + 2 * NS
+        return self.capabilities.status_period_ns + 2 * NS
 
     @property
     def stale_after_ns(self) -> int:
         """How long the values of a status are shown as current: until two more should have arrived."""
-        return 2 * self.status_period_ns + NS
+        return 2 * self.capabilities.status_period_ns + NS
 
     @property
-    def last_report_ns(self) -> int:
-        """When the gateway last reported a status or a role of its node; 0 for never."""
-        role_ns = 0 if self.report.role is None else self.report.role.at_ns
-        return role_ns if self.report.status is None else max(role_ns, self.report.status.at_ns)
-
-    @property
-    def is_down(self) -> bool:
-        """Whether the gateway reports that its node is stopped, or refuses connections."""
-        if self.report.role is not None and self.report.role.value is Role.UNREACHABLE:
-            return True
+    def is_refused(self) -> bool:
+        """Whether nothing listens at the address of this member's own server."""
         # A connection with `?node=` has the node's name. If that is refused, it is the gateway of all nodes.
         return self.name != self.node and self.phase is Phase.BACKOFF and self.cause is Cause.REFUSED
 
 
 class NodeState(Struct, frozen=True, gc=False):
-    """One member in the merged view; None means unknown, never zero.
+    """The last known figures of one member; None means unknown, never zero. Its state is in `MemberHealth`.
 
-    role:               as its own gateway reports it; otherwise as other nodes do
-    reported_by:        the gateway that `role`, `term` and the indices are from; "" if there is none
-    reported_ns:        when it reported them
-    is_direct:          that is the node's own gateway
-    is_stale:           role and term are old and must not look current
-    own_report_ns:      when its own gateway last reported indices, uptime and snapshot; None if it never did
-    is_own_report_stale: these are old, whatever other nodes still report about this one
-    lag:                committed entries that the node is missing, by its own status or by the
-                        leader's match index; lag_ns: when the newer of the two reports arrived
-    latency:            AppendEntries round trips from the leader to this node, None for the leader
-    latency_ns:         when they were reported
-    uptime_ns:          the uptime of the running process, as reported at `uptime_reported_ns`
-    history:            starts, stops, crashes and elections in the past, if REST reported them
-    is_reachable:       as its own gateway or the leader reports; None if neither does
+    member_id:   see `ListedMember`
+    reported_ns: when its own server last reported term and indices; None if it never did
+    is_stale:    these, its uptime and its snapshot are old, and must not look current
+    lag:         committed entries that it has not applied, by its own status or the leader's match index;
+                 lag_ns: when the newer of the two reports arrived
+    latency:     AppendEntries round trips from the leader to it, None for the leader; latency_ns: when reported
+    uptime_ns:   the uptime of the running process, as last reported
+    history:     starts, stops, crashes and elections in the past, if they were reported
     """
 
     id: str
-    role: Role = Role.UNKNOWN
     address: str = ""
+    member_id: str = ""
     term: int | None = None
     commit_index: int | None = None
     last_applied: int | None = None
-    leader: str | None = None
-    reported_by: str = ""
     reported_ns: int | None = None
-    is_direct: bool = False
     is_stale: bool = True
-    own_report_ns: int | None = None
-    is_own_report_stale: bool = True
     lag: int | None = None
     lag_ns: int | None = None
     latency: Stats | None = None
     latency_ns: int | None = None
     uptime_ns: int | None = None
-    uptime_reported_ns: int | None = None
     history: UptimeHistory | None = None
     snapshot: Sourced[Snapshot] | None = None
-    is_reachable: bool | None = None
 
 
 class LeadershipSpan(Struct, frozen=True, gc=False):
-    """A period with one leader, or without any if `leader` is None. `until_ns` is None while it lasts.
+    """A period in which `leader` was known to lead. `until_ns` is None while it lasts.
 
-    after_ns: there was certainly no leader until then; None if another node may have been leader unnoticed
+    elected_ns: when its election was seen; None if it was already leader when the monitor could see it again
     """
 
-    leader: str | None
+    leader: str
     term: int | None
     since_ns: int
     until_ns: int | None = None
-    after_ns: int | None = None
+    elected_ns: int | None = None
 
 
 class BlindSpan(Struct, frozen=True, gc=False):
@@ -332,11 +217,12 @@ class BlindSpan(Struct, frozen=True, gc=False):
 
 
 class RoleSpan(Struct, frozen=True, gc=False):
-    """A node had this role in this term from `since_ns` until its next span; `role` None: it was not a member."""
+    """What the view said about a member from `since_ns` until its next span; `role` None: it was not a member."""
 
     role: Role | None
     term: int | None
     since_ns: int
+    reachability: Reachability = Reachability.UNKNOWN
 
 
 PendingKey = tuple[str, str, str | int]
@@ -353,112 +239,111 @@ class PendingEvent(Struct, frozen=True, gc=False):
     missing: str = ""
 
 
-class Takeover(Struct, frozen=True, gc=False):
-    """A change of the leader whose cause is not known yet.
+class Rise(Struct, frozen=True, gc=False):
+    """Writes were applied in `term`, later than `after_ns` and by `at_ns`."""
 
-    lost_ns: the last time at which the old leader is known to have led, and the first one at which it did not
-    terms: how many elections there were since the old leader led: the new term minus the old one
-    cause: TRANSFERRED until the old leader does not respond to the new one
-    away_ns: the last time at which the old leader was not known to take part; 0 if it always was
-    """
-
-    old_leader: str
-    new_leader: str
+    term: int
+    after_ns: int
     at_ns: int
-    lost_ns: tuple[int, int]
-    gap_ns: tuple[int, int]
-    terms: int = 1
-    cause: IncidentCause = IncidentCause.TRANSFERRED
-    away_ns: int = 0
 
 
-class OpenIncidents(Struct, frozen=True, gc=False):
-    """The open incidents, and the evidence that is collected to find their causes.
+class WriteHistory(Struct, frozen=True, gc=False):
+    """What is known about the writes of the cluster so far.
 
-    back_ns:   since when the members of open incidents are reachable again
-    lost_ns:   when the last leader was lost: after the first time, and until the second
-    ended_ns:  when the last incident was over
-    suspected: data that seems to be lost, until later reports confirm that
+    highest:  the highest `MemberStatus.progress` of any member, with the status that showed it first
+    rises:    the last times at which it rose, oldest first
+    since_ns: since when a write would have been seen
+    led_ns:   the last time at which a leader is proved to have had a majority
     """
 
-    incidents: tuple[Incident, ...] = ()
-    back_ns: Mapping[str, int] = MappingProxyType({})
-    lost_ns: tuple[int, int] | None = None
-    takeover: Takeover | None = None
-    ended_ns: int | None = None
-    suspected: tuple[Sourced[DataLost], ...] = ()
+    highest: Sourced[int] | None = None
+    rises: tuple[Rise, ...] = ()
+    since_ns: int = 0
+    led_ns: int = 0
 
-    def of_node(self, node: str) -> Incident | None:
-        """Return the incident of a node that takes no part in the cluster."""
-        return next((one for one in self.incidents if one.subject == node), None)
+
+class DataLoss(Struct, frozen=True, gc=False):
+    """A member, or the whole cluster (`node` ""), reports less than it had on disk.
+
+    detail:       what shows it, such as `the term fell from 7 to 1`
+    old_term, old_progress: what it must reach again to show that nothing is lost; None if that did not fall
+    is_confirmed: later reports show the same. A late message, or a process that is still starting, can look like it
+    """
+
+    node: str
+    detail: str
+    old_term: int | None = None
+    old_progress: int | None = None
+    is_confirmed: bool = False
+
+
+class MemberChange(Struct, frozen=True, gc=False):
+    """A member was "added", "removed" or "restarted", or "dropped" from a list without the consent of a quorum."""
+
+    kind: str
+    node: str
+    after_ns: int
+    at_ns: int
 
 
 class ClusterState(Struct, frozen=True, gc=False):
     """The whole state of a cluster.
 
-    now_ns:          when the last observation was made
-    observers:       by name, in the order in which they appeared
-    nodes:           members by id, sorted
-    leader:          the leader, None if there is none or it is unknown
-    leader_since_ns: since when that is known; None before the first leader
-    term:            the highest term that any node reports; `cluster_term` is the one to show
-    leaderships:     oldest first, at most `MAX_SPANS`. The last one has no end, unless the present leader is unknown
-    gaps:            oldest first, at most `MAX_SPANS`; open gaps have no end
-    last_led_term:   the latest term that had a leader, 0 before the first
-    commit_streak:   how many status messages in a row moved the commit index, until it last stopped
-    members:         ids of the members, from status messages and peer changes; `nodes` has one entry for each
-    learners:        nodes whose last known role is learner, also while they are unreachable
-    unreachable:     members that are reported as unreachable, with the reason
-    disagreements:   present conflicts between reports, most severe first
-    blind_spans:     oldest first, at most `MAX_SPANS`
-    role_spans:      the latest roles of each node, oldest first, also of nodes that were removed lately
-    pending_events:  the last events that another report may complete
-    data_loss:       the last time that the whole cluster came back with older data or none
-    open_incidents:  the incidents that are not resolved yet
-    last_tick:       ticks come once per second, so missing seconds mean that the monitor was suspended
+    now_ns:           when the last observation was made
+    observers:        by name, in the order in which they appeared
+    members:          by id, sorted; `nodes` and `health.members` have one entry for each
+    health:           the view, as of the last tick or the last change of a role. `assess` returns it
+    term:             the highest term that any member has reported; `health.term` is the one to show
+    leaderships, outages, gaps, blind_spans: oldest first, at most `MAX_SPANS` each; only the last ones can be open
+    role_spans:       the latest roles of each member, oldest first, also of those that were removed lately
+    changes:          what happened to members in the last minutes, oldest first
+    pending_events:   the last events that another report may complete
+    data_losses:      those of the last minutes
+    open_incidents:   the incidents that are not resolved yet
+    recent_incidents: those that were resolved lately, and continue if they come back
+    last_tick:        ticks come once per second, so missing seconds mean that the monitor was suspended
     """
 
     now_ns: int = 0
     observers: Mapping[str, ObserverState] = MappingProxyType({})
+    members: Mapping[str, ListedMember] = MappingProxyType({})
     nodes: Mapping[str, NodeState] = MappingProxyType({})
-    leader: str | None = None
-    leader_since_ns: int | None = None
+    health: ClusterHealth = ClusterHealth()
     term: int | None = None
-    commit_index: int | None = None
-    commit_moved_ns: int | None = None
-    is_commit_stalled: bool = False
+    writes: WriteHistory = WriteHistory()
     leaderships: tuple[LeadershipSpan, ...] = ()
+    outages: tuple[Outage, ...] = ()
     gaps: tuple[Gap, ...] = ()
-    last_led_term: int = 0
-    commit_streak: int = 0
-    members: frozenset[str] = frozenset()
-    learners: frozenset[str] = frozenset()
-    unreachable: Mapping[str, Sourced[str]] = MappingProxyType({})
-    disagreements: tuple[Disagreement, ...] = ()
     blind_spans: tuple[BlindSpan, ...] = ()
     role_spans: Mapping[str, tuple[RoleSpan, ...]] = MappingProxyType({})
+    changes: tuple[MemberChange, ...] = ()
     pending_events: Mapping[PendingKey, PendingEvent] = MappingProxyType({})
-    data_loss: Sourced[DataLost] | None = None
-    open_incidents: OpenIncidents = OpenIncidents()
+    data_losses: tuple[Sourced[DataLoss], ...] = ()
+    open_incidents: tuple[Incident, ...] = ()
+    recent_incidents: tuple[Incident, ...] = ()
     last_tick: Observation | None = None
 
     @property
-    def cluster_term(self) -> int | None:
-        """The leader's term; without a leader, the highest term that any node reports.
-
-        An isolated candidate raises its own term with every election that it starts. The cluster's term stays the same.
-        """
-        return self.term if self.leader is None else self.last_led_term or None
-
-    @property
-    def voters(self) -> frozenset[str]:
-        """The members that vote. Only these count for a quorum."""
-        return self.members - self.learners
+    def server(self) -> str:
+        """What messages call the servers of this cluster: "member" or "gateway"."""
+        return next((observer.server for observer in self.observers.values()), "server")
 
     @property
     def is_simulated(self) -> bool:
-        """Whether any gateway reports that its cluster is simulated."""
+        """Whether any server reports that its cluster is simulated."""
         return any(observer.is_simulated for observer in self.observers.values())
+
+
+def assess(state: ClusterState, now_ns: int | None = None) -> ClusterHealth:
+    """Return the view of the cluster. If the state is too old at `now_ns`, everything is unknown."""
+    if now_ns is None or not state.members or not is_state_old(state, now_ns):
+        return state.health
+    return ClusterHealth(detail=f"No data: the last status is {age_text(now_ns - state.now_ns)} old.")
+
+
+def is_state_old(state: ClusterState, now_ns: int) -> bool:
+    """Return whether the state has not changed for so long, not even by a tick, that it must not look current."""
+    return now_ns - state.now_ns > STALE_AFTER_NS
 
 
 def observers_by_node(observers: Iterable[ObserverState], *, connected_only: bool = False) -> dict[str, ObserverState]:
@@ -472,7 +357,7 @@ def observers_by_node(observers: Iterable[ObserverState], *, connected_only: boo
     for observer in observers:
         if connected_only and observer.phase in NOT_CONNECTED:
             continue
-        if observer.node is None and observer.report.role is None:
+        if observer.node is None and observer.report.last_report is None:
             continue
         node = observer.node if observer.node is not None else observer.name
         other = found.get(node)
@@ -488,4 +373,4 @@ def _is_more_current(observer: ObserverState, other: ObserverState) -> bool:
     if role is not None and other_role is not None and role.value is not other_role.value:
         # Two nodes with one id report in turns. The latest report would make that a change of the role each time.
         return role.at_ns > other_role.at_ns
-    return observer.last_report_ns > other.last_report_ns
+    return observer.report.reported_ns > other.report.reported_ns

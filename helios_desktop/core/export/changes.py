@@ -15,15 +15,13 @@ from helios_desktop.core.cluster.diff import (
     UnknownFacts,
     Value,
 )
-from helios_desktop.core.cluster.health import assess, is_state_old
-from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.model.event import ConflictKind, timestamp_or_none
+from helios_desktop.core.cluster.state import ClusterState, assess, is_state_old
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import UNKNOWN, Clock, count_text, duration_text, latency_text, rate_text
 from helios_desktop.core.model.messages import Stats
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.model.sentences import names_text, plural
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, timestamp_or_none
 
 _INDICES: Final = frozenset({FactKind.COMMIT_INDEX, FactKind.APPLIED_INDEX})
 _COUNTS: Final = frozenset({*_INDICES, FactKind.SNAPSHOT, FactKind.METRIC})
@@ -34,7 +32,7 @@ class ChangeRow(Struct, frozen=True, gc=False):
     """One row of the table of changes.
 
     what:    the name of the field
-    subject: its node, term or gateway; "" for the cluster
+    subject: its node or server; "" for the cluster
     how:     the difference as a number, or how often it changed; "" if neither applies
     """
 
@@ -87,20 +85,13 @@ def _group_key(change: FactChange) -> object:
 
 
 def _subject(key: FactKey) -> str:
-    if key.kind is FactKind.DISAGREEMENT and key.name == ConflictKind.SPLIT_BRAIN:
-        return f"term {key.node}"
     return key.name if key.kind is FactKind.CONNECTION else key.node
 
 
 def _field_title(change: FactChange) -> str:
     match change.key.kind:
-        case FactKind.DISAGREEMENT:
-            return {
-                ConflictKind.SPLIT_BRAIN: "Split brain",
-                ConflictKind.TERM_MISMATCH: "Term mismatch",
-                ConflictKind.MEMBERSHIP_MISMATCH: "Membership mismatch",
-                ConflictKind.COMMIT_INDEX_REGRESSED: "Commit index went down",
-            }[ConflictKind(change.key.name)]
+        case FactKind.INCIDENT:
+            return f"Incident: {change.key.name.replace('_', ' ')}"
         case FactKind.LATENCY:
             return "Latency " + " / ".join(name for name, _old, _new in _latency_values(change))
         case FactKind.MEMBER:
@@ -119,9 +110,9 @@ def _field_title(change: FactChange) -> str:
 def aspect_name(aspect: FactKind) -> str:
     """Return the name of a field as it is written within a sentence."""
     return {
-        FactKind.DISAGREEMENT: "conflicting reports",
+        FactKind.INCIDENT: "incidents",
         FactKind.LEADER: "leader",
-        FactKind.STALL: "commit progress",
+        FactKind.WRITES: "writes",
         FactKind.ROLE: "role",
         FactKind.MEMBER: "members",
         FactKind.RESTART: "uptime",
@@ -173,13 +164,11 @@ def _value_text(aspect: FactKind, value: Value) -> str:
             return "no leader"
         case FactKind.MEMBER, _:
             return "no member" if value is None else "member"
-        case FactKind.STALL, _:
-            return "stalled" if value else "advancing"
         case FactKind.ROLE, str(role):
             return role.capitalize()
         case FactKind.CONNECTION, _:
             return _phase_text(value)
-        case FactKind.DISAGREEMENT, _:
+        case FactKind.INCIDENT, _:
             return "yes" if value else "no"
         case _, None:
             return "none"
@@ -231,8 +220,10 @@ def _leadership_text(leadership: LeadershipSummary) -> str:
     parts = []
     if leadership.elections > 1:
         parts.append(f"{count_text(leadership.elections)} changes")
-    if leadership.leaderless_ns:
-        parts.append(f"no leader for {duration_text(leadership.leaderless_ns)}")
+    if leadership.outages:
+        longest = max(leadership.outages, key=lambda outage: outage.shortest_ns)
+        count = len(leadership.outages)
+        parts.append(f"no leader for {longest.text}" + (f" (the longest of {count})" if count > 1 else ""))
     return ", ".join(parts)
 
 
@@ -279,7 +270,7 @@ def _unknown_sentences(unknown: Sequence[UnknownFacts]) -> Iterator[str]:
         groups.setdefault((facts.is_missing_first, facts.kinds), []).append(facts.node)
     for (is_before, aspects), nodes in groups.items():
         if not aspects:
-            yield "Before: no data from any gateway." if is_before else "After: no data from any gateway."
+            yield "Before: no data from any server." if is_before else "After: no data from any server."
             continue
         fields = names_text([aspect_name(aspect) for aspect in aspects])
         if nodes != [""]:

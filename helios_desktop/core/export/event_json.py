@@ -9,13 +9,13 @@ from typing import Any, Final
 
 import msgspec
 
-from helios_desktop.core.model.event import Event, summary, timestamp_or_none
+from helios_desktop.core.model.event import Event, summary
 from helios_desktop.core.model.formatting import plain_numbers
 from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.model.messages import CustomMetrics, StateChange
 from helios_desktop.core.model.observation import Kind, Observation, connection_change
-from helios_desktop.core.model.timestamps import format_timestamp
-from helios_desktop.core.sources.registry import STREAM
+from helios_desktop.core.model.timestamps import format_timestamp, timestamp_or_none
+from helios_desktop.core.sources.registry import read_frame
 
 _ENVELOPE: Final = frozenset({"type", "timestamp", "data"})
 """The documented keys of a message."""
@@ -73,7 +73,7 @@ def evidence_record(observation: Observation) -> dict[str, object]:
     }
     match observation.kind:
         case Kind.FRAME | Kind.SENT:
-            record["type"] = STREAM.read_frame(observation.text).type or "malformed"
+            record["type"] = read_frame(observation.text).type or "malformed"
         case Kind.REST:
             record["source"] = observation.source
         case Kind.CONNECTION:

@@ -14,11 +14,11 @@ from helios_desktop.core.journal.manifest import MissingSpan, read_manifest
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.reader import LAST, JournalReader
 from helios_desktop.core.journal.search import RecordingCounts
-from helios_desktop.core.model.event import Gap, timestamp_or_none
+from helios_desktop.core.model.event import Gap
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.formatting import latency_text, signed_text
 from helios_desktop.core.model.sentences import plural
-from helios_desktop.core.model.timestamps import format_timestamp
+from helios_desktop.core.model.timestamps import format_timestamp, timestamp_or_none
 from helios_desktop.core.recordings.state_at import state_at
 from helios_desktop.core.system.version import DISTRIBUTION, program_version
 
@@ -210,11 +210,11 @@ def _gateway_record(observer: ObserverState, state: ClusterState) -> dict[str, o
     offset_ns = observer.clock_offset_ns
     return {
         "node_id": observer.node,
-        "protocol": _protocol(observer),
+        "protocol": observer.capabilities.dialect or None,
         "messages": observer.messages,
         "by_type": dict(sorted(counters.by_type.items())),
-        "lost": observer.lost if is_numbered(observer) else None,
-        "lost_estimated": counters.missed_statuses if observer.is_go_gateway else None,
+        "lost": observer.lost if observer.capabilities.numbers_messages else None,
+        "lost_estimated": counters.missed_statuses if _estimates_losses(observer) else None,
         "malformed": observer.malformed,
         "unknown": counters.unknown,
         "partially_parsed": counters.partly_parsed,
@@ -260,16 +260,9 @@ def _add_counts(before: Mapping[str, Any], after: Mapping[str, Any]) -> dict[str
     return merged
 
 
-def is_numbered(observer: ObserverState) -> bool:
-    """Return whether the gateway numbers its messages, so that lost messages are counted and not estimated."""
-    return observer.boot is not None
-
-
-def _protocol(observer: ObserverState) -> str | None:
-    """Return which variant of the API the gateway speaks; None before its first status."""
-    if observer.report.status is None:
-        return None
-    return "go_gateway" if observer.is_go_gateway else "documented"
+def _estimates_losses(observer: ObserverState) -> bool:
+    """Return whether missing statuses are counted: the server streams them at a fixed rate, without numbers."""
+    return observer.capabilities.has_topics and not observer.capabilities.pushes_changes
 
 
 def quality_lines(state: ClusterState) -> list[str]:
@@ -285,9 +278,9 @@ def _quality_line(observer: ObserverState, state: ClusterState) -> str:
     counters = observer.counters
     name = observer.name if observer.node in (None, observer.name) else f"{observer.name} ({observer.node})"
     parts = [plural(observer.messages, "message")]
-    if is_numbered(observer):
+    if observer.capabilities.numbers_messages:
         parts.append(f"{observer.lost} dropped")
-    elif observer.is_go_gateway:
+    elif _estimates_losses(observer):
         parts.append(f"about {counters.missed_statuses} dropped")
     for count, words in (
         (observer.malformed, "malformed"),

@@ -32,8 +32,8 @@ from helios_desktop.core.export.report_graphs import (
     Bar,
     Curve,
     Curves,
-    Graph,
     Range,
+    ReportGraph,
     add_bar,
     graph,
     lane,
@@ -75,7 +75,7 @@ MAX_LINES: Final = 12
 MAX_LANES: Final = 20
 MAX_ROWS: Final = 100
 _MAX_LABELLED: Final = 3
-"""With more times without a leader, the label of the longest would cover others."""
+"""With more outages, the label of the longest would cover others."""
 _LABEL_WIDTH: Final = 35
 """The width of a label in percent, on the narrowest screen. Without that room on the right, it is on the left."""
 TEMPLATE: Final = "report.html.j2"
@@ -224,11 +224,12 @@ def _template_values(
         "program": f"Helios Desktop {program_version()}",
         "cluster": manifest.cluster or source.stem,
         "environment": "DEMO" if is_simulated else manifest.environment,
-        "tint": story.health.level.value if story.is_open else "",
+        "tint": story.end.health.level.value if story.is_open else "",
         "title": title,
         "reason": reason,
+        "server": story.end.server,
         "has_data": story.has_leaders,
-        "figures": incident_story.figures(story, clock),
+        "figures": incident_story.figures(story),
         "lines": sorted(shown, key=lambda line: line.at_ns),
         "more_lines": len(lines) - len(shown),
         "lanes": lanes,
@@ -239,12 +240,12 @@ def _template_values(
         "moments": moments,
         "compared": incident_story.compared(states, rates),
         "checks": incident_story.checks(story, clock),
-        "source": _source_text(sessions, missing),
+        "source": _source_text(sessions, missing, story.end.server),
         "latencies": _latency_table(curves, clock),
         "events_note": note,
         "events": events,
         "gaps": _gap_table(story, clock),
-        "quality": _quality_table(sessions),
+        "quality": _quality_table(sessions, story.end.server),
         "notes": notes[:MAX_ROWS],
         "origin": _origin_text(source, manifest, clock),
     }
@@ -358,20 +359,23 @@ def _shortened(observation: Observation) -> Observation:
 
 
 def _shades(story: Story, span: Range, clock: Clock) -> list[Bar]:
-    """Return the times without a leader, and those that were not recorded, as backgrounds of the graphs."""
+    """Return the outages, and the times that were not recorded, as backgrounds of the graphs."""
     bars: list[Bar] = []
     for gap in story.missing:
         add_bar(bars, "unrecorded", (gap.since_ns, gap.until_ns), span, clock, "not recorded")
-    for stop in story.notable_stops:
-        add_bar(bars, "stop", (stop.since_ns[0], stop.until_ns[1]), span, clock, "no leader")
+    outages = [one for session in story.sessions for one in session.end.outages]
+    outages = [one for one in outages if (one.ended_ns or one.lasted_ns) >= span[0]]
+    for outage in outages:
+        times = outage.began_ns[0], outage.ended_ns or outage.lasted_ns
+        add_bar(bars, "stop", times, span, clock, "outage", length=outage.text)
     longest = max((bar for bar in bars if bar.kind == "stop"), key=lambda bar: bar.width, default=None)
     has_room = longest is not None and (longest.x >= _LABEL_WIDTH or longest.x + longest.width <= 100 - _LABEL_WIDTH)
-    if longest is not None and has_room and len(story.notable_stops) <= _MAX_LABELLED:
-        longest.text = "no leader"
+    if longest is not None and has_room and len(outages) <= _MAX_LABELLED:
+        longest.text = "outage"
     return bars
 
 
-def _graphs(commits: Curve | None, curves: Curves, rates: Sequence[float | None], span: Range) -> list[Graph]:
+def _graphs(commits: Curve | None, curves: Curves, rates: Sequence[float | None], span: Range) -> list[ReportGraph]:
     found = []
     if commits is not None:
         notes = [f"highest: {rate_text(commits.highest)}"]
@@ -436,7 +440,7 @@ def _gap_table(story: Story, clock: Clock) -> Table:
     return _table(("From", "Reason", "Since", "Duration", "Messages lost"), rows)
 
 
-def _quality_table(sessions: Sequence[RecordedPart]) -> Table:
+def _quality_table(sessions: Sequence[RecordedPart], server: str) -> Table:
     records = merged_quality([session.end for session in sessions])["gateways"]
     keys = ("messages", "lost", "lost_estimated", "malformed", "out_of_order", "gaps")
     rows = [
@@ -449,12 +453,12 @@ def _quality_table(sessions: Sequence[RecordedPart]) -> Table:
         )
         for name, record in records.items()
     ]
-    head = ("Gateway", "Messages", "Dropped", "Dropped, estimated", "Malformed", "Out of order", "Gaps", "Clock skew")
-    return _table(head, rows)
+    head = ("Messages", "Dropped", "Dropped, estimated", "Malformed", "Out of order", "Gaps", "Clock skew")
+    return _table((server.capitalize(), *head), rows)
 
 
-def _source_text(sessions: Sequence[RecordedPart], missing: Sequence[object]) -> str:
-    gateways = {name for session in sessions for name, observer in session.end.observers.items() if observer.messages}
+def _source_text(sessions: Sequence[RecordedPart], missing: Sequence[object], server: str) -> str:
+    servers = {name for session in sessions for name, observer in session.end.observers.items() if observer.messages}
     messages = sum(
         sum(observer.messages for observer in session.end.observers.values())
         - sum(observer.messages for observer in session.begin.observers.values())
@@ -464,7 +468,7 @@ def _source_text(sessions: Sequence[RecordedPart], missing: Sequence[object]) ->
         gap.until_ns is None or gap.until_ns > session.since_ns for session in sessions for gap in session.end.gaps
     )
     gaps_text = _counted(gaps, "gap") if gaps else "no gaps"
-    return f"Source: {plural(len(gateways), 'gateway')}, {_counted(messages, 'message')}, {gaps_text}"
+    return f"Source: {plural(len(servers), server)}, {_counted(messages, 'message')}, {gaps_text}"
 
 
 def _origin_text(source: Path, manifest: Manifest, clock: Clock) -> str:

@@ -12,9 +12,9 @@ from typing import Final, NamedTuple
 import numpy as np
 import numpy.typing as npt
 
+from helios_desktop.core.cluster.health import LOST
 from helios_desktop.core.cluster.role_history import role_intervals
 from helios_desktop.core.cluster.series import SeriesKey, SeriesStore
-from helios_desktop.core.cluster.state import Role
 from helios_desktop.core.export.incident_story import RecordedPart, ReportedIncident
 from helios_desktop.core.model.formatting import Clock, duration_text, split_unit
 from helios_desktop.core.model.observation import STATUS_PERIOD_S
@@ -77,35 +77,39 @@ class Bar:
     width: float
     text: str
     title: str
+    since_ns: int
 
 
 def lane(
     node: str, sessions: Iterable[RecordedPart], incidents: Iterable[ReportedIncident], span: Range, clock: Clock
 ) -> list[Bar]:
-    """Return the roles of a node, and above them the times in which it took no part in the cluster."""
+    """Return the roles of a node, and the times in which it took no part in the cluster, with their cause."""
     bars: list[Bar] = []
+    own = [one for one in incidents if node in one.incident.nodes and one.is_disturbance]
     for session in sessions:
         for role in role_intervals(tuple(session.roles.get(node, ())), session.until_ns):
-            kind = "unknown" if role.role is Role.UNREACHABLE else role.role.value
-            since_ns = max(role.since_ns, session.since_ns)
-            if role.until_ns > since_ns:
-                add_bar(bars, kind, (since_ns, role.until_ns), span, clock, kind)
-    for one in incidents:
-        if one.is_loss and one.incident.node == node:
-            add_bar(bars, "lost", (one.since_ns, one.end_ns), span, clock, one.cause_name)
+            since_ns, until_ns = max(role.since_ns, session.since_ns), role.until_ns
+            kind = name = role.role.value
+            if role.reachability in LOST:
+                causes = (one.incident for one in own if one.incident.since_ns < until_ns and one.end_ns > since_ns)
+                kind, name = "lost", next((one.cause_text for one in causes), role.reachability.value)
+            if until_ns > since_ns:
+                add_bar(bars, kind, (since_ns, until_ns), span, clock, name)
     return bars
 
 
-def add_bar(bars: list[Bar], kind: str, times: Range, span: Range, clock: Clock, name: str) -> None:
-    """Add a part of a lane, or extend the last one if it looks the same."""
+def add_bar(
+    bars: list[Bar], kind: str, times: Range, span: Range, clock: Clock, name: str, *, length: str = ""
+) -> None:
+    """Add a part of a lane, or extend the last one if it looks the same. `length` is for one with uncertain ends."""
     x, end = percent(times[0], span), percent(times[1], span)
-    last = bars[-1] if bars else None
+    since_ns, last = times[0], bars[-1] if bars else None
     if last is not None and last.kind == kind and abs(x - last.x - last.width) < _MIN_WIDTH:
-        last.width = round(end - last.x, 2)
-        return
+        x, since_ns, length = last.x, bars.pop().since_ns, ""
     text = name if kind in ("leader", "lost") else ""
-    title = f"{name}, {clock.time(times[0])} to {clock.time(times[1])}, {duration_text(times[1] - times[0])}"
-    bars.append(Bar(kind, round(min(x, 100 - _MIN_WIDTH), 2), round(max(end - x, _MIN_WIDTH), 2), text, title))
+    title = f"{name}, {clock.time(since_ns)} to {clock.time(times[1])}, {length or duration_text(times[1] - since_ns)}"
+    width = round(max(end - x, _MIN_WIDTH), 2)
+    bars.append(Bar(kind, round(min(x, 100 - _MIN_WIDTH), 2), width, text, title, since_ns))
 
 
 # --- Graphs -----------------------------------------------------------------------------------------------------------
@@ -197,7 +201,7 @@ class Curves:
         return ((key, curve) for observer, key, curve in found if observer == found[0][0] and curve.highest >= 0)
 
 
-class Graph(NamedTuple):
+class ReportGraph(NamedTuple):
     """One graph: its name, notes about it, its path, and the labels of its axis from top to bottom."""
 
     name: str
@@ -206,12 +210,12 @@ class Graph(NamedTuple):
     labels: Sequence[str]
 
 
-def graph(name: str, notes: Sequence[str], curve: Curve, text: Callable[[float], str]) -> Graph:
+def graph(name: str, notes: Sequence[str], curve: Curve, text: Callable[[float], str]) -> ReportGraph:
     """Draw a curve and its axis."""
     top = _round_up(1.2 * curve.highest)
     highest, middle = text(top), text(top / 2)
     value, unit = split_unit(middle)
-    return Graph(name, notes, curve.path(top), [highest, value if highest.endswith(unit) else middle, "0"])
+    return ReportGraph(name, notes, curve.path(top), [highest, value if highest.endswith(unit) else middle, "0"])
 
 
 def _round_up(highest: float) -> float:

@@ -14,7 +14,7 @@ from helios_desktop.core.model.event import Event, StoredFact, restore_fact, sto
 from helios_desktop.core.model.event_types import Severity, severity_of
 from helios_desktop.core.model.messages import Malformed, PeerChange, StateChange
 from helios_desktop.core.model.observation import Int64, Kind, Observation
-from helios_desktop.core.sources.registry import STREAM
+from helios_desktop.core.sources.registry import read_frame
 
 PERIODIC_TYPES: Final = frozenset({"status", "status_update", "latency", "uptime", "custom_metrics", "pong"})
 """Messages that arrive every few seconds, whatever happens. No later observation completes them."""
@@ -129,7 +129,7 @@ def _is_plain(event: Event) -> bool:
 
 def plain_event(observation: Observation, node: str) -> Event:
     """Return the event that is only this frame."""
-    message = STREAM.read_frame(observation.text)
+    message = read_frame(observation.text)
     event_type = "malformed" if isinstance(message.body, Malformed) else message.type
     at_ns, observer = observation.received_ns, observation.observer
     return Event(event_type, at_ns, message.timestamp, observer, node, message.body, observation)

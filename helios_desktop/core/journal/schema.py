@@ -21,7 +21,7 @@ from helios_desktop.core.journal.errors import AlteredSchemaError, DamagedError,
 
 APPLICATION_ID: Final = 0x48_45_4C_49
 """“HELI”, the `application_id` in the header of the file. `file` and this program recognise it."""
-VERSION: Final = 3
+VERSION: Final = 4
 
 HAS_OTHER_CHARACTERS: Final = (
     "summary || type || node || observer || raw GLOB '*[^\t\n -\u012f\u2010-\u205f\u2190-\u21ff]*'"

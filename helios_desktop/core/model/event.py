@@ -5,24 +5,19 @@
 
 import re
 from collections.abc import Sequence
-from enum import StrEnum
 from typing import Any, Final, get_args
 
 import msgspec
 from msgspec import Struct
 
 from helios_desktop.core.model.event_types import Severity, severity_of
-from helios_desktop.core.model.formatting import age_text, duration_range_text, duration_text, plain_numbers
+from helios_desktop.core.model.formatting import age_text, duration_text, plain_numbers
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.messages import Body
 from helios_desktop.core.model.observation import Cause, ClockChange, Observation, Phase
-from helios_desktop.core.model.sentences import as_sentence, plural
-from helios_desktop.core.model.timestamps import NS, format_timestamp
+from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.model.timestamps import NS, timestamp_or_none
 from helios_desktop.core.model.topics import Topic
-
-
-def timestamp_or_none(at_ns: int | None) -> str | None:
-    """Return the time as RFC 3339 in UTC; None for None."""
-    return None if at_ns is None else format_timestamp(at_ns)
 
 
 def _with_term(text: str, term: int | None) -> str:
@@ -197,230 +192,6 @@ class NodeRestarted(Struct, frozen=True, gc=False):
         }
 
 
-class DataLost(Struct, frozen=True, gc=False):
-    """`data_lost`: a node, or the whole cluster (`node_id` ""), came back with less than it had on disk."""
-
-    node_id: str
-    old_term: int
-    new_term: int
-    old_commit_index: int | None = None
-    new_commit_index: int | None = None
-
-    def summary(self, _event_type: str) -> str:
-        who = self.node_id or "the cluster"
-        index = ""
-        if self.old_commit_index is not None and (self.new_commit_index or 0) < self.old_commit_index:
-            index = f", commit index from {self.old_commit_index} to {self.new_commit_index or 0}"
-        term = f", term from {self.old_term} to {self.new_term}" if self.new_term < self.old_term else ""
-        return f"{who} came back with older data or none{term}{index}"
-
-    def record(self) -> dict[str, object]:
-        return {
-            "node_id": self.node_id or None,
-            "old_term": self.old_term,
-            "new_term": self.new_term,
-            "old_commit_index": self.old_commit_index,
-            "new_commit_index": self.new_commit_index,
-        }
-
-
-class IncidentCause(StrEnum):
-    """What happened, as far as the reports show it."""
-
-    STOPPED = "stopped"  # the process ended
-    FROZEN = "frozen"  # it continued later, with the old uptime
-    PARTITIONED = "partitioned"  # it ran, but did not take part
-    UNREACHABLE = "unreachable"  # stopped, frozen or partitioned: it is unknown which
-    SLOW = "slow"  # its responses came so late that another node took over
-    TRANSFERRED = "leadership_transferred"
-    NO_LEADER = "no_leader"  # although no member is known to be lost
-    FLAPPING = "flapping"
-    SPLIT_BRAIN = "split_brain"
-    DUPLICATE_ID = "duplicate_id"  # two nodes have one id: a configuration error
-    DATA_LOST = "data_lost"
-    NOT_STARTED = "not_started"  # a member that was added, and never ran
-    SLOW_DISK = "slow_disk"
-    LOW_SPACE = "low_space"  # the database has nearly reached its quota
-    NO_SPACE = "no_space"  # it has reached it, so that writes are refused
-    DATA_DIFFERS = "data_differs"  # members have different data at one revision
-    DEFRAGMENTATION = "defragmentation"
-    CAUGHT_UP = "caught_up"  # a learner that can be promoted
-    CERTIFICATE = "certificate"  # it expires soon
-    OTHER_CLUSTER = "other_cluster"  # an address that belongs to another cluster
-
-
-LOSSES: Final = frozenset(
-    {
-        IncidentCause.STOPPED,
-        IncidentCause.FROZEN,
-        IncidentCause.PARTITIONED,
-        IncidentCause.UNREACHABLE,
-        IncidentCause.NOT_STARTED,
-    }
-)
-"""The causes for which a member takes no part in the cluster."""
-PROBLEMS: Final = frozenset(
-    {
-        IncidentCause.SLOW_DISK,
-        IncidentCause.LOW_SPACE,
-        IncidentCause.NO_SPACE,
-        IncidentCause.DATA_DIFFERS,
-        IncidentCause.DEFRAGMENTATION,
-        IncidentCause.CAUGHT_UP,
-        IncidentCause.CERTIFICATE,
-        IncidentCause.OTHER_CLUSTER,
-    }
-)
-"""The causes for which a member needs attention although it takes part. It can have several, and be lost as well."""
-
-
-_TEMPLATES: Final = {
-    IncidentCause.NOT_STARTED: (
-        "{node} was added, and has not been started{duration}",
-        "{node} was added, and not started{duration}",
-    ),
-    IncidentCause.SLOW_DISK: (
-        "{node}'s disk is slow{duration} ({detail})",
-        "{node}'s disk was slow{duration} ({detail})",
-    ),
-    IncidentCause.LOW_SPACE: (
-        "the database is nearly full{duration} ({detail})",
-        "the database was nearly full{duration} ({detail})",
-    ),
-    IncidentCause.NO_SPACE: (
-        "the database is full, and writes are refused{duration}",
-        "the database was full, and writes were refused{duration}",
-    ),
-    IncidentCause.DATA_DIFFERS: (
-        "data differs between members{duration} ({detail})",
-        "data differed between members{duration} ({detail})",
-    ),
-    IncidentCause.DEFRAGMENTATION: (
-        "{node} is being defragmented{duration}",
-        "{node} was defragmented{duration} ({detail})",
-    ),
-    IncidentCause.CAUGHT_UP: (
-        "{node} has caught up, and can be promoted",
-        "{node} had caught up, and could be promoted{duration}",
-    ),
-    IncidentCause.CERTIFICATE: (
-        "{node}'s certificate expires on {detail}",
-        "{node}'s certificate was valid until {detail}, and was renewed",
-    ),
-    IncidentCause.OTHER_CLUSTER: (
-        "{detail} belongs to another cluster",
-        "{detail} belonged to another cluster{duration}",
-    ),
-}
-"""The templates for an open incident and for a resolved one."""
-
-
-class Incident(Struct, frozen=True, gc=False):
-    """`incident`, `outage`, `incident_resolved`: events that belong together, in one sentence.
-
-    node:        the affected node; "" for the cluster
-    since_ns:    when it began, or the time of the last report before that
-    until_ns:    when it was over; None while it lasts
-    is_probable: another cause would look the same
-    new_leader:  the node that took over, and after how long: at least `takeover_ns[0]`, at most `takeover_ns[1]`
-    elections:   for FLAPPING, how often the leader changed
-    detail:      for `PROBLEMS`, what was measured, such as `p99 WAL fsync 480 ms`: the worst, or the latest
-    value:       the number in it, if it has one: milliseconds, percent of the quota, or days until it expires
-    """
-
-    cause: IncidentCause
-    node: str
-    since_ns: int
-    until_ns: int | None = None
-    is_probable: bool = False
-    new_leader: str | None = None
-    takeover_ns: tuple[int, int] | None = None
-    elections: int = 0
-    detail: str = ""
-    value: float | None = None
-
-    @property
-    def subject(self) -> str:
-        """The node, or the cause if it happened to the cluster. Two open incidents never have the same one."""
-        if self.cause is IncidentCause.DUPLICATE_ID or self.cause in PROBLEMS:
-            return f"{self.cause.value}:{self.node}"  # the node can have an incident as well
-        return self.node or self.cause.value
-
-    @property
-    def cause_text(self) -> str:
-        """The cause in one or two words, such as `probably frozen`."""
-        cause = self.cause.value.replace("_", " ")
-        return f"probably {cause}" if self.is_probable else cause
-
-    @property
-    def sentence(self) -> str:
-        """What happened, without a duration."""
-        return as_sentence(self.text(), self.node)
-
-    def summary(self, _event_type: str) -> str:
-        return self.text("" if self.until_ns is None else f" for {duration_text(self.until_ns - self.since_ns)}")
-
-    def text(self, duration: str = "") -> str:
-        """Return the summary with this duration."""
-        probably = "probably " if self.is_probable else ""
-        verb = "is" if self.until_ns is None else "was"
-        match self.cause:
-            case IncidentCause.TRANSFERRED:
-                return f"leadership was {probably}transferred from {self.node} to {self.new_leader}"
-            case IncidentCause.DATA_LOST:
-                return f"{self.node or 'the cluster'} came back with older data or none"
-            case IncidentCause.NO_LEADER:
-                text = f"no leader{duration}"
-            case IncidentCause.FLAPPING:
-                text = f"leadership {verb} unstable{duration}: {self.elections} elections"
-            case IncidentCause.SPLIT_BRAIN:
-                text = f"split brain{duration}: two leaders in one term"
-            case IncidentCause.DUPLICATE_ID:
-                text = f"configuration error{duration}: two nodes claim the id {self.node}"
-            case cause if cause in _TEMPLATES:
-                sentence = _TEMPLATES[cause][self.until_ns is not None]
-                text = sentence.format(node=self.node, duration=duration, detail=self.detail)
-            case _:
-                who = self.node or "the network"
-                text = f"{who} {verb} {self.cause_text}{duration}"
-        if self.new_leader is None:
-            return text
-        text += f"; {self.new_leader} took over"
-        # Below 50 ms, the old leader was lost only after the takeover, as far as it is known.
-        if self.takeover_ns is None or self.takeover_ns[1] < NS // 20:
-            return text
-        return f"{text} after {duration_range_text(*self.takeover_ns)}"
-
-    def record(self) -> dict[str, object]:
-        takeover_s = None if self.takeover_ns is None else [at_ns / NS for at_ns in self.takeover_ns]
-        return {
-            "cause": self.cause.value,
-            "node_id": self.node or None,
-            "since": timestamp_or_none(self.since_ns),
-            "until": timestamp_or_none(self.until_ns),
-            "probable": self.is_probable,
-            "new_leader": self.new_leader,
-            "takeover_s": takeover_s,
-            "elections": self.elections or None,
-            "detail": plain_numbers(self.detail) or None,
-            "value": self.value,
-        }
-
-
-class CommitProgress(Struct, frozen=True, gc=False):
-    """`commit_stalled`, `commit_resumed`: entries are waiting and the commit index does not move, or moves again."""
-
-    commit_index: int
-    stalled_ns: int
-
-    def summary(self, event_type: str) -> str:
-        what = "stalled for" if event_type == "commit_stalled" else "moves again after"
-        return f"commit index {self.commit_index} {what} {duration_text(self.stalled_ns)}"
-
-    def record(self) -> dict[str, object]:
-        return {"commit_index": self.commit_index, "stalled_s": self.stalled_ns / NS}
-
-
 class NodeCrashed(Struct, frozen=True, gc=False):
     """`node_crashed`: the gateway counts one more crash, which it found when the process started again."""
 
@@ -450,74 +221,6 @@ class MonitorSuspended(Struct, frozen=True, gc=False):
         return {"since": timestamp_or_none(self.since_ns), "until": timestamp_or_none(self.until_ns)}
 
 
-class Claim(Struct, frozen=True, gc=False):
-    """What one gateway reports in a conflict: `text` in plain English, since when, and when it was last repeated."""
-
-    observer: str
-    node: str
-    text: str
-    since_ns: int
-    last_ns: int
-    observation: Observation
-
-
-class ConflictKind(StrEnum):
-    """What the reports of one cluster can conflict about. It is also the type of the event."""
-
-    SPLIT_BRAIN = "split_brain"  # two leaders in one term, which Raft rules out (paper, figure 3: election safety)
-    TERM_MISMATCH = "term_mismatch"  # a node is in another term than the others, although it was asked later
-    MEMBERSHIP_MISMATCH = "membership_mismatch"  # nodes list different members
-    COMMIT_INDEX_REGRESSED = "commit_index_regressed"  # the commit index of a node fell without a restart
-
-
-_CONFLICT_TEXTS: Final = {
-    ConflictKind.SPLIT_BRAIN: "split brain, two leaders in one term",
-    ConflictKind.TERM_MISMATCH: "nodes are in different terms",
-    ConflictKind.MEMBERSHIP_MISMATCH: "nodes list different members",
-    ConflictKind.COMMIT_INDEX_REGRESSED: "a commit index went back",
-}
-
-
-class Disagreement(Struct, frozen=True, gc=False):
-    """Conflicting reports. While they last, they are also part of the state.
-
-    kind:     what they are about, which is also the type of the event
-    subject:  distinguishes conflicts of one kind: the term or the node; "" if there can be only one
-    claims:   who reports what, by gateway; at least two
-    until_ns: when the conflict was resolved; the type of the event is then `conflict_resolved`
-    """
-
-    kind: ConflictKind
-    subject: str
-    since_ns: int
-    claims: tuple[Claim, ...]
-    until_ns: int | None = None
-
-    def summary(self, _event_type: str) -> str:
-        what = _CONFLICT_TEXTS[self.kind]
-        if self.until_ns is not None:
-            return f"resolved after {duration_text(self.until_ns - self.since_ns)}: {what}"
-        return f"{what}: " + "; ".join(f"{claim.node or claim.observer} reports {claim.text}" for claim in self.claims)
-
-    def record(self) -> dict[str, object]:
-        return {
-            "kind": self.kind.value,
-            "subject": self.subject or None,
-            "since": timestamp_or_none(self.since_ns),
-            "until": timestamp_or_none(self.until_ns),
-            "claims": [
-                {
-                    "reported_by": claim.observer,
-                    "node_id": claim.node or None,
-                    "claim": claim.text,
-                    "since": timestamp_or_none(claim.since_ns),
-                    "last": timestamp_or_none(claim.last_ns),
-                }
-                for claim in self.claims
-            ],
-        }
-
-
 Fact = (
     Body
     | ConnectionEvent
@@ -528,12 +231,9 @@ Fact = (
     | NodeReach
     | NodeRestarted
     | NodeCrashed
-    | DataLost
     | Incident
-    | CommitProgress
     | MonitorSuspended
     | ClockChange
-    | Disagreement
 )
 
 

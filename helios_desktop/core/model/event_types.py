@@ -37,7 +37,7 @@ class EventType(Struct, frozen=True):
 
 _STATUS: Final = EventType(
     Severity.INFO,
-    "The node's own view of the cluster, sent every 5 seconds: role, term, log position. No action needed. "
+    "The node's own view of the cluster, reported regularly: role, term, log position. No action needed. "
     "If the applied index stays behind the commit index, {node} applies entries too slowly: check its CPU and disk.",
 )
 EVENT_TYPES: Final[dict[str, EventType]] = {
@@ -80,34 +80,34 @@ EVENT_TYPES: Final[dict[str, EventType]] = {
     ),
     "error": EventType(
         Severity.WARNING,
-        "The gateway returned an error instead of data, usually because its node is stopped. "
-        "Check that {node} is running, then the gateway's log around {at}.",
+        "The server returned an error instead of data, usually because its node is stopped. "
+        "Check that {node} is running, then the server's log around {at}.",
     ),
     "pong": EventType(
         Severity.INFO,
-        "The gateway answered a ping: the connection works. That says nothing about the node behind it. "
+        "The server answered a ping: the connection works. That says nothing about the node behind it. "
         "No action needed.",
     ),
     "malformed": EventType(
         Severity.WARNING,
         "A message that could not be parsed; it was ignored. Check the raw text: "
-        "a proxy may have answered instead of the gateway, or the gateway runs another version.",
+        "a proxy may have answered instead of the server, or the server runs another version.",
     ),
     "connection": EventType(
         Severity.INFO,
-        "Helios Desktop's own connection to a gateway changed state. The cluster is not affected. "
+        "Helios Desktop's own connection to a server changed state. The cluster is not affected. "
         "If it never becomes live, run Test connection to see which step fails.",
     ),
     "connection_lost": EventType(
         Severity.CRITICAL,
-        "Helios Desktop lost its connection to a gateway and is retrying. The cluster may be fine: see whether "
+        "Helios Desktop lost its connection to a server and is retrying. The cluster may be fine: see whether "
         "the leader still reaches {node}. "
-        "If the connection does not come back, check that the gateway is running, and its log around {at}.",
+        "If the connection does not come back, check that the server is running, and its log around {at}.",
         synonyms="disconnected offline",
     ),
     "connection_rejected": EventType(
         Severity.CRITICAL,
-        "The gateway rejected the login, so retrying will not help. "
+        "The server rejected the login, so retrying will not help. "
         "Sign in with other credentials, or ask for the admin role.",
         synonyms="login denied unauthorized",
     ),
@@ -119,7 +119,7 @@ EVENT_TYPES: Final[dict[str, EventType]] = {
     ),
     "leader_change": EventType(
         Severity.NOTICE,
-        "A majority elected a leader for a new term (Raft paper §5.2). Writes continue; those in flight may have "
+        "A majority elected a leader for a new term (Raft paper §5.2). Writes that were in flight may have "
         "failed, and clients must retry them (§8). One election is harmless. "
         "If elections keep happening, check latency, and the previous leader's log before {at}.",
         synonyms="election elected failover",
@@ -154,7 +154,7 @@ EVENT_TYPES: Final[dict[str, EventType]] = {
     "status_timeout": EventType(
         Severity.WARNING,
         "Connected, but two status updates in a row are missing. If the leader still reaches {node}, only its "
-        "gateway is stuck; if not, the process hangs or is partitioned. "
+        "reporting is stuck; if not, the process hangs or is partitioned. "
         "Check its log before {at} for a long pause, and for a full disk.",
         synonyms="down silent heartbeat partition freeze frozen pause paused",
     ),
@@ -173,7 +173,7 @@ EVENT_TYPES: Final[dict[str, EventType]] = {
     ),
     "incident": EventType(
         Severity.WARNING,
-        "Something needs attention, but writes continue. The events around this time belong to it. "
+        "Something needs attention, but no outage was seen so far. The events around this time belong to it. "
         "If a member is lost, bring it back soon: the cluster tolerates one failure less until then.",
         synonyms="problem trouble failure partition stopped frozen flapping",
     ),
@@ -181,20 +181,22 @@ EVENT_TYPES: Final[dict[str, EventType]] = {
         Severity.CRITICAL,
         "Writes have stopped, or data may be lost. Start with the members that are lost: "
         "a majority must run and reach each other before a leader can be elected (Raft paper §5.2).",
-        synonyms="down incident quorum no leader",
+        synonyms="down incident quorum no leader stuck hang split brain data loss",
+    ),
+    "incident_noted": EventType(
+        Severity.NOTICE,
+        "This looks like planned work, or it did no harm, so there is no alert. No action needed if you expected it.",
+        synonyms="maintenance planned transfer",
+    ),
+    "incident_changed": EventType(
+        Severity.NOTICE,
+        "More is known about an incident: its cause, its members or its severity changed, or it came back. "
+        "This replaces what was said about it before {at}.",
     ),
     "incident_resolved": EventType(
         Severity.NOTICE,
         "It is over, and this is what happened. “Probably” means that another cause would look the same.",
         synonyms="recovered fixed over transfer",
-    ),
-    "data_lost": EventType(
-        Severity.CRITICAL,
-        "A term on disk never falls (Raft paper, figure 2), so this data is gone: the disk was replaced, its "
-        "folder was deleted, or an older copy was restored. Back up the data of all nodes first. If it is one "
-        "node, then remove it from the cluster and add it again, because it may have forgotten a vote. "
-        "If it is the whole cluster, stop writes and look for the old disks.",
-        synonyms="data loss empty disk wiped restored backup",
     ),
     "node_crashed": EventType(
         Severity.CRITICAL,
@@ -213,52 +215,6 @@ EVENT_TYPES: Final[dict[str, EventType]] = {
         "The clock of the machine that Helios Desktop runs on was corrected: by hand, by time synchronisation, "
         "or because a virtual machine was paused. Earlier events keep the times of the old clock. "
         "If this happens again, check the time synchronisation of that machine.",
-    ),
-    "split_brain": EventType(
-        Severity.CRITICAL,
-        "Split brain: two nodes lead the same term, which Raft rules out (Raft paper, figure 3). Stop client "
-        "writes, and back up all logs before you restart anything. Then compare the member lists. Likely causes: "
-        "a node lost its stored vote with a disk, nodes disagree on the members, or two clusters share node "
-        "names.",
-        synonyms="two leaders partition",
-    ),
-    "term_mismatch": EventType(
-        Severity.WARNING,
-        "A node is stuck in an older term, although every message between nodes carries the newer one (Raft "
-        "paper §5.1): almost nothing reaches it. Check its network around {at}, in both directions.",
-        synonyms="partition conflict",
-    ),
-    "membership_mismatch": EventType(
-        Severity.WARNING,
-        "Nodes disagree on the member list, and so on the quorum. For a moment that is normal while a membership "
-        "change spreads (Raft paper §6). If it lasts, one of them is not receiving the log: "
-        "check its lag, and whether it was removed without being stopped.",
-        synonyms="quorum conflict",
-    ),
-    "commit_index_regressed": EventType(
-        Severity.CRITICAL,
-        "A commit index went down without a restart, which Raft rules out (Raft paper §5.4). Another process may "
-        "answer under that name, or its data was replaced while it ran. "
-        "Find out which process answers for {node}, and save its log from {at} on.",
-        synonyms="data loss",
-    ),
-    "conflict_resolved": EventType(
-        Severity.NOTICE,
-        "The conflicting reports match again. After a term or membership mismatch, nothing is left to do. After "
-        "a split brain or a commit index that went down, data may be lost: "
-        "compare the nodes' logs from the start of the conflict.",
-    ),
-    "commit_stalled": EventType(
-        Severity.CRITICAL,
-        "Entries are waiting and none is committed: the leader cannot replicate to a majority (Raft paper §5.3), "
-        "so writes hang. Check that enough followers are reachable. If they are, check their disks: "
-        "an entry counts only once it is written to disk.",
-        synonyms="quorum hang stuck",
-    ),
-    "commit_resumed": EventType(
-        Severity.NOTICE,
-        "Entries are committed again. Pending writes went through or timed out. "
-        "The likely cause is what changed just before {at}: a member that came back, or a new leader.",
     ),
 }
 """By name. The messages of the documented API come first, in its order."""

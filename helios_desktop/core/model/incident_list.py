@@ -1,15 +1,15 @@
-"""The list of incidents, made from the events that report their beginning and their end."""
+"""The list of incidents, made from the events that report their beginning, their changes and their end."""
 
 from collections.abc import Iterable
 from typing import Final
 
 from msgspec import Struct
-from msgspec.structs import replace
 
-from helios_desktop.core.model.event import Event, Incident
+from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.incident import Incident
 
-INCIDENT_TYPES: Final = frozenset({"incident", "outage", "incident_resolved"})
+INCIDENT_TYPES: Final = frozenset({"incident", "outage", "incident_noted", "incident_changed", "incident_resolved"})
 
 
 class IncidentRow(Struct, frozen=True):
@@ -36,20 +36,13 @@ class IncidentRow(Struct, frozen=True):
 
 def incident_rows(events: Iterable[Event], ends_ns: Iterable[int]) -> list[IncidentRow]:
     """Return one row per incident. `ends_ns` are the times at which recording stopped."""
-    rows: list[IncidentRow] = []
-    open_rows: dict[str, int] = {}
+    rows: dict[tuple[str, int], IncidentRow] = {}
     ends_ns = sorted(ends_ns)
     for event in events:
         incident = event.body
         if not isinstance(incident, Incident):
             continue
         last_ns = next((end_ns for end_ns in ends_ns if end_ns >= event.at_ns), event.at_ns)
-        row = IncidentRow(event, event, incident, event.severity, incident.since_ns, last_ns)
-        begun = open_rows.pop(incident.subject, None) if event.type == "incident_resolved" else None
-        if begun is not None:
-            rows[begun] = replace(row, severity=rows[begun].severity, begun=rows[begun].begun)
-            continue
-        if incident.until_ns is None:
-            open_rows[incident.subject] = len(rows)
-        rows.append(row)
-    return rows
+        begun = rows[incident.key].begun if incident.key in rows else event
+        rows[incident.key] = IncidentRow(event, begun, incident, incident.severity, incident.since_ns, last_ns)
+    return list(rows.values())

@@ -142,20 +142,13 @@ class StatusPeerLatency(Struct, frozen=True, gc=False):
 
 
 class StatusPeer(Struct, frozen=True, gc=False, omit_defaults=True):
-    """A peer in the Go gateway's status. Only the leader reports indices, and only above 0.
-
-    is_learner, member_id, is_started: only from etcd, where the id is the name of the member, which it can change.
-    `member_id` is the number that `etcdctl` needs. A member that was never started already counts for the quorum
-    """
+    """A peer in the Go gateway's status. Only the leader reports indices, and only above 0."""
 
     id: Text
     address: Text = ""
     match_index: BoundedInt | None = None
     next_index: BoundedInt | None = None
     latency: StatusPeerLatency | None = None
-    is_learner: bool = False
-    member_id: Text = ""
-    is_started: bool = True
 
 
 class StatusNode(Struct, frozen=True, gc=False):
@@ -394,23 +387,8 @@ class MetricsTable(Struct, frozen=True, gc=False, omit_defaults=True):
     histogram_metrics: BoundedInt | None = None
 
 
-class Alarm(Struct, frozen=True, gc=False):
-    """An alarm that a cluster has raised, and keeps until someone disarms it.
-
-    kind:    "no_space" stops writes until there is room, and "corrupt" means that the data of a member is damaged
-    node_id: the member that raised it; "" if that is unknown
-    """
-
-    kind: Text
-    node_id: Text = ""
-
-
 class Status(Struct, frozen=True, gc=False, omit_defaults=True):
-    """What one node knows about the cluster (guide, "Status Update"; wire.md §3.1).
-
-    alarms, cluster_id: only from sources that are polled
-    revision: the revision of an etcd member's data. Restoring a snapshot keeps it, although the log begins again
-    """
+    """What one node knows about the cluster (guide, "Status Update"; wire.md §3.1)."""
 
     node_id: Text = ""
     state: Text | None = None
@@ -427,9 +405,6 @@ class Status(Struct, frozen=True, gc=False, omit_defaults=True):
     cluster_health: StatusClusterHealth | None = None
     snapshot: SnapshotStatistics | None = None
     custom_metrics: MetricsTable | None = None
-    alarms: tuple[Alarm, ...] = ()
-    cluster_id: Text = ""
-    revision: BoundedInt | None = None
 
     def flattened(self) -> "Status":
         """Return the status with the documented flat fields filled from the Go gateway's nested ones (wire.md §4)."""
@@ -642,60 +617,6 @@ class Malformed(Struct, frozen=True, gc=False):
         return {"reason": self.reason, "raw": self.raw}
 
 
-class DiskWrites(Struct, frozen=True, gc=False):
-    """How long the writes of one kind took since the last report.
-
-    slow:           how many of them took so long that they disturb the cluster
-    recommended_ms: the 99th percentile should be below this, according to the documentation of the source
-    """
-
-    name: Text
-    stats: Stats
-    slow: BoundedInt
-    recommended_ms: float
-
-
-class StorageReport(Struct, frozen=True, gc=False, omit_defaults=True):
-    """The disk and the database of one member, and its connections to the others.
-
-    late_heartbeats:  how many heartbeats it sent late since the last report
-    size_bytes:       the size of the database file, which cannot grow beyond `quota_bytes`
-    used_bytes:       the part of it that has data. New data fills the rest first
-    is_defragmenting: it rewrites the file, and responds to no other request until that is finished
-    silent_peers:     the members from which it received nothing since the last report
-    """
-
-    writes: tuple[DiskWrites, ...] = ()
-    late_heartbeats: BoundedInt = 0
-    size_bytes: BoundedInt | None = None
-    used_bytes: BoundedInt | None = None
-    quota_bytes: BoundedInt | None = None
-    is_defragmenting: bool = False
-    silent_peers: tuple[Text, ...] = ()
-
-
-class Certificate(Struct, frozen=True, gc=False):
-    """The TLS certificate that a server presents: until when it is valid, in seconds since the epoch.
-
-    Fields in nanoseconds would not do: they end in 2262, and are shifted if this machine's clock is corrected.
-    """
-
-    expires_s: Annotated[int, Meta(ge=0, le=LAST_TIME_S)]
-
-
-class DataHash(Struct, frozen=True, gc=False):
-    """The hash of all data of a member, from its last compaction up to a revision.
-
-    compact_revision: the revision of the last compaction. Hashes are only comparable if it is the same
-    comparison:       the same number for the hashes that were requested together, and higher for later ones
-    """
-
-    hash: Text
-    revision: BoundedInt
-    compact_revision: Text
-    comparison: BoundedInt
-
-
 Body = (
     Status
     | StateChange
@@ -715,9 +636,8 @@ Body = (
 Each body has `summary(event_type)`, one line of English for the timeline, and `record()`: the guide's keys with JSON
 values, None if the server did not report them.
 """
-
-PolledBody = Body | StorageReport | Certificate | DataHash
-"""What a source that is polled can report. No gateway sends the additional types, and no event has them."""
+PUSHED: Final[frozenset[type]] = frozenset({StateChange, PeerChange, Snapshot, CustomMetrics})
+"""Bodies that report a change, and would report it twice if they arrived twice."""
 
 
 class DecodedFrame(Struct, frozen=True, gc=False):

@@ -67,6 +67,8 @@ class Phase(StrEnum):
 
 RECEIVING: Final = frozenset({Phase.LIVE, Phase.POLLING})
 """Phases in which status messages are expected."""
+CONNECTED: Final = RECEIVING | {Phase.SYNCING}
+"""Phases with an open WebSocket, or with REST responses instead."""
 
 
 class Cause(StrEnum):
@@ -78,6 +80,7 @@ class Cause(StrEnum):
     REFUSED = "refused"  # nothing is listening on that port
     UNREACHABLE = "unreachable"  # any other network error
     TIMEOUT = "timeout"  # no response in time
+    NO_RESPONSE = "no_response"  # the machine accepts connections, but the server does not respond
     TLS = "tls"  # an untrusted certificate, or a port without TLS
     PROXY = "proxy"  # the configured proxy is unreachable, or refuses the connection
     PLAIN_TEXT = "plain_text"  # a secret would be sent unencrypted, which is not allowed
@@ -112,8 +115,7 @@ class ConnectionChange(Struct, frozen=True, gc=False, omit_defaults=True):
     retry_at_ns:         when the next attempt starts, in backoff
     token_expires_at_ns: when the present token expires
     login_path:          where the last login worked; "" before the first
-    status_period_ns:    how often a status arrives from this source
-    is_member:           the server is the member itself, not a gateway beside it
+    source:              the name of the source in the registry; "" keeps the known one, which is at first Helios
     """
 
     phase: Phase
@@ -123,8 +125,7 @@ class ConnectionChange(Struct, frozen=True, gc=False, omit_defaults=True):
     retry_at_ns: int | None = None
     token_expires_at_ns: int | None = None
     login_path: str = ""
-    status_period_ns: Annotated[int, Meta(gt=0)] = STATUS_PERIOD_NS
-    is_member: bool = False
+    source: str = ""
 
 
 _decode_connection_change = msgspec.json.Decoder(ConnectionChange).decode

@@ -1,6 +1,9 @@
 """Builds English sentences from phrases, names and counts."""
 
 from collections.abc import Sequence
+from typing import Final
+
+_MAX_NAMES: Final = 4
 
 
 def as_sentence(phrase: str, name: str = "") -> str:
@@ -13,6 +16,13 @@ def names_text(names: Sequence[str]) -> str:
     if len(names) < 2:
         return "".join(names)
     return f"{', '.join(names[:-1])} and {names[-1]}"
+
+
+def members_text(names: Sequence[str]) -> str:
+    """Return the names of members, or of the first ones if there are too many for a sentence."""
+    return names_text(
+        names if len(names) <= _MAX_NAMES else [*names[: _MAX_NAMES - 1], f"{len(names) - _MAX_NAMES + 1} more"]
+    )
 
 
 def plural(count: int, noun: str) -> str:

@@ -138,3 +138,8 @@ def _fraction(number: int, size: int) -> str:
     if not rest:
         return str(whole)
     return f"{whole}.{str(rest).rjust(len(str(size)) - 1, '0').rstrip('0')}"
+
+
+def timestamp_or_none(at_ns: int | None) -> str | None:
+    """Return the time as RFC 3339 in UTC; None for None."""
+    return None if at_ns is None else format_timestamp(at_ns)

@@ -7,10 +7,9 @@ from datetime import datetime
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.alerts import Alerts, check_alerts, find_conditions
-from helios_desktop.core.cluster.health import DATA_LOSS_NS
 from helios_desktop.core.config.settings import AlertSettings
 from helios_desktop.core.model.alert import Alert, Condition
-from helios_desktop.core.model.event import Event, Incident, IncidentCause
+from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.observation import ClockChange, Kind, Observation
 from helios_desktop.core.monitor.clock import shifted
@@ -47,7 +46,6 @@ class ClusterAlerting:
         self._now = now
         # Numbers start at the current time, so that none is reused after a restart or after reopening the cluster.
         self._alerts = Alerts(last_number=int(now().timestamp()))
-        self._data_losses: tuple[Incident, ...] = ()
         self._waiting: dict[int, Alert] = {}
         self._notified: set[int] = set()
         self.source: ClusterSource | None = None
@@ -83,17 +81,10 @@ class ClusterAlerting:
         if observation.kind is not Kind.TICK or self.source is None:
             return
         for event in events:
-            match event.body:
-                case ClockChange(by_ns=by_ns):
-                    # Restart the timers of conditions that are about to become active or resolved.
-                    self._alerts = replace(shifted(self._alerts, by_ns), pending={}, cleared={})
-                    self._data_losses = shifted(self._data_losses, by_ns)
-                case Incident(cause=IncidentCause.DATA_LOST) as loss:
-                    self._data_losses = (*self._data_losses, loss)
-        self._data_losses = tuple(
-            loss for loss in self._data_losses if observation.received_ns - loss.since_ns <= DATA_LOSS_NS
-        )
-        found = find_conditions(self.source.state, events, self._data_losses)
+            if isinstance(event.body, ClockChange):
+                # Restart the timers of conditions that are about to become active or resolved.
+                self._alerts = replace(shifted(self._alerts, event.body.by_ns), pending={}, cleared={})
+        found = find_conditions(self.source.state, events)
         conditions = (*found.conditions, *_not_recording(self.source))
         before = self._alerts
         self._alerts, changed = check_alerts(before, replace(found, conditions=conditions), observation.received_ns)

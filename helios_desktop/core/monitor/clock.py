@@ -9,6 +9,8 @@ from typing import Any, Final, TypeVar
 from msgspec import Struct
 from msgspec.structs import replace
 
+from helios_desktop.core.model.report import Sourced
+
 
 def make_clock(wall_ns: Callable[[], int] = time.time_ns) -> Callable[[], int]:
     """Return a function that returns the time in epoch nanoseconds.
@@ -30,8 +32,8 @@ def _elapsed_ns() -> Callable[[], int]:
 
 DURATIONS: Final = frozenset(
     {
-        *("by_ns", "gap_ns", "new_uptime_ns", "old_uptime_ns", "rtt_ns", "stalled_ns", "status_period_ns"),
-        *("takeover_ns", "uptime_ns"),
+        *("by_ns", "contact_timeout_ns", "new_uptime_ns", "offset_error_ns", "old_uptime_ns", "rtt_ns"),
+        *("status_period_ns", "uptime_ns"),
     }
 )
 """Fields in nanoseconds that are not times. Every other field whose name ends in `_ns` is a time."""
@@ -49,7 +51,9 @@ def shifted(value: T, by_ns: int) -> T:
 def _shifted(value: Any, by_ns: int, *, is_time: bool = False) -> Any:
     match value:
         case int() if is_time:
-            return value + by_ns
+            return value and value + by_ns  # 0 means "never"
+        case Sourced() if is_time:
+            return Sourced(_shifted(value.value, by_ns, is_time=True), _shifted(value.observation, by_ns))
         case Struct():
             fields = {name: getattr(value, name) for name in value.__struct_fields__}
             moved = {name: _field(name, field, by_ns) for name, field in fields.items()}
@@ -63,5 +67,7 @@ def _shifted(value: Any, by_ns: int, *, is_time: bool = False) -> Any:
 
 
 def _field(name: str, value: Any, by_ns: int) -> Any:
+    if name == "growth":
+        return tuple((at_ns + by_ns, size) for at_ns, size in value)
     is_time = name.endswith("_ns") and name not in DURATIONS
     return _shifted(value, -by_ns if name == _OFFSET else by_ns, is_time=is_time)

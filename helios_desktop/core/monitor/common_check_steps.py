@@ -7,20 +7,21 @@ from contextlib import asynccontextmanager
 from typing import Final
 
 from helios_desktop.core.cluster.fold import fold
-from helios_desktop.core.cluster.problems import EXPIRES_DAYS, find_problems
+from helios_desktop.core.cluster.health import Health
+from helios_desktop.core.cluster.rules.certificate import EXPIRES_DAYS
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.journal.retention import DAY_S
 from helios_desktop.core.model.formatting import age_text
-from helios_desktop.core.model.observation import Cause, Observation, Phase
+from helios_desktop.core.model.observation import Cause, Observation, Phase, tick
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.check_results import (
     CheckOptions,
     CheckStep,
-    Finding,
     Outcome,
     Steps,
+    Verdict,
     failed,
     note,
     ok,
@@ -57,7 +58,7 @@ async def prepare_steps(
         yield (*shared, *steps)
 
 
-async def try_address(address: Address) -> Finding:
+async def try_address(address: Address) -> Verdict:
     """Resolve the host name, and open a TCP connection."""
     try:
         proxy = proxy_of(address)
@@ -76,7 +77,7 @@ async def try_address(address: Address) -> Finding:
     return ok(f"{address.host} is {ip}; port {port} is open.")
 
 
-async def try_tls(endpoint: Endpoint, now_ns: int) -> Finding:
+async def try_tls(endpoint: Endpoint, now_ns: int) -> Verdict:
     """Do a TLS handshake, and check the certificate. `now_ns` is the wall clock."""
     address = endpoint.address
     if not address.is_encrypted:
@@ -101,7 +102,7 @@ async def try_tls(endpoint: Endpoint, now_ns: int) -> Finding:
     return ok(text) if days >= EXPIRES_DAYS else note(text, "Renew the certificate before it expires.")
 
 
-async def try_session(endpoint: Endpoint, now_ns: Callable[[], int], status_s: float) -> Finding:
+async def try_session(endpoint: Endpoint, now_ns: Callable[[], int], status_s: float) -> Verdict:
     """Wait for the first status from a server that is polled."""
     address = endpoint.address
     found: asyncio.Future[ObserverState] = asyncio.get_running_loop().create_future()
@@ -111,7 +112,7 @@ async def try_session(endpoint: Endpoint, now_ns: Callable[[], int], status_s: f
         nonlocal state
         state, _events = fold(state, observation)
         observer = state.observers[address.name]
-        if not found.done() and (observer.report.status is not None or observer.phase in _FAILED):
+        if not found.done() and (observer.report.status or observer.report.timed_out or observer.phase in _FAILED):
             found.set_result(observer)
 
     session = SOURCES[address.source].open_session(endpoint, SessionOptions(address.name, on_observation, now_ns))
@@ -120,17 +121,22 @@ async def try_session(endpoint: Endpoint, now_ns: Callable[[], int], status_s: f
             observer = await found
     except TimeoutError:
         return failed(Failure(Cause.TIMEOUT))
-    if observer.report.status is None:
+    report = observer.report
+    if report.status is None and report.timed_out is not None:
+        text = f"The {observer.server} runs, but its status timed out."
+        return Verdict(Outcome.FAILED, text, "Check its disk, and whether it is being defragmented.", Cause.TIMEOUT)
+    if report.status is None:
         explanation = explain(observer.cause, observer.detail, observer.server)
-        return Finding(Outcome.FAILED, explanation.sentence, explanation.next_step, observer.cause)
-    status = observer.report.status.value
-    if status.peers is None:
-        text = f"{status.node_id} is a learner, and does not know the other members."
+        return Verdict(Outcome.FAILED, explanation.sentence, explanation.next_step, observer.cause)
+    status = report.status.value
+    if report.members is None:
+        text = f"{report.node} is a learner, and does not know the other members."
         return note(text, "Connect to a voting member.")
     members = plural(len(state.members), "member")
-    text = f"{status.node_id} is {status.state} in term {status.term}; the cluster has {members}."
-    problems = [problem for problem in find_problems(state, state.now_ns) if not problem.is_minor]
-    return note(text, " ".join(problem.text for problem in problems)) if problems else ok(text)
+    text = f"{report.node} is {status.role} in term {status.term}; the cluster has {members}."
+    health = fold(state, tick(state.now_ns))[0].health
+    problems = [finding.text for finding in health.findings if finding.level is not Health.HEALTHY]
+    return note(text, " ".join(problems)) if problems else ok(text)
 
 
 async def _connect(address: Address, tls: ssl.SSLContext | None, server_name: str = "") -> asyncio.Transport:

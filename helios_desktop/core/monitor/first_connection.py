@@ -97,12 +97,13 @@ class FirstConnection:
         )
         if not self.is_established and len(self._failures) >= self._gateways:
             # In the order of the gateways, not in that of their failures.
-            self.failure = _combined({name: self._failures[name] for name in state.observers if name in self._failures})
+            failures = {name: self._failures[name] for name in state.observers if name in self._failures}
+            self.failure = _combined(failures, state.server)
 
     def timeout_failure(self) -> ConnectionFailure:
         """Return why there is no connection after a timeout."""
         errors = {name: self._failures.get(name) or self._missing_status(name) for name in self._state.observers}
-        return _combined(errors) if errors else _no_connection()
+        return _combined(errors, self._state.server) if errors else _no_connection()
 
     def _check_gateway(self, observer: ObserverState) -> None:
         name = observer.name
@@ -127,8 +128,10 @@ class FirstConnection:
         cause = missing_status_cause(observer, self._state.now_ns)
         if cause is not Cause.NONE:
             return ConnectionFailure(failure_kind(cause), str(explain(cause, last_error, observer.server)))
-        detail = f" (the gateway sent: {last_error})" if last_error else ""
+        detail = f" (the {observer.server} sent: {last_error})" if last_error else ""
         hint = "Check that the gateway's node is running and that Raft is enabled there."
+        if observer.capabilities.is_own_process:
+            hint = f"Check the log and the disk of the {observer.server}."
         return ConnectionFailure(FailureKind.NO_STATUS, f"Connected, but no valid status received{detail}. {hint}")
 
 
@@ -143,11 +146,11 @@ def _no_connection() -> ConnectionFailure:
     )
 
 
-def _combined(failures: Mapping[str, ConnectionFailure]) -> ConnectionFailure:
-    """Return one error for all gateways. If there are several, each has a line of its own."""
+def _combined(failures: Mapping[str, ConnectionFailure], server: str) -> ConnectionFailure:
+    """Return one error for all servers. If there are several, each has a line of its own."""
     kind = min(failure.kind for failure in failures.values())
     lines = [f"{name}: {failure.sentence}" for name, failure in failures.items()]
     if len(lines) == 1:
         return ConnectionFailure(kind, lines[0])
-    head = f"No status from any of {len(lines)} gateways:"
+    head = f"No status from any of {len(lines)} {server}s:"
     return ConnectionFailure(kind, "\n  ".join((head, *lines)))

@@ -64,7 +64,9 @@ from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.sources.source import ComparingSession, Download, SessionOptions, SourceSession
 from helios_desktop.core.system.tasks import error_name, keep_running, run_until_first_end
 
-TICK_S: Final = 1.0
+TICK_OFFSET_NS: Final = 3 * NS // 10
+"""A tick comes this long after the sessions have polled, when the responses have arrived."""
+_PHASES_NS: Final = 2 * NS
 MAX_BATCH: Final = 64
 """Maximum number of frames in a batch. Batches help the window to keep up with 5 000 frames per second."""
 CLOCK_JUMP_NS: Final = 2 * NS
@@ -127,6 +129,8 @@ class Monitor:
         )
         self._journal = None if recorder is None else LiveRecorder(recorder, self._projection)
         self._rng = rng
+        # If the clusters of one process were polled at the same moment, they would all seem to respond slowly.
+        self._phase_ns = rng.randrange(_PHASES_NS)
         self._refused = RefusedPasswords() if refused is None else refused
         self._relay = relay
         self._sessions: dict[str, SourceSession] = {}
@@ -200,7 +204,7 @@ class Monitor:
                     for address in self.config.addresses:
                         self._start_session(group, address.name, address, None)
                 while True:
-                    await asyncio.sleep(TICK_S)
+                    await asyncio.sleep(_until_tick_s(self._steady_ns() - self._phase_ns))
                     if self._is_relayed and not self._is_cut_off:
                         continue
                     if not self._is_relayed:
@@ -289,11 +293,7 @@ class Monitor:
             # Replaced before the pause, so that the new one gets what the user asks for meanwhile.
             session = self._sessions[name] = self._open_session(name, address, node)
             before, now_ns = self.state.observers.get(name) or ObserverState(name), self._steady_ns()
-            change = replace(
-                internal_error(error, now_ns, pause_s),
-                status_period_ns=before.status_period_ns,
-                is_member=before.is_member,
-            )
+            change = replace(internal_error(error, now_ns, pause_s), source=address.source)
             self._on_observation(connection_observation(name, before.epoch, now_ns, change))
 
         group.create_task(keep_running(run, f"the session with {name}", on_failure), name=f"session {name}")
@@ -306,6 +306,7 @@ class Monitor:
             on_observation=self._on_observation,
             now_ns=self._steady_ns,
             rng=self._rng,
+            phase_ns=self._phase_ns,
             node=node,
             topics=self.topics,
             epoch=0 if before is None else before.epoch,
@@ -338,7 +339,7 @@ class Monitor:
             if node and node not in self.state.members:
                 self._discovered.pop(name, None)
                 self._sessions.pop(name).stop()
-        for node in sorted(members.keys() & self.state.members - set(nodes.values())):
+        for node in sorted((members.keys() & self.state.members.keys()) - set(nodes.values())):
             address = members[node]
             if address.name not in self._sessions:
                 self._discovered[address.name] = node
@@ -580,6 +581,11 @@ class Monitor:
 
 Relay = Callable[[Monitor], Coroutine[Any, Any, None]]
 """Passes on what another process observes to the monitor, until cancelled."""
+
+
+def _until_tick_s(now_ns: int) -> float:
+    """Return the time until the next tick: at least half a second, since a timer can fire a little early."""
+    return (NS // 2 + (TICK_OFFSET_NS - NS // 2 - now_ns) % NS) / NS
 
 
 def internal_error(error: Exception, now_ns: int, pause_s: float) -> ConnectionChange:

@@ -5,9 +5,9 @@ from typing import Final
 from helios_desktop.core.cluster.connection_stats import is_missing_status, is_reported_down
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.model.messages import (
+    Body,
     CustomMetrics,
     Latency,
-    PolledBody,
     Snapshot,
     Status,
     Uptime,
@@ -21,7 +21,7 @@ PUSH_TIMEOUT_NS: Final = 30 * NS
 """Three times the slowest period: a topic that was pushed within this time need not be polled."""
 
 
-_POLLED: Final[tuple[tuple[Topic, type[PolledBody]], ...]] = (
+_POLLED: Final[tuple[tuple[Topic, type[Body]], ...]] = (
     (Topic.LATENCY, Latency),
     (Topic.UPTIME, Uptime),
     (Topic.UPTIME, UptimeHistory),
@@ -33,7 +33,7 @@ _PUSHED_ON_CHANGE: Final = frozenset({Topic.SNAPSHOT, Topic.CUSTOM_METRICS})
 """Topics without a period: the documented API pushes each change, so no message means no change."""
 
 
-def messages_to_poll(state: ClusterState, observer: ObserverState, now_ns: int) -> frozenset[type[PolledBody]]:
+def messages_to_poll(state: ClusterState, observer: ObserverState, now_ns: int) -> frozenset[type[Body]]:
     """Return the types of messages to poll at a gateway: those of subscribed topics that it does not push.
 
     A status is also requested once when the leader or its gateway is lost, instead of waiting for the next one.
@@ -47,7 +47,8 @@ def messages_to_poll(state: ClusterState, observer: ObserverState, now_ns: int) 
     if observer.raft_disabled is not None:
         return frozenset({Status})
     messages = {message for topic, message in _POLLED if _must_poll(observer, topic, message, now_ns)}
-    if is_missing_status(observer, now_ns) or (observer.is_go_gateway and observer.last_report_ns < _lost_ns(state)):
+    is_pushing = observer.capabilities.pushes_changes
+    if is_missing_status(observer, now_ns) or (not is_pushing and observer.report.reported_ns < _lost_ns(state)):
         messages.add(Status)
     return frozenset(messages)
 
@@ -65,12 +66,12 @@ def _lost_ns(state: ClusterState) -> int:
     return max([span.since_ns if span.until_ns is None else span.until_ns, *lost])
 
 
-def _must_poll(observer: ObserverState, topic: Topic, message: type[PolledBody], now_ns: int) -> bool:
+def _must_poll(observer: ObserverState, topic: Topic, message: type[Body], now_ns: int) -> bool:
     stats = observer.topics[topic]
     if not stats.requested or observer.report.status is None or observer.opened_ns is None:
         return False
     is_pushed = stats.last_seen_ns is not None and now_ns - stats.last_seen_ns <= PUSH_TIMEOUT_NS
-    if observer.is_go_gateway:
+    if not observer.capabilities.pushes_changes:
         # The uptime history is never pushed, even if the uptime is.
         return message is UptimeHistory or not is_pushed
     if topic in _PUSHED_ON_CHANGE or message is UptimeHistory:

@@ -12,8 +12,8 @@ from typing import Final
 import numpy as np
 import numpy.typing as npt
 
-from helios_desktop.core.cluster.role_history import LeadershipInterval, leadership_intervals
-from helios_desktop.core.cluster.state import MAX_SPANS, ClusterState
+from helios_desktop.core.cluster.role_history import LeadershipInterval, kept_since_ns, leadership_intervals
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.chunk import ChunkHeader
 from helios_desktop.core.journal.database import select_integers
 from helios_desktop.core.journal.manifest import GapCoverage
@@ -42,7 +42,7 @@ class Missing(StrEnum):
 
     NOT_RECORDED = "not_recorded"  # observations were received, but not written
     NOT_RUNNING = "not_running"  # between two runs of the program
-    NO_DATA = "not_heard"  # no gateway reported anything
+    NO_DATA = "not_heard"  # no server reported anything
 
 
 @dataclass(frozen=True)
@@ -167,8 +167,7 @@ class OverviewReader:
     def _all_leads(self, run: RunRow, state: ClusterState) -> tuple[LeadershipInterval, ...]:
         """Return the leaders of a whole run. A state has only the latest `MAX_SPANS`, so read earlier states, too."""
         intervals = leadership_intervals(state)
-        while len(state.leaderships) >= MAX_SPANS:
-            first_ns = state.leaderships[0].since_ns
+        while (first_ns := kept_since_ns(state)) is not None:
             seq = self._reader.seq_at(first_ns)
             if seq < run.first_seq:
                 break
@@ -198,7 +197,7 @@ class OverviewReader:
             if not coverage.covers(seen.end_ns, following.started_ns):
                 yield MissingPeriod(seen.end_ns, following.started_ns, Missing.NOT_RUNNING)
         for lead in intervals:
-            if not lead.is_known and lead.until_ns > first_ns:
+            if lead.is_blind and lead.until_ns > first_ns:
                 yield MissingPeriod(lead.since_ns, lead.until_ns, Missing.NO_DATA)
 
     # Number of events

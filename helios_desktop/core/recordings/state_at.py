@@ -19,8 +19,9 @@ from helios_desktop.core.cluster.series import SamplesError, SeriesStore, restor
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.reader import CheckpointRow, JournalReader, RunRow
 from helios_desktop.core.journal.search import Search, first_led_ns, latest_events
-from helios_desktop.core.model.event import ConflictKind, Event
+from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.incident_list import INCIDENT_TYPES
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, Instant, resolve
 
 SAMPLED_CHECKPOINTS: Final = 200
@@ -28,9 +29,8 @@ SAMPLED_CHECKPOINTS: Final = 200
 NOW: Final = BeforeEnd(0)
 """The time that is shown."""
 _EVENT_TYPES: Final = {
-    FactKind.DISAGREEMENT: frozenset({*(kind.value for kind in ConflictKind), "conflict_resolved"}),
+    FactKind.INCIDENT: INCIDENT_TYPES,
     FactKind.LEADER: frozenset({"leader_change", "leader_lost"}),
-    FactKind.STALL: frozenset({"commit_stalled", "commit_resumed"}),
     FactKind.ROLE: frozenset({"state_change", "node_unreachable", "node_reachable"}),
     FactKind.MEMBER: frozenset({"peer_change"}),
     FactKind.RESTART: frozenset({"node_restarted"}),
@@ -43,7 +43,7 @@ _EVENT_TYPES: Final = {
 }
 """The events that report a change of a fact. For all other facts it is a status."""
 _STATUS: Final = frozenset({"status", "status_update"})
-_HAS_NODE: Final = frozenset(FactKind) - {FactKind.DISAGREEMENT, FactKind.LATENCY}
+_HAS_NODE: Final = frozenset(FactKind) - {FactKind.INCIDENT, FactKind.LATENCY}
 """The event names the node. The exceptions are reported by the leader, or can be about the whole cluster."""
 
 

@@ -57,7 +57,7 @@ class Outcome(StrEnum):
     NOTE = "note"  # a warning: the other steps can still succeed
 
 
-class Finding(Struct, frozen=True):
+class Verdict(Struct, frozen=True):
     """The result of one step, without its name and duration. It contains no secret.
 
     text:   a whole sentence: what was found
@@ -89,25 +89,25 @@ class CheckResult(Struct, frozen=True):
     cause: Cause = Cause.NONE
 
 
-def ok(text: str) -> Finding:
+def ok(text: str) -> Verdict:
     """Return the finding of a step that succeeded."""
-    return Finding(Outcome.OK, text)
+    return Verdict(Outcome.OK, text)
 
 
-def skipped(text: str) -> Finding:
+def skipped(text: str) -> Verdict:
     """Return the finding of a step that was skipped; `text` says why."""
-    return Finding(Outcome.SKIPPED, text)
+    return Verdict(Outcome.SKIPPED, text)
 
 
-def note(text: str, advice: str = "", cause: Cause = Cause.NONE) -> Finding:
+def note(text: str, advice: str = "", cause: Cause = Cause.NONE) -> Verdict:
     """Return a warning."""
-    return Finding(Outcome.NOTE, text, advice, cause)
+    return Verdict(Outcome.NOTE, text, advice, cause)
 
 
-def failed(failure: Failure, advice: str = "") -> Finding:
+def failed(failure: Failure, advice: str = "") -> Verdict:
     """Return the finding of a step that failed. `advice` replaces the usual next step for this cause."""
     explanation = explain(failure.cause, failure.detail)
-    return Finding(Outcome.FAILED, explanation.sentence, advice or explanation.next_step, failure.cause)
+    return Verdict(Outcome.FAILED, explanation.sentence, advice or explanation.next_step, failure.cause)
 
 
 def step_name(step: CheckStep) -> str:
@@ -115,7 +115,7 @@ def step_name(step: CheckStep) -> str:
     return _NAMES[step]
 
 
-RunStep = Callable[[], Awaitable[Finding]]
+RunStep = Callable[[], Awaitable[Verdict]]
 
 
 Steps = Sequence[tuple[CheckStep, RunStep]]

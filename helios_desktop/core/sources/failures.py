@@ -19,6 +19,10 @@ _MESSAGES: Final[dict[Cause, tuple[str, str]]] = {
     ),
     Cause.UNREACHABLE: ("{server} unreachable.", "Check the network path to the {server}."),
     Cause.TIMEOUT: ("Connection timed out.", "Check the address; a firewall may be dropping packets."),
+    Cause.NO_RESPONSE: (
+        "Timed out: the {server} accepts connections, but does not respond.",
+        "Check its log: it may be frozen, or wait for a quorum after its start.",
+    ),
     Cause.TLS: (
         "TLS connection failed.",
         (

@@ -281,16 +281,22 @@ def _bypasses_proxy(address: Address, no_proxy: str) -> bool:
 _MAX_RETRY_AFTER_S: Final = 86_400.0
 
 
+def parse_date(headers: Mapping[str, str], name: str = "Date") -> int | None:
+    """Return the time in a header in seconds since the epoch; None if it is missing or invalid."""
+    parts = parsedate_tz(headers.get(name, ""))
+    try:
+        return None if parts is None else mktime_tz(parts)
+    except (ValueError, OverflowError):
+        return None
+
+
 def parse_retry_after(headers: Mapping[str, str]) -> float:
     """Return how many seconds `Retry-After` asks to wait, 0 if it is missing or invalid (RFC 9110 §10.2.3)."""
     text = headers.get("Retry-After", "").strip()
     if text.isascii() and text.isdecimal():
         wait_s = float(text)
     else:
-        until, now = parsedate_tz(text), parsedate_tz(headers.get("Date", ""))
-        try:
-            # Use the server's clock if it sends the time, since this machine's may differ.
-            wait_s = 0.0 if until is None else mktime_tz(until) - (time.time() if now is None else mktime_tz(now))
-        except (ValueError, OverflowError):
-            wait_s = 0.0
+        # Use the server's clock if it sends the time, since this machine's may differ.
+        until_s, now_s = parse_date(headers, "Retry-After"), parse_date(headers)
+        wait_s = 0.0 if until_s is None else until_s - (time.time() if now_s is None else now_s)
     return min(max(0.0, wait_s), _MAX_RETRY_AFTER_S)

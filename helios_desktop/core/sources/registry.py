@@ -2,18 +2,24 @@
 
 from typing import Final
 
+from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.sources.etcd import ETCD
 from helios_desktop.core.sources.helios import HELIOS
-from helios_desktop.core.sources.reader import Reader
+from helios_desktop.core.sources.helios.codec import decode
+from helios_desktop.core.sources.helios.rest import BODY_TYPES
 from helios_desktop.core.sources.source import Source
 
 SOURCES: Final[dict[str, Source]] = {source.name: source for source in (HELIOS, ETCD)}
 
-READERS: Final[dict[str, Reader]] = {name: read for source in SOURCES.values() for name, read in source.readers.items()}
-"""How to read a response, by the `source` of its observation."""
+read_frame: Final = decode
+"""Decodes the text of a frame. Frames do not name their source, so only one source can push messages."""
 
-(STREAM,) = (source.stream for source in SOURCES.values() if source.stream is not None)
-"""How to read frames. They do not name their source, so only one source can push messages."""
+
+def is_message(observation: Observation) -> bool:
+    """Return whether it is a message of the cluster: a frame, or a response of a source that pushes none."""
+    if observation.kind is Kind.REST:
+        return observation.source.partition("?")[0] not in BODY_TYPES
+    return observation.kind is Kind.FRAME
 
 
 def source_of_scheme(scheme: str) -> Source | None:

@@ -1,7 +1,7 @@
 """What a source is: a kind of cluster that can be watched. `registry.py` lists all of them.
 
-A source has a folder of its own. Its sessions connect to the cluster and produce observations; its readers turn the
-responses in them into the messages of `core/model/messages.py`, live and in a replay alike.
+A source has a folder of its own. Its sessions connect to the cluster and produce observations; its reader turns them
+into the report of a member (`core/model/report.py`), live and in a replay alike.
 """
 
 import random
@@ -10,15 +10,15 @@ from collections.abc import Awaitable, Callable, Mapping
 from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Final, Protocol, runtime_checkable
+from typing import Any, Final, Protocol, runtime_checkable
 
-from helios_desktop.core.model.messages import PolledBody
+from helios_desktop.core.model.messages import Body
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.check_results import CheckOptions, Steps
 from helios_desktop.core.sources.credentials import OPAQUE_TOKEN_LIFE_S, Credentials, RefusedPasswords
-from helios_desktop.core.sources.reader import Reader, StreamReader
+from helios_desktop.core.sources.reader import Reader
 
 Download = Callable[[int, int, Path], Awaitable[bool]]
 """`SourceSession.download_recording`"""
@@ -58,6 +58,7 @@ class SessionOptions:
     name:           the observer of each observation
     on_observation: must return quickly, since nothing is received meanwhile
     now_ns:         the time in epoch nanoseconds, by a clock that is never set
+    phase_ns:       a session that polls does so this long after each multiple of its period
     node:           the node to ask the server about, None for its own
     epoch:          that of the last connection of an earlier session with this name, since epochs must be unique
     refused:        shared by all sessions of a program
@@ -69,6 +70,7 @@ class SessionOptions:
     on_observation: Callable[[Observation], None]
     now_ns: Callable[[], int]
     rng: random.Random = field(default_factory=random.Random)
+    phase_ns: int = 0
     node: str | None = None
     topics: frozenset[Topic] = ALL_TOPICS
     epoch: int = 0
@@ -87,7 +89,7 @@ class SourceSession(Protocol):
     def subscribe(self, topics: frozenset[Topic]) -> None:
         """Subscribe to exactly these topics, if the source has topics."""
 
-    def poll(self, messages: frozenset[type[PolledBody]]) -> None:
+    def poll(self, messages: frozenset[type[Body]]) -> None:
         """Poll exactly these types of messages, if the source does not decide that by itself."""
 
     async def download_recording(self, since_ns: int, until_ns: int, path: Path) -> bool:
@@ -138,10 +140,9 @@ class Source:
 
     name:          the scheme of its addresses, which use TLS if it ends in an additional “s”; "" for Helios gateways
     open_session:  prepares a session; its `run` connects
+    reader:        translates what its sessions observe
     default_port:  if an address has none
     api_paths:     users copy these together with an address, so they are removed from it
-    readers:       for a source that is polled, by the `source` of the observation
-    stream:        for a source that pushes messages
     check_steps:   its steps of the connection check, after address and TLS; None to wait for a session's first status
     open_download: signs in to download what a server has recorded, without a session. Raises `CallError`
     needs_login:   whether nothing works without a password or token
@@ -151,10 +152,9 @@ class Source:
 
     name: str
     open_session: Callable[[Endpoint, SessionOptions], SourceSession]
+    reader: Reader[Any] = field(kw_only=True)
     default_port: int = 0
     api_paths: tuple[str, ...] = ()
-    readers: Mapping[str, Reader] = field(default_factory=dict)
-    stream: StreamReader | None = None
     check_steps: Callable[[Endpoint, CheckOptions], AbstractAsyncContextManager[Steps]] | None = None
     open_download: Callable[[Endpoint], AbstractAsyncContextManager[Download]] | None = None
     needs_login: bool = True

@@ -44,7 +44,7 @@ def title_of(alert: Alert) -> str:
         case "incident":
             return "Outage" if alert.severity is Severity.CRITICAL else "Incident"
         case "observer_lost":
-            return "Gateway unreachable"
+            return "Connection lost"
         case "not_recording":
             return "Recording failed"
 

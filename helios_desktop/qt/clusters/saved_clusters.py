@@ -8,7 +8,8 @@ from msgspec import Struct
 from PySide6.QtCore import QPointF, QRectF, QSettings, Qt
 from PySide6.QtGui import QPainter, QPaintEvent
 
-from helios_desktop.core.cluster.health import Health, assess
+from helios_desktop.core.cluster.health import Health
+from helios_desktop.core.cluster.state import assess
 from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.journal.files import RecordingError, opened
 from helios_desktop.core.journal.manifest import read_manifest
@@ -84,7 +85,7 @@ def read_history(journal: Path) -> ClusterHistory | None:
                 return None
             state = state_at(reader, runs[-1], last)
             # Use the time of the last report: after the connections were closed, the health is unknown.
-            seen_ns = max((one.last_report_ns or 0 for one in state.observers.values()), default=0) or state.now_ns
+            seen_ns = max((one.report.reported_ns for one in state.observers.values()), default=0) or state.now_ns
             health = assess(state_at(reader, runs[-1], reader.seq_at(seen_ns)), seen_ns)
             return ClusterHistory(
                 health.level, health.headline, seen_ns, runs[-1].started_ns, span[0], size_of(journal)
@@ -141,7 +142,7 @@ class SavedClusterRow(RowButton):
         self.setContextMenuPolicy(Qt.ContextMenuPolicy.CustomContextMenu)
         place, count = gateways_text(saved_cluster), len(saved_cluster.addresses)
         if count > 1:
-            place = f"{plural(count, 'gateway')}, {place}"
+            place = f"{plural(count, 'server')}, {place}"
         self._place = place
         self._symbol = ""
         self._state = self._opened = ("", "")

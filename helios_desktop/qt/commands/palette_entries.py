@@ -7,16 +7,19 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Final, NamedTuple
 
+from helios_desktop.core.cluster.health import MemberHealth
+from helios_desktop.core.cluster.state import assess
 from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.model.formatting import TimeStyle, date_time_text
+from helios_desktop.core.model.report import Role
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.qt.commands.actions import plain_title
 from helios_desktop.qt.commands.commands import MENUS, SUBMENUS, Commands
 from helios_desktop.qt.style.icons import ROLE_SYMBOLS
 from helios_desktop.qt.style.theme import role_word
-from helios_desktop.qt.wording.connection_text import gateways_text, is_role_stale
+from helios_desktop.qt.wording.connection_text import gateways_text
 
 _MAX_LETTERS: Final = 100
 """The maximum length of a query. The rest is ignored."""
@@ -153,10 +156,12 @@ def node_entries(
     """Yield two entries per node: one opens it, and one filters the timeline by it."""
     if source is None:
         return
-    now_ns = source.now_ns()
-    for name, node in source.state.nodes.items():
-        is_old = is_role_stale(node, now_ns)
-        role, symbol = ("", "question") if is_old else (role_word(node.role), ROLE_SYMBOLS[node.role])
+    members = assess(source.state, source.now_ns()).members
+    for name in source.state.nodes:
+        member = members.get(name) or MemberHealth(name)
+        role, symbol = "" if member.role is Role.UNKNOWN else role_word(member.role), ROLE_SYMBOLS[member.role]
+        if member.is_lost:
+            role, symbol = member.reachability.value.capitalize(), "cross"
         yield PaletteEntry(f"node.{name}", name, "Nodes", partial(go_to, name), role, symbol=symbol)
         only = f"Only {name} in the timeline"
         yield PaletteEntry(f"node.only.{name}", only, "Filters", partial(show_only, name), symbol="search")

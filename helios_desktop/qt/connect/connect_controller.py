@@ -83,7 +83,7 @@ class ConnectController:
 
     def ask_about(self, address: str) -> None:
         """Open the dialog for an address from a link. Only the address is filled in."""
-        reason = "This address came from a link. Sign in only if you trust this gateway."
+        reason = "This address came from a link. Sign in only if you trust this server."
         self._start(partial(self._ask_and_connect, SavedCluster(id="", name="", addresses=(address,)), reason))
 
     def open_saved(self, saved_cluster: SavedCluster) -> None:

@@ -286,7 +286,7 @@ class ConnectDialog(ModalDialog):
         self.reason.setVisible(bool(self.reason.text()))
         below_address = self.address_error, self.plain_text_error, self.plain_text
         for text, name, control, below in (
-            ("Addresses", "Addresses of the gateways", self.address, below_address),
+            ("Addresses", "Addresses of the cluster", self.address, below_address),
             ("Username", "Username", self.username, ()),
             ("Password", "Password", self.password, (self.keep,)),
             ("Name", "Name of the saved cluster", self.name, ()),

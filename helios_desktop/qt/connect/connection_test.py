@@ -162,15 +162,15 @@ class ConnectionTest(QWidget):
 
     def _summary(self, addresses: Sequence[Address], failed: Sequence[Address]) -> str:
         if len(addresses) == 1 and not failed:
-            return "This gateway passed the test"
+            return "This server passed the test"
         if len(addresses) == 1:
             results = self.results[addresses[0].name]
             passed = sum(result.outcome in (Outcome.OK, Outcome.NOTE) for result in results)
             return f"{passed} of {len(results)} steps passed"
         if not failed:
-            return f"All {len(addresses)} gateways passed the test"
+            return f"All {len(addresses)} servers passed the test"
         names = ", ".join(address.name for address in failed)
-        return f"{len(failed)} of {len(addresses)} gateways failed: {names}"
+        return f"{len(failed)} of {len(addresses)} servers failed: {names}"
 
     def _update_button(self) -> None:
         self.button.setText("Cancel test" if self.is_running else "Test connection")

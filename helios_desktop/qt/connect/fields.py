@@ -40,7 +40,7 @@ class AddressField(QPlainTextEdit):
         self.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
         self.document().setDocumentMargin(2)
         self.setPlaceholderText("https://node1.example.com:8443\nhttps://node2.example.com:8443")
-        self.setToolTip("Gateways of one cluster: one per line (Shift+Enter), or separated by commas")
+        self.setToolTip("Addresses of one cluster: one per line (Shift+Enter), or separated by commas")
         self.textChanged.connect(self._fit)
         self._fit()
 
@@ -153,7 +153,7 @@ class AdvancedFields:
         self.key_file.setPlaceholderText("Private key (PEM)")
         self.key_file.setAccessibleName("Private key of the client certificate")
         self.server_name.setPlaceholderText("Host name of the address")
-        tip = "The host name in the gateway's certificate, if it differs from the address, as with an SSH tunnel"
+        tip = "The host name in the server's certificate, if it differs from the address, as with an SSH tunnel"
         show_tip(self.server_name, tip)
         self.label.setPlaceholderText("Another label, for example EU-PROD")
         self._choose.setAutoDefault(False)

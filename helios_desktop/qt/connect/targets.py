@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Literal
 
-from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.cluster.state import ClusterState, observers_by_node
 from helios_desktop.core.config.cluster_config import (
     CertificateFiles,
     ClusterConfig,
@@ -56,7 +56,7 @@ def make_config(saved_cluster: SavedCluster, credentials: Credentials) -> Cluste
     try:
         tls_server_name = parse_server_name(saved_cluster.tls_server_name)
     except AddressError:
-        sentence = "Invalid TLS server name: enter the host name in the gateway's certificate."
+        sentence = "Invalid TLS server name: enter the host name in the server's certificate."
         raise TargetError("tls_server_name", sentence) from None
     return ClusterConfig(
         saved_cluster.name or short_name(addresses),
@@ -104,8 +104,9 @@ def guess_gateways(address: Address, node: str, state: ClusterState) -> Iterator
 
     A gateway is on the host of its node. On one machine, the ports count up like the names of the nodes.
     """
+    observed = observers_by_node(state.observers.values())
     for other in state.nodes.values():
-        if other.is_direct:
+        if other.id in observed:
             continue
         host = other.address.rpartition(":")[0].strip("[]")
         is_elsewhere = bool(host) and host != address.host and not replace(address, host=host).is_loopback

@@ -10,29 +10,29 @@ from PySide6.QtCore import QRect, QRectF, QSettings, Qt, QTimer, Signal
 from PySide6.QtGui import QColor, QPainter, QPaintEvent, QPen, QResizeEvent, QShowEvent
 from PySide6.QtWidgets import QWidget
 
+from helios_desktop.core.cluster.health import Writes
+from helios_desktop.core.cluster.rules import GRAPHS
 from helios_desktop.core.cluster.series import SeriesKey
-from helios_desktop.core.cluster.state import Role
-from helios_desktop.core.model.event import PROBLEMS, IncidentCause
 from helios_desktop.core.model.formatting import time_text, zone_label
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.qt.graphs.definitions import (
     COMMIT_RATE,
-    DISK,
     LAG,
     LATENCY,
     METRIC,
     PEER_LATENCY,
     TERM,
+    WAL_FSYNC,
     GraphDefinition,
     LatencySelection,
-    disk_graphs,
     latency,
+    measured_graphs,
     metric_graphs,
     standard_graphs,
 )
 from helios_desktop.qt.graphs.graph import GraphRow, Marker, VisibleData
-from helios_desktop.qt.graphs.history import History, IncidentMark, Outage, Period, outages_of, start_of
+from helios_desktop.qt.graphs.history import History, IncidentMark, OutageBand, Period, outage_bands, start_of
 from helios_desktop.qt.graphs.lanes import Lane, Lanes, blind_since_ns
 from helios_desktop.qt.graphs.painting import draw_marker, draw_text, text_width
 from helios_desktop.qt.graphs.samples import Span
@@ -41,6 +41,7 @@ from helios_desktop.qt.graphs.time_range import VisibleRange
 from helios_desktop.qt.style.measures import WIDE_PX, Measures, measures_for
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.wording.event_text import incident_symbol, lasting_colour
 
 _SETTING: Final = "graphs"
 _DEFAULT: Final = (COMMIT_RATE, LAG, TERM)
@@ -57,7 +58,6 @@ _CALM_REDRAW_NS: Final = 4_900_000_000
 """The time between two statuses of a node."""
 _CALM_STEPS: Final = 60
 """While the cluster is calm, the graphs are still drawn at least this many times per visible range."""
-_LESS_SEVERE: Final = PROBLEMS | {IncidentCause.FLAPPING, IncidentCause.DUPLICATE_ID}
 
 
 class GraphChoice(Struct, frozen=True, omit_defaults=True):
@@ -106,14 +106,13 @@ class GraphSelection:
 
     def update_source(self, keys: Collection[SeriesKey]) -> None:
         """Offer the graphs that only some sources have, if they are among these series."""
-        disks = disk_graphs(keys)
-        found = [*disks, *metric_graphs(keys)]
-        # A source that measures the disks of the members does not measure the RPCs between them.
-        has_rpcs = not disks or any(key.kind in ("rpc", "peer") for key in keys)
-        self._missing = frozenset() if has_rpcs else frozenset({LATENCY, PEER_LATENCY})
-        self.latency = LATENCY if has_rpcs else disks[0].key
+        found = [*measured_graphs(keys), *metric_graphs(keys)]
         known = {definition.key for definition in found}
-        for key in [key for key in self.graphs if key.startswith((METRIC, DISK)) and key not in known]:
+        # A source that measures the disks of the members does not measure the RPCs between them.
+        has_rpcs = WAL_FSYNC not in known or any(key.kind in ("rpc", "peer") for key in keys)
+        self._missing = frozenset() if has_rpcs else frozenset({LATENCY, PEER_LATENCY})
+        self.latency = LATENCY if has_rpcs else WAL_FSYNC
+        for key in [key for key in self.graphs if (key.startswith(METRIC) or key in GRAPHS) and key not in known]:
             graph = self.graphs.pop(key)
             if graph.plot is not None:
                 graph.plot.deleteLater()
@@ -150,7 +149,7 @@ class GraphCanvas(QWidget):
         self.marks: Sequence[tuple[IncidentMark, Marker]] = ()
         self.pointed_ns: int | None = None
         self._history = History(self.redraw)
-        self._outages: Sequence[Outage] = ()
+        self._outages: Sequence[OutageBand] = ()
         self._max_graphs, self._graph_px = 2, 100
         self._lane_count = 1
         self._drawn_ns = 0
@@ -213,8 +212,7 @@ class GraphCanvas(QWidget):
 
     @property
     def _has_node_lanes(self) -> bool:
-        is_split = sum(lane.role is Role.LEADER for lane in self.lanes.lanes) > 1  # one lane shows one leader
-        has_room = self.window().width() >= _NODE_LANES_WIDTH or is_split
+        has_room = self.window().width() >= _NODE_LANES_WIDTH
         return has_room and 0 < len(self.view.state.nodes) <= _MAX_NODE_LANES
 
     # Data
@@ -292,14 +290,15 @@ class GraphCanvas(QWidget):
         if len(self.lane_rows) != self._lane_count:
             self._lane_count = len(self.lane_rows)
             self.heights_changed.emit()
-        self._outages = [outage for period in periods for outage in outages_of(period)]
+        self._outages = [band for one in periods for band in outage_bands(one.state, one.since_ns, one.until_ns)]
         self.marks = list(self._find_markers(periods, view.theme))
+        stopped = "no leader" if view.health.has_leader is False else "writes stopped"
         data = VisibleData(
             periods,
             self.scale,
             now_ns,
             view.state,
-            view.health.has_leader,
+            stopped if view.health.writes is Writes.STOPPED else "",
             self.range.selected is not None,
             self.pointed_ns,
             self._follower,
@@ -326,7 +325,7 @@ class GraphCanvas(QWidget):
                 if self.scale.since_ns <= incident.since_ns < self.scale.until_ns:
                     until_ns = period.until_ns if incident.until_ns is None else incident.until_ns
                     is_over = incident.since_ns > now_ns or until_ns < now_ns
-                    colour = theme.warning if incident.cause in _LESS_SEVERE else theme.critical
+                    colour = lasting_colour(incident_symbol(incident), theme)
                     yield mark, Marker(incident.since_ns, theme.mark if is_over else colour)
 
     # Drawing

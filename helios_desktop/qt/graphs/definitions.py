@@ -2,13 +2,14 @@
 
 import math
 from collections.abc import Callable, Collection, Iterable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from functools import partial
 from typing import Final, NamedTuple
 
 from msgspec import Struct
 
-from helios_desktop.core.cluster.problems import IN_FLIGHT_LAG, NEARLY_FULL
+from helios_desktop.core.cluster.replication import IN_FLIGHT_LAG
+from helios_desktop.core.cluster.rules import GRAPHS
 from helios_desktop.core.cluster.series import Sampled, SeriesKey, SeriesKind, SeriesStore, Stat, catch_up_s
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.formatting import (
@@ -35,12 +36,10 @@ COMMIT_RATE: Final = "commit_rate"
 LAG: Final = "lag"
 TERM: Final = "term"
 PEER_LATENCY: Final = "peer_latency"
+WAL_FSYNC: Final = "wal_fsync"
+"""The graph of a rule that takes the place of the latency, if a source measures disks and not RPCs."""
 METRIC: Final = "metric:"
 """The keys of custom metrics begin with this."""
-DISK: Final = "disk:"
-"""The keys of the graphs of a member's disk begin with this."""
-_SLOW_WRITES_MS: Final = 100.0
-"""A write to a disk that takes longer delays heartbeats, which are usually sent ten times per second."""
 
 
 class GraphLine(NamedTuple):
@@ -67,6 +66,7 @@ LATENCIES: Final = Quantity("ms", latency_text, latency_text)
 RATES: Final = Quantity("/s", rate_text, rate_text)
 COUNTS: Final = Quantity("", amount_text, short_count_text)
 SHARES: Final = Quantity("%", share_text, share_text)
+_BY_UNIT: Final = {one.unit: one for one in (LATENCIES, RATES, COUNTS, SHARES)}
 
 
 @dataclass(frozen=True)
@@ -189,13 +189,13 @@ def standard_graphs() -> list[GraphDefinition]:
     )
     term = "Highest reported term. Each step is the start of an election."
     peers = "p99 latency of the RPCs to each node, measured by the leader."
-    messages = "Status messages per second from each gateway, averaged over 10 seconds."
+    messages = "Status messages per second on each connection, averaged over 10 seconds."
     return [
         GraphDefinition(COMMIT_RATE, "Commits", RATES, _commit_lines, commit_absence),
         GraphDefinition(LAG, "Entries behind", COUNTS, _lag_lines, lag_absence, lag, note=_catch_up_text),
         GraphDefinition(TERM, "Term", COUNTS, _term_lines, status_absence, term, is_stepped=True),
         GraphDefinition(PEER_LATENCY, "Node latency", LATENCIES, _peer_lines, latency_absence, peers, can_be_log=True),
-        GraphDefinition("messages", "Messages", RATES, partial(_by_gateway, "messages", ""), status_absence, messages),
+        GraphDefinition("messages", "Messages", RATES, partial(_by_observer, "messages", ""), status_absence, messages),
     ]
 
 
@@ -222,26 +222,23 @@ def _catch_up_text(lag: Sampled, at_s: float) -> str:
     return "" if left_s is None else "≈ " + age_text(math.ceil(left_s) * NS)
 
 
-def disk_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
-    """Return the graphs of the disks and databases of members. Only some sources report them."""
-    kinds = {key.kind for key in keys}
-    found = []
-    for name in dict.fromkeys(key.name for key in _keys(keys, "disk")):
-        title = name[:1].upper() + name[1:]
-        explanation = "How long the disk of each member takes to write, 99th percentile."
-        lines = partial(_by_gateway, "disk", name)
-        graph = GraphDefinition(DISK + name, title, LATENCIES, lines, status_absence, explanation, can_be_log=True)
-        found.append(replace(graph, high=_SLOW_WRITES_MS))
-    if "late_heartbeats" in kinds:
-        lines = partial(_by_gateway, "late_heartbeats", "")
-        explanation = "Heartbeats that a leader sent late, mostly because its disk is slow."
-        found.append(GraphDefinition(DISK + "heartbeats", "Late heartbeats", RATES, lines, status_absence, explanation))
-    if "quota" in kinds:
-        lines = partial(_by_gateway, "quota", "")
-        explanation = "How much of its quota the database of each member uses. At the quota, writes are refused."
-        graph = GraphDefinition(DISK + "quota", "Database", SHARES, lines, status_absence, explanation)
-        found.append(replace(graph, high=100 * NEARLY_FULL))
-    return found
+def measured_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
+    """Return the graphs that rules declare, as far as the members report their values."""
+    known = {key.name for key in keys if key.kind == "measured"}
+    return [
+        GraphDefinition(
+            graph.key,
+            graph.title,
+            _BY_UNIT[graph.unit],
+            partial(_by_observer, "measured", graph.key),
+            status_absence,
+            graph.explanation,
+            can_be_log=graph.unit == "ms",
+            high=graph.high,
+        )
+        for graph in GRAPHS.values()
+        if graph.key in known
+    ]
 
 
 def metric_graphs(keys: Iterable[SeriesKey]) -> list[GraphDefinition]:
@@ -252,13 +249,13 @@ def metric_graphs(keys: Iterable[SeriesKey]) -> list[GraphDefinition]:
 
 
 def _metric(key: str, kind: SeriesKind, name: str) -> GraphDefinition:
-    lines = partial(_by_gateway, kind, name)
+    lines = partial(_by_observer, kind, name)
     if kind == "gauge":
         return GraphDefinition(key, name, COUNTS, lines, metric_absence)
     return GraphDefinition(key, name, RATES, lines, metric_absence, "Counter: shown as its increase per second.")
 
 
-def _by_gateway(kind: SeriesKind, name: str, keys: Collection[SeriesKey], state: ClusterState) -> list[GraphLine]:
+def _by_observer(kind: SeriesKind, name: str, keys: Collection[SeriesKey], state: ClusterState) -> list[GraphLine]:
     return [GraphLine(node_name_of(key.observer, state), key) for key in _keys(keys, kind) if key.name == name]
 
 

@@ -10,10 +10,10 @@ from PySide6.QtGui import QColor, QFont, QPainter
 
 from helios_desktop.core.cluster.series import Sampled
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.model.formatting import age_text, duration_range_text, split_unit
+from helios_desktop.core.model.formatting import age_text, split_unit
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.qt.graphs.definitions import COMMIT_RATE, GraphDefinition, GraphLine
-from helios_desktop.qt.graphs.history import Outage, Period
+from helios_desktop.qt.graphs.history import OutageBand, Period
 from helios_desktop.qt.graphs.painting import draw_hatch, draw_horizontal_line, draw_marker, draw_text, text_width
 from helios_desktop.qt.graphs.samples import (
     FRESH_S,
@@ -47,25 +47,25 @@ class VisibleData(NamedTuple):
     """What all graphs draw from.
 
     now_ns:      the time that is shown: data after it is only there in a replay
-    has_leader:  None if that is unknown
+    stopped:     why nothing is committed now, "" unless writes are proved to be stopped
     is_selected: the user selected the time range
     pointed_ns:  the time under the pointer, None if there is none
     node:        show only the lines of this node
-    blind_ns:    since when no gateway has reported anything, None if one does
+    blind_ns:    since when no server has reported anything, None if one does
     """
 
     periods: Sequence[Period]
     scale: TimeScale
     now_ns: int
     state: ClusterState
-    has_leader: bool | None = None
+    stopped: str = ""
     is_selected: bool = False
     pointed_ns: int | None = None
     node: str | None = None
     blind_ns: int | None = None
 
 
-class Reading(NamedTuple):
+class GraphReading(NamedTuple):
     """The text in the gutter: the value of `line`, and a detail.
 
     An old value is dimmed; a `high` one is drawn like a warning.
@@ -94,7 +94,7 @@ class GraphRow:
         self.title = definition.title
         self.is_log = False
         self.plot: Plot | None = None
-        self.reading = Reading()
+        self.reading = GraphReading()
         self.axis = AxisRange(0.0, 1.0)
         self.absence = ""
         self._data = VisibleData((), TimeScale(0, NS, 1), 0, ClusterState())
@@ -132,17 +132,17 @@ class GraphRow:
         ]
         if self.definition.is_ranked:
             found.sort(key=lambda one: (at_s - one[2][0] > FRESH_S, -one[2][1]))
-        if self.definition.key == COMMIT_RATE and pointed_ns is None and self._data.has_leader is False:
-            self.reading = Reading(text(0.0), "no leader", is_critical=True)
+        if self.definition.key == COMMIT_RATE and pointed_ns is None and self._data.stopped:
+            self.reading = GraphReading(text(0.0), self._data.stopped, is_critical=True)
             return
         if not found:
-            self.reading = Reading(detail="no data" if self._lines else "")
+            self.reading = GraphReading(detail="no data" if self._lines else "")
             return
         name, samples, (sample_s, current) = found[0]
         is_high = current > self.definition.high
         if pointed_ns is None and (now_s - sample_s > FRESH_S or self._data.blind_ns is not None):
             detail = f"{age_text(round((self._data.now_ns / NS - sample_s) * NS))} ago"
-            self.reading = Reading(text(current), detail, name, is_old=True)
+            self.reading = GraphReading(text(current), detail, name, is_old=True)
             return
         detail = ""
         if self._data.is_selected and pointed_ns is None:
@@ -154,7 +154,7 @@ class GraphRow:
             detail = f"{name} {self.definition.note(samples, sample_s)}".rstrip() if len(self._lines) > 1 else ""
         elif len(found) > 1:
             detail = f"{found[1][0]} {text(found[1][2][1])}"
-        self.reading = Reading(text(current), detail, name, is_high=is_high)
+        self.reading = GraphReading(text(current), detail, name, is_high=is_high)
 
     @property
     def text(self) -> str:
@@ -212,7 +212,7 @@ class GraphRow:
         theme: Theme,
         measures: Measures,
         area: QRectF,
-        outages: Sequence[Outage],
+        outages: Sequence[OutageBand],
         markers: Sequence[Marker],
     ) -> None:
         """Draw everything but the lines. `area` is the plot; the gutter is at its left."""
@@ -230,7 +230,7 @@ class GraphRow:
             draw_text(painter, area.left(), y, self.absence, theme.text_tertiary, measures.body, max_width=area.width())
         self._paint_gutter(painter, theme, measures, area)
 
-    def _gaps(self, outages: Sequence[Outage]) -> Iterator[Span]:
+    def _gaps(self, outages: Sequence[OutageBand]) -> Iterator[Span]:
         """Yield the times without data in pixels, except those that an outage explains."""
         if not self._lines:
             return
@@ -279,20 +279,20 @@ class GraphRow:
         theme: Theme,
         measures: Measures,
         area: QRectF,
-        outages: Sequence[Outage],
+        outages: Sequence[OutageBand],
         markers: Sequence[Marker],
     ) -> None:
         scale, is_commit_rate = self._data.scale, self.definition.key == COMMIT_RATE
         outages = [one for one in outages if scale.clip(one.until_ns) - scale.clip(one.since_ns) >= _MIN_BAND_PX]
         free = 0.0
         for outage, following in zip(outages, [*outages[1:], None], strict=False):
-            left, first, last, right = (scale.clip(at_ns) for at_ns in outage)
+            left, first, last, right = (scale.clip(at_ns) for at_ns in outage[:4])
             fill, core = (
                 (theme.no_leader, theme.no_leader_certain) if is_commit_rate else (theme.surface, theme.surface)
             )
             painter.fillRect(QRectF(area.left() + left, area.top(), right - left, area.height()), fill)
             painter.fillRect(QRectF(area.left() + first, area.top(), last - first, area.height()), core)
-            text = f"no leader for {_length_text(outage)}"
+            text = outage.text
             width = text_width(text, measures.axis) + 16
             if not is_commit_rate:
                 continue
@@ -350,11 +350,3 @@ def _without_unit(text: str, other: str) -> str:
     """Return a value without its unit if `other` has the same one."""
     number, unit = split_unit(text)
     return number if unit == split_unit(other)[1] else text
-
-
-def _length_text(outage: Outage) -> str:
-    """Return `1 min 29 s`, `0.9 s`, or `0.9 to 1.3 s` or `up to 1.3 s` if the length is uncertain."""
-    longest_ns = outage.until_ns - outage.since_ns
-    if longest_ns >= 10 * NS:
-        return age_text(longest_ns)
-    return duration_range_text(outage.last_ns - outage.first_ns, longest_ns)

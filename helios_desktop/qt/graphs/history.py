@@ -10,8 +10,10 @@ from helios_desktop.core.cluster.series import CAPACITY, Sampled, SeriesKey, Ser
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import latest_events
-from helios_desktop.core.model.event import Event, Incident, IncidentCause
+from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.incident_list import INCIDENT_TYPES
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.recordings.state_at import position_at
@@ -28,7 +30,7 @@ _PARTS: Final = 50
 """A growing file is read again when one of this many parts of the time range is missing at its end."""
 _NO_END: Final = 2**62
 _MAX_INCIDENTS: Final = 500
-_INCIDENTS: Final = EventFilter(types=frozenset({"incident", "outage", "incident_resolved"}))
+_INCIDENTS: Final = EventFilter(types=INCIDENT_TYPES)
 
 
 class SeriesSource(Protocol):
@@ -48,13 +50,14 @@ class IncidentMark(NamedTuple):
     number: int
 
 
-class Outage(NamedTuple):
-    """A time without a leader: possibly from `since_ns` to `until_ns`, and certainly from `first_ns` to `last_ns`."""
+class OutageBand(NamedTuple):
+    """A time without writes: possibly from `since_ns` to `until_ns`, and certainly from `first_ns` to `last_ns`."""
 
     since_ns: int
     first_ns: int
     last_ns: int
     until_ns: int
+    text: str
 
 
 class Period(NamedTuple):
@@ -67,30 +70,23 @@ class Period(NamedTuple):
     incidents: tuple[IncidentMark, ...]
 
 
-def outages_of(period: Period) -> Iterator[Outage]:
-    """Yield the times without a leader."""
-    spans = period.state.leaderships
-    for number, span in enumerate(spans):
-        until_ns = period.until_ns if span.until_ns is None else min(span.until_ns, period.until_ns)
-        if span.leader is not None or until_ns <= max(span.since_ns, period.since_ns):
-            continue
-        following = spans[number + 1] if number + 1 < len(spans) else None
-        last_ns = until_ns if following is None else following.after_ns or span.since_ns
-        last_ns = min(max(last_ns, span.since_ns), until_ns)
-        # The leader may have been lost right after its last report. The incident knows when that was.
-        takeovers = (one.incident.takeover_ns for one in period.incidents)
-        margins_ns = (
-            longest - shortest for shortest, longest in filter(None, takeovers) if shortest == last_ns - span.since_ns
-        )
-        yield Outage(span.since_ns - next(margins_ns, 0), span.since_ns, last_ns, until_ns)
+def outage_bands(state: ClusterState, since_ns: int, until_ns: int) -> Iterator[OutageBand]:
+    """Yield the outages in this time range. One that lasts is drawn up to `until_ns`."""
+    for outage in state.outages:
+        end_ns = until_ns if outage.ended_ns is None else min(outage.ended_ns, until_ns)
+        if end_ns > max(outage.began_ns[0], since_ns):
+            first_ns = min(outage.began_ns[1], end_ns)
+            what = ("no leader" if outage.is_leaderless else "no writes") + ("" if outage.is_proved else " seen")
+            last_ns = min(max(outage.lasted_ns, first_ns), end_ns)
+            yield OutageBand(outage.began_ns[0], first_ns, last_ns, end_ns, f"{what} for {outage.text}")
 
 
 def incidents_of(events: Iterable[tuple[int, Event]]) -> tuple[IncidentMark, ...]:
     """Return the incidents that these numbered events report, each in its last known form."""
     found: dict[tuple[str, int], IncidentMark] = {}
     for number, event in events:
-        if isinstance(event.body, Incident) and event.body.cause is not IncidentCause.TRANSFERRED:
-            key = event.body.subject, event.body.since_ns
+        if isinstance(event.body, Incident):
+            key = event.body.key
             found[key] = IncidentMark(event.body, found[key].number if key in found else number)
     return tuple(found.values())
 
@@ -148,9 +144,9 @@ class History:
             begun = [spans[0].since_ns for spans in state.role_spans.values() if spans]
             since_ns = min((since_ns, *begun))
         # The state has the latest version of each open incident.
-        latest = {(one.subject, one.since_ns): one for one in state.open_incidents.incidents}
+        latest = {one.key: one for one in state.open_incidents}
         incidents = tuple(
-            mark._replace(incident=latest.get((mark.incident.subject, mark.incident.since_ns), mark.incident))
+            mark._replace(incident=latest.get(mark.incident.key, mark.incident))
             for mark in incidents_of((number, log[number]) for number in log.select(_INCIDENTS, log.first))
         )
         current = Period(since_ns, max(now_ns, since_ns + 1), state, source.series, incidents)

@@ -11,17 +11,17 @@ from PySide6.QtCore import QPointF, QRectF
 from PySide6.QtGui import QPainter
 
 from helios_desktop.core.cluster.event_log import EventLog
-from helios_desktop.core.cluster.health import LOST, ClusterHealth
+from helios_desktop.core.cluster.health import LOST, ClusterHealth, MemberHealth, Reachability
 from helios_desktop.core.cluster.role_history import (
     LeadershipInterval,
     RoleInterval,
     leadership_intervals,
     role_intervals,
 )
-from helios_desktop.core.cluster.state import ClusterState, Role
-from helios_desktop.core.model.event import LOSSES
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.formatting import TimeStyle, count_text, date_time_text, duration_text
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS
+from helios_desktop.core.model.report import Role
 from helios_desktop.qt.graphs.history import Period
 from helios_desktop.qt.graphs.painting import draw_dashes, draw_hatch, draw_horizontal_line, draw_text, text_width
 from helios_desktop.qt.graphs.time_axis import TimeScale
@@ -30,9 +30,9 @@ from helios_desktop.qt.style.measures import Measures
 from helios_desktop.qt.style.theme import Theme, role_word
 from helios_desktop.qt.wording.leaders import leadership_text
 
-_BY_SEVERITY: Final = (Role.UNREACHABLE, Role.CANDIDATE, Role.LEADER, Role.UNKNOWN, Role.LEARNER, Role.FOLLOWER)
-"""If several roles share one pixel, the first one in this order is drawn."""
-_LANE_ORDER: Final = (Role.LEADER, Role.CANDIDATE, Role.FOLLOWER, Role.UNKNOWN, Role.LEARNER, Role.UNREACHABLE)
+_BY_SEVERITY: Final = (Role.CANDIDATE, Role.LEADER, Role.UNKNOWN, Role.LEARNER, Role.FOLLOWER)
+"""If several roles share one pixel, a lost member is drawn, or else the first role in this order."""
+_LANE_ORDER: Final = (Role.LEADER, Role.CANDIDATE, Role.FOLLOWER, Role.UNKNOWN, Role.LEARNER)
 _MIN_LOST_PX: Final = 3.0
 _GAP_PX: Final = 8.0
 _LABELLED_LANE_PX: Final = 28
@@ -40,12 +40,12 @@ _LABELLED_LANE_PX: Final = 28
 
 
 class Lane(NamedTuple):
-    """A node's roles and the times in which it took no part, oldest first."""
+    """A node's present state, and its roles, oldest first."""
 
     node: str
     role: Role
+    is_lost: bool
     roles: Sequence[RoleInterval]
-    lost: Sequence[RoleInterval]
 
 
 class Box(NamedTuple):
@@ -83,9 +83,7 @@ class Lanes:
         self.leads = [lead for period in periods for lead in _leads_of(period, scale)]
         names = {name for period in periods for name in _nodes_of(period, scale)}
         lanes = [_lane(name, periods, health) for name in names]
-        self.lanes = sorted(
-            lanes, key=lambda lane: (lane.role is not Role.UNREACHABLE, _LANE_ORDER.index(lane.role), lane.node)
-        )
+        self.lanes = sorted(lanes, key=lambda lane: (not lane.is_lost, _LANE_ORDER.index(lane.role), lane.node))
 
     def paint_leader(self, painter: QPainter, theme: Theme, measures: Measures, *, is_past: bool) -> None:
         """Draw one lane with the names of the leaders. The origin is at its left end, in its middle."""
@@ -128,6 +126,8 @@ class Lanes:
         for box in boxes(lane.roles, self._scale):
             left, width = box.left, box.right - box.left
             match box.interval.role:
+                case _ if box.interval.reachability in LOST:
+                    draw_horizontal_line(painter, left, 0, width, theme.critical, 3)
                 case Role.LEADER:
                     words = _with_term("leader", box.interval.term) if has_captions else ""
                     left = _draw_caption(painter, theme, measures, words, left, width)
@@ -135,19 +135,11 @@ class Lanes:
                     draw_horizontal_line(painter, left, 0, box.right - left, line, 3)
                 case Role.CANDIDATE:
                     draw_dashes(painter, left, 0, width, theme.warning, 2)
-                case Role.UNKNOWN:
+                case Role.UNKNOWN if box.interval.reachability is Reachability.UNKNOWN:
                     area = QRectF(left, -measures.lane / 4, width, measures.lane / 2)
                     draw_hatch(painter, area, theme.mark)
-                case Role.UNREACHABLE:
-                    draw_horizontal_line(painter, left, 0, width, theme.critical, 3)
                 case _:
                     draw_horizontal_line(painter, left, 0, width, theme.mark)
-        for box in boxes(lane.lost, self._scale):
-            # A partitioned node continues to report a role, but it has none in the cluster.
-            painter.fillRect(
-                QRectF(box.left, 2 - measures.lane / 2, box.right - box.left, measures.lane - 4), theme.background
-            )
-            draw_horizontal_line(painter, box.left, 0, box.right - box.left, theme.critical, 3)
         for left, right in self._missing_periods:
             if right - left > 1:
                 area = QRectF(left, -measures.lane / 4, right - left, measures.lane / 2)
@@ -163,8 +155,10 @@ class Lanes:
         self, painter: QPainter, theme: Theme, measures: Measures, lane: Lane, middle: float, *, is_past: bool
     ) -> None:
         """Write the name of a node and its role's symbol into the gutter."""
-        colour = theme.text_tertiary if is_past else theme.role_colour(lane.role)
-        draw_symbol(painter, ROLE_SYMBOLS[lane.role], QPointF(8, middle), colour)
+        symbol, colour = (
+            ("cross", theme.critical) if lane.is_lost else (ROLE_SYMBOLS[lane.role], theme.role_colour(lane.role))
+        )
+        draw_symbol(painter, symbol, QPointF(8, middle), theme.text_tertiary if is_past else colour)
         room = measures.gutter - 24 - _GAP_PX
         draw_text(painter, 24, middle, lane.node, theme.text_secondary, measures.body, max_width=room)
 
@@ -172,12 +166,14 @@ class Lanes:
         """Return the role of a node at a time, or the leader at that time if `node` is None."""
         if node is None:
             lead = self._lead_at(at_ns)
-            return "" if lead is None else f"{leadership_text(lead)}\n{_range_text(lead, times)}"
+            if lead is None:
+                return ""
+            # An outage has one duration, which its text has already.
+            return f"{leadership_text(lead)}\n{_range_text(lead, times, has_duration=lead.outage is None)}"
         interval = self._role_at(node, at_ns)
         if interval is None:
             return ""
-        role = _with_term(role_word(interval.role), interval.term)
-        return f"{node}: {role}\n{_range_text(interval, times)}"
+        return f"{node}: {_role_text(interval)}\n{_range_text(interval, times)}"
 
     def start_ns(self, node: str | None, at_ns: int) -> int | None:
         """Return when the role or the leadership at that time began."""
@@ -189,19 +185,19 @@ class Lanes:
         for lane in self.lanes:
             for one in lane.roles:
                 if one.since_ns < self._scale.until_ns and one.until_ns > self._scale.since_ns:
-                    yield one.since_ns / 1e9, lane.node, _with_term(role_word(one.role), one.term)
+                    yield one.since_ns / 1e9, lane.node, _role_text(one)
 
     def _lead_at(self, at_ns: int) -> LeadershipInterval | None:
         return next((one for one in self.leads if one.since_ns <= at_ns < one.until_ns), None)
 
     def _role_at(self, node: str, at_ns: int) -> RoleInterval | None:
         lane = next((lane for lane in self.lanes if lane.node == node), None)
-        known = () if lane is None else (*lane.lost, *lane.roles)
+        known = () if lane is None else lane.roles
         return next((one for one in known if one.since_ns <= at_ns < one.until_ns), None)
 
 
 def blind_since_ns(state: ClusterState) -> int | None:
-    """Return since when no gateway has reported anything; None if one does."""
+    """Return since when no server has reported anything; None if one does."""
     last = state.blind_spans[-1] if state.blind_spans else None
     return last.since_ns if last is not None and last.until_ns is None else None
 
@@ -233,9 +229,19 @@ def boxes(roles: Sequence[RoleInterval], scale: TimeScale) -> list[Box]:
             left = max(left, end)
             end = max(right, left + 1)
             found.append(Box(left, end, one))
-        elif found and _BY_SEVERITY.index(one.role) < _BY_SEVERITY.index(found[-1].interval.role):
+        elif found and _precedence(one) < _precedence(found[-1].interval):
             found[-1] = found[-1]._replace(interval=one)
     return found
+
+
+def _precedence(interval: RoleInterval) -> int:
+    return -1 if interval.reachability in LOST else _BY_SEVERITY.index(interval.role)
+
+
+def _role_text(interval: RoleInterval) -> str:
+    if interval.reachability in LOST:
+        return interval.reachability.value.capitalize()
+    return _with_term(role_word(interval.role), interval.term)
 
 
 def _nodes_of(period: Period, scale: TimeScale) -> Iterator[str]:
@@ -247,20 +253,14 @@ def _nodes_of(period: Period, scale: TimeScale) -> Iterator[str]:
 
 def _lane(name: str, periods: Sequence[Period], health: ClusterHealth) -> Lane:
     roles: list[RoleInterval] = []
-    lost: list[RoleInterval] = []
     for period in periods:
         own = period.state.role_spans.get(name, ())
         for one in role_intervals(own, period.until_ns):
             since_ns, until_ns = max(one.since_ns, period.since_ns), min(one.until_ns, period.until_ns)
             if until_ns > since_ns:
                 roles.append(replace(one, since_ns=since_ns, until_ns=until_ns))
-        for incident, _number in period.incidents:
-            if incident.node == name and incident.cause in LOSSES:
-                until_ns = period.until_ns if incident.until_ns is None else incident.until_ns
-                lost.append(RoleInterval(Role.UNREACHABLE, None, incident.since_ns, until_ns))
-    member = health.members.get(name)
-    role = Role.UNKNOWN if member is None else Role.UNREACHABLE if member.reachability in LOST else member.role
-    return Lane(name, role, roles, sorted(lost, key=lambda one: one.since_ns))
+    member = health.members.get(name) or MemberHealth(name)
+    return Lane(name, member.role, member.is_lost, roles)
 
 
 def _leads_of(period: Period, scale: TimeScale) -> Iterator[LeadershipInterval]:
@@ -268,7 +268,9 @@ def _leads_of(period: Period, scale: TimeScale) -> Iterator[LeadershipInterval]:
     # There can be very many, so only those in the time range are examined.
     led = tuple(one for one in state.leaderships if one.until_ns is None or one.until_ns > since_ns)
     blind = tuple(one for one in state.blind_spans if one.until_ns is None or one.until_ns > since_ns)
-    for lead in leadership_intervals(replace(state, leaderships=led, blind_spans=blind, now_ns=period.until_ns)):
+    outages = tuple(one for one in state.outages if one.ended_ns is None or one.ended_ns > since_ns)
+    visible = replace(state, leaderships=led, blind_spans=blind, outages=outages, now_ns=period.until_ns)
+    for lead in leadership_intervals(visible):
         if lead.until_ns > since_ns and lead.since_ns < period.until_ns:
             yield replace(
                 lead, since_ns=max(lead.since_ns, period.since_ns), until_ns=min(lead.until_ns, period.until_ns)
@@ -279,9 +281,9 @@ def _with_term(text: str, term: int | None) -> str:
     return text if term is None else f"{text}, term {count_text(term)}"
 
 
-def _range_text(span: LeadershipInterval | RoleInterval, times: TimeStyle) -> str:
+def _range_text(span: LeadershipInterval | RoleInterval, times: TimeStyle, *, has_duration: bool = True) -> str:
     since, until = (date_time_text(at_ns, times, digits=9, with_zone=True) for at_ns in (span.since_ns, span.until_ns))
-    return f"{since} to {until}, {duration_text(span.until_ns - span.since_ns)}"
+    return f"{since} to {until}" + (f", {duration_text(span.until_ns - span.since_ns)}" if has_duration else "")
 
 
 def _draw_caption(painter: QPainter, theme: Theme, measures: Measures, text: str, left: float, width: float) -> float:

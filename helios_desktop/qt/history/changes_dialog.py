@@ -7,8 +7,7 @@ from PySide6.QtCore import Qt, Signal
 from PySide6.QtGui import QGuiApplication
 from PySide6.QtWidgets import QGridLayout, QHeaderView, QPushButton, QWidget
 
-from helios_desktop.core.cluster.health import assess
-from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.cluster.state import ClusterState, assess
 from helios_desktop.core.export.changes import (
     ChangeRow,
     change_lines,

@@ -67,7 +67,7 @@ def paint_history(painter: QPainter, scene: HistoryScene) -> None:
             box = QRectF(since, _TOP, max(2.0, until - since), _BASELINE - _TOP)
             painter.fillRect(box, theme.background)
             painter.fillRect(box, QBrush(theme.mark, Qt.BrushStyle.BDiagPattern))
-    lasting = min((one.since_ns for one in scene.view.state.open_incidents.incidents), default=None)
+    lasting = min((one.since_ns for one in scene.view.state.open_incidents), default=None)
     for at_ns in critical_in_view(overview, scale):
         # An incident can begin a little after the first event that belongs to it.
         is_lasting = scene.view.is_replay or (lasting is not None and at_ns >= lasting - STATUS_PERIOD_NS)

@@ -25,7 +25,8 @@ from PySide6.QtGui import (
 from PySide6.QtWidgets import QFrame, QHBoxLayout, QTextBrowser, QVBoxLayout, QWidget
 
 from helios_desktop.core.cluster.health import Health
-from helios_desktop.core.model.formatting import TimeStyle, age_text, plain_numbers, row_time_text
+from helios_desktop.core.cluster.rule import Step
+from helios_desktop.core.model.formatting import TimeStyle, age_text, clock_style, plain_numbers, row_time_text
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.qt.style.measures import MARGIN, measures_for
 from helios_desktop.qt.style.style_sheet import BODY
@@ -139,6 +140,10 @@ class DetailsPage(QWidget):
         shown = "" if key != self.opened else message_html(text, _COPY + key, self._view.theme)
         return _RAW + key, shown
 
+    def clock_text(self, at_ns: int) -> str:
+        """Return a time as advice names it: one that can be found in a log, and never an age."""
+        return short_time(at_ns, self._view.now_ns, clock_style(self._view.times))
+
     def copy_text(self) -> None:
         """Copy the page as plain text."""
         QGuiApplication.clipboard().setText(plain_numbers(f"{self.title}\n{self.text.plain_text}"))
@@ -248,9 +253,13 @@ def section(title: str, *body: str) -> str:
     return f'<p class="heading">{html.escape(title)}</p>{content}' if content else ""
 
 
-def steps(items: Iterable[tuple[str, str]]) -> str:
-    """Return a numbered list. Each item begins with emphasized text."""
-    return lines([DetailLine(str(number), strong, text) for number, (strong, text) in enumerate(items, 1)], 20)
+def steps(items: Iterable[Step]) -> str:
+    """Return a numbered list of advice. A command is in a paragraph of its own, so that a triple click selects it."""
+    rows = []
+    for number, step in enumerate(items, 1):
+        command = f"<pre>{html.escape(step.command)}</pre>" if step.command else ""
+        rows.append(f'<tr><td width="20">{number}</td><td>{_emphasized(step.what, step.why)}{command}</td></tr>')
+    return _table("".join(rows)) if rows else ""
 
 
 def lines(items: Sequence[DetailLine], label_px: int = 96) -> str:

@@ -9,12 +9,14 @@ from typing import Final
 import msgspec
 from PySide6.QtCore import Signal
 
+from helios_desktop.core.cluster import advice
 from helios_desktop.core.cluster.event_log import AROUND_NS, RelatedEvent, Relation, related_events
+from helios_desktop.core.cluster.rule import Step
 from helios_desktop.core.export.changes import change_rows
 from helios_desktop.core.export.event_json import event_record
 from helios_desktop.core.journal.errors import FAILURES
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.model.event import Event, Incident
+from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_types import explanation
 from helios_desktop.core.model.formatting import (
     UNKNOWN,
@@ -24,12 +26,12 @@ from helios_desktop.core.model.formatting import (
     signed_text,
     time_text,
 )
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.sentences import as_sentence
 from helios_desktop.core.recordings.state_at import EventContext, event_context
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.qt.event_rows import row_of
-from helios_desktop.qt.inspector.advice import Step, incident_steps
 from helios_desktop.qt.inspector.details_page import (
     DetailLine,
     DetailsPage,
@@ -161,8 +163,10 @@ class EventDetails(DetailsPage):
         view, incident = self._view, event.body
         if view.is_replay or not isinstance(incident, Incident):
             return []
-        still_open = [one for one in view.state.open_incidents.incidents if one.subject == incident.subject]
-        return [step for one in still_open for step in incident_steps(one, view.state, view.times)]
+        latest = next((one for one in view.state.open_incidents if one.key == incident.key), None)
+        if latest is None:
+            return []
+        return advice.steps(latest.cause, latest.nodes, self.clock_text(latest.since_ns), view.state)
 
     def _changes(self, event: Event) -> str:
         source, context = self._view.source, self._context
@@ -195,7 +199,7 @@ class EventDetails(DetailsPage):
 
     def _evidence(self, event: Event) -> list[str]:
         view = self._view
-        sentences = " ".join(filter(None, (origin_text(event), happened_text(event, view.times))))
+        sentences = " ".join(filter(None, (origin_text(event, view.state.server), happened_text(event, view.times))))
         found = []
         messages = {_OWN_MESSAGE: event.observation}
         messages |= {f"{number}": one for number, one in enumerate(event.evidence[-MAX_EVIDENCE:])}

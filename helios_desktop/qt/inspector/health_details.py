@@ -11,10 +11,11 @@ import numpy as np
 from PySide6.QtCore import QPointF, QRectF, QSize, Qt
 from PySide6.QtGui import QColor, QFontMetricsF, QImage, QPainter, QPen
 
-from helios_desktop.core.cluster.health import LOST, ClusterHealth, Health
+from helios_desktop.core.cluster.advice import cluster_steps
+from helios_desktop.core.cluster.health import ClusterHealth, Health, MemberHealth
 from helios_desktop.core.cluster.replication import Link, LinkHealth, find_links
 from helios_desktop.core.cluster.series import SeriesKey
-from helios_desktop.core.cluster.state import ClusterState, Role
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.export.incident_story import STORY_TYPES, RecordedPart, compared, read_story
 from helios_desktop.core.export.incident_story import lines as story_lines
 from helios_desktop.core.journal.errors import FAILURES
@@ -26,7 +27,6 @@ from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.recordings.state_at import EmptyError, state_then
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.threads import in_thread
-from helios_desktop.qt.inspector.advice import cluster_steps
 from helios_desktop.qt.inspector.details_page import (
     DetailLine,
     DetailsPage,
@@ -96,19 +96,13 @@ def draw_connectivity(
         if first in positions and second in positions:
             _draw_link(painter, link, positions[first], positions[second], theme)
     for node, place in positions.items():
-        _draw_node(painter, node, _role(node, state, health), place, theme)
+        _draw_node(painter, health.members.get(node) or MemberHealth(node), place, theme)
     painter.end()
     return image
 
 
 def _is_lost(node: str, health: ClusterHealth) -> bool:
-    return node in health.members and health.members[node].reachability in LOST
-
-
-def _role(node: str, state: ClusterState, health: ClusterHealth) -> Role:
-    if _is_lost(node, health):
-        return Role.UNREACHABLE
-    return health.members[node].role if node in health.members else state.nodes[node].role
+    return node in health.members and health.members[node].is_lost
 
 
 def _positions(nodes: list[str], width: int) -> dict[str, QPointF]:
@@ -135,14 +129,17 @@ def _draw_link(painter: QPainter, link: Link, start: QPointF, end: QPointF, them
         _draw_text(painter, latency_text(link.latency_ms), (start + end) / 2, theme.text_secondary, theme.surface)
 
 
-def _draw_node(painter: QPainter, node: str, role: Role, place: QPointF, theme: Theme) -> None:
+def _draw_node(painter: QPainter, member: MemberHealth, place: QPointF, theme: Theme) -> None:
     metrics = QFontMetricsF(painter.font())
-    shown = metrics.elidedText(node, Qt.TextElideMode.ElideMiddle, 110)
+    shown = metrics.elidedText(member.id, Qt.TextElideMode.ElideMiddle, 110)
     shift = QPointF((ICON_PX + 6) / 2, 0)
     left = place.x() - (metrics.horizontalAdvance(shown) + ICON_PX + 6) / 2
     painter.fillRect(QRectF(left - _GAP, place.y() - 12, ICON_PX + _GAP, 24), theme.surface)
     _draw_text(painter, shown, place + shift, theme.text, theme.surface)
-    draw_symbol(painter, ROLE_SYMBOLS[role], QPointF(left + ICON_PX / 2, place.y()), theme.role_colour(role))
+    symbol, colour = (
+        ("cross", theme.critical) if member.is_lost else (ROLE_SYMBOLS[member.role], theme.role_colour(member.role))
+    )
+    draw_symbol(painter, symbol, QPointF(left + ICON_PX / 2, place.y()), colour)
 
 
 def _draw_text(painter: QPainter, text: str, middle: QPointF, colour: QColor, background: QColor) -> None:
@@ -174,17 +171,16 @@ class HealthDetails(DetailsPage):
         self.title = f"At {at}" if view.is_replay else health.headline
         if source is None:
             return ""
-        since_ns = min((one.since_ns for one in state.open_incidents.incidents), default=None)
-        lost = {member.id for member in health.members.values() if member.reachability in LOST}
+        since_ns = min((one.since_ns for one in state.open_incidents), default=None)
         # The incident of a member that is back can still be open.
-        causes = [one.sentence for one in state.open_incidents.incidents if not one.node or one.node in lost]
+        causes = [one.sentence for one in state.open_incidents if one.back_ns is None]
         if view.is_replay:
             start = paragraph(f"{health.headline}.", " ".join(causes))
             start += section("What it means", paragraph("", health.detail))
         else:
             start = paragraph(" ".join(causes), health.detail)
             if health.level is not Health.HEALTHY:
-                start += section("What to do", steps(cluster_steps(state, health, view.times)))
+                start += section("What to do", steps(cluster_steps(state, self.clock_text)))
         return "".join(
             (
                 start,
@@ -227,8 +223,7 @@ class HealthDetails(DetailsPage):
         found = []
         for number, reason in enumerate(view.health.reasons[:MAX_REASONS]):
             link = below = who = ""
-            if reason.evidence:
-                observation = reason.evidence[0]
+            if (observation := reason.evidence) is not None:
                 who = node_name_of(observation.observer, view.state)
                 link, below = self.message(f"{number}", observation.text)
             at = short_time(reason.at_ns, now_ns, view.times)
@@ -252,7 +247,7 @@ class HealthDetails(DetailsPage):
         view = self._view
         states = [self._before, view.state]
         rows = compared(states, [_commit_rate(source, state.now_ns) for state in states])
-        rows.append(("Commit index", [amount_text(state.commit_index) for state in states]))
+        rows.append(("Commit index", [amount_text(_commit_index(state)) for state in states]))
         now = short_time(view.now_ns, view.now_ns, view.times) if view.is_replay else "now"
         head = short_time(self._before.now_ns, view.now_ns, view.times), now
         return table(head, [(name, *values) for name, values in rows])
@@ -270,6 +265,12 @@ def _read_state(path: Path, at_ns: int) -> ClusterState | None:
     except (*FAILURES, EmptyError):
         return None
     return state if state.now_ns <= at_ns + NS else None
+
+
+def _commit_index(state: ClusterState) -> int | None:
+    """Return the commit index of the leader; None without one."""
+    leader = state.nodes.get(state.health.leader or "")
+    return None if leader is None else leader.commit_index
 
 
 def _commit_rate(source: ClusterSource, at_ns: int) -> float | None:

@@ -8,20 +8,12 @@ from typing import Final
 
 from PySide6.QtGui import QGuiApplication
 
-from helios_desktop.core.cluster.health import MemberHealth, disagreement_text, loss_cause
-from helios_desktop.core.cluster.problems import forecast_text
+from helios_desktop.core.cluster.advice import node_steps
+from helios_desktop.core.cluster.health import MemberHealth
 from helios_desktop.core.cluster.replication import LinkHealth, find_links
-from helios_desktop.core.cluster.state import (
-    ClusterState,
-    NodeReport,
-    NodeState,
-    ObserverState,
-    Role,
-    observers_by_node,
-)
+from helios_desktop.core.cluster.rules.low_space import forecast_text
+from helios_desktop.core.cluster.state import ClusterState, NodeState, ObserverState, observers_by_node
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.export.meta import is_numbered
-from helios_desktop.core.model.event import Disagreement
 from helios_desktop.core.model.formatting import (
     UNKNOWN,
     TimeStyle,
@@ -33,8 +25,8 @@ from helios_desktop.core.model.formatting import (
     signed_text,
     size_text,
 )
-from helios_desktop.core.model.messages import StorageReport
 from helios_desktop.core.model.observation import Phase
+from helios_desktop.core.model.report import MemberReport, Role
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS, format_timestamp
 from helios_desktop.core.monitor.clock import make_clock
@@ -43,7 +35,6 @@ from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.check_results import CheckResult, Outcome, step_name
 from helios_desktop.core.system.tasks import Tasks
-from helios_desktop.qt.inspector.advice import node_steps
 from helios_desktop.qt.inspector.details_page import (
     DetailLine,
     DetailsPage,
@@ -92,20 +83,20 @@ class NodeDetails(DetailsPage):
         if node is None:
             return paragraph("", f"{self.title} is not a member at this time.")
         member = view.health.members.get(node.id) or MemberHealth(node.id)
-        sentence = role_word(node.role) if member.reason is None else member.reason.text
-        if cause := loss_cause(member, state):
-            sentence += f" Cause: {cause}."
-        last_response = ""
-        if member.lost_ns is not None:
-            last_response = f"Last response to the leader: {age_text(now_ns - member.lost_ns)} ago."
-        conflicts = [paragraph("", disagreement_text(one)) for one in state.disagreements if _is_about(one, node.id)]
-        advice = [] if view.is_replay else node_steps(node.id, state, view.times)
+        sentence = role_word(member.role) if member.reason is None else member.reason.text
+        if member.is_lost and member.label and member.label.lower() != member.reachability.value:
+            sentence += f" Cause: {member.label[:1].lower()}{member.label[1:]}."
+        last_seen = "" if member.since_ns is None else f"It last took part {age_text(now_ns - member.since_ns)} ago."
+        findings = [
+            paragraph("", one.text) for one in view.health.findings if node.id in one.nodes and one.text not in sentence
+        ]
+        advice = [] if view.is_replay else node_steps(node.id, state, self.clock_text)
         return "".join(
             (
-                paragraph(sentence, last_response),
+                paragraph(sentence, last_seen),
+                *findings,
                 section("What to do", steps(advice)),
                 section("Connection test", lines([_test_line(result) for result in self._results], 120)),
-                section("Conflicting reports", *conflicts),
                 section(f"Reports about {node.id}", lines(list(self._reports(node)), 80)),
                 self._comparison(node),
                 section("Connection from this machine", self._connection(node)),
@@ -124,7 +115,7 @@ class NodeDetails(DetailsPage):
         links = {link.source: link for link in find_links(state) if link.target == node.id}
         for name, gateway in sorted(gateways.items(), key=lambda item: (item[0] != node.id, item[0])):
             if name == node.id:
-                at = short_time(gateway.last_report_ns or None, now_ns, view.times)
+                at = short_time(gateway.report.reported_ns or None, now_ns, view.times)
                 yield DetailLine(name, *_own_report(gateway), at)
             elif name in links:
                 link = links[name]
@@ -145,7 +136,7 @@ class NodeDetails(DetailsPage):
         view = self._view
         own = observers_by_node(view.state.observers.values(), connected_only=True).get(node.id)
         if own is None:
-            return paragraph("", f"This connection has no gateway for {node.id}.")
+            return paragraph("", f"There is no connection to {node.id}.")
         return lines([DetailLine("State", phase_text(own, view.now_ns)[1]), *_quality(own)], 120)
 
     def _status(self, state: ClusterState) -> str | None:
@@ -172,16 +163,21 @@ class NodeDetails(DetailsPage):
         if source is None or own is None:
             return None
         addresses = source.config.addresses
-        if own.is_member and addresses:
+        if own.capabilities.is_own_process and addresses:
             # The other members come from the member list.
             return replace(parse_address(own.name), scheme=addresses[0].scheme, source=addresses[0].source)
         return next((one for one in addresses if one.name == own.name), addresses[0] if len(addresses) == 1 else None)
 
+    @property
+    def _has_own_servers(self) -> bool:
+        """Whether the members answer themselves, without gateways."""
+        return any(one.capabilities.is_own_process for one in self._view.state.observers.values())
+
     def _addresses(self, node: NodeState) -> str:
         gateway = self._address()
         found = [("Gateway", "" if gateway is None else str(gateway)), ("Raft", node.address)]
-        if member_id := _member_id(self._view.state, node.id):
-            found = [("Client URL", node.address), ("ID for etcdctl", member_id)]
+        if self._has_own_servers:
+            found = [("Client URL", node.address), ("Member ID", node.member_id)]
         return lines([DetailLine(name, address or UNKNOWN) for name, address in found], 120)
 
     def _copy_addresses(self) -> None:
@@ -206,26 +202,27 @@ class NodeDetails(DetailsPage):
         """Compare the node with the leader. Values of an old report are dimmed, and the heading says how old."""
         view, state = self._view, self._view.state
         nodes = [node]
-        leader = state.nodes.get(view.health.leader or state.leader or "")
+        leader = state.nodes.get(view.health.leader or "")
         if leader is not None and leader is not node:
             nodes.append(leader)
         rows = [(name, *(value(one) for one in nodes)) for name, value in self._values()]
-        if any(own.is_member for own in state.observers.values()):
-            # etcd does not report all of these values.
+        if self._has_own_servers:
+            # They do not report all of these values.
             rows = [row for row in rows if set(row[1:]) != {UNKNOWN}]
-        old = [column for column, one in enumerate(nodes, 1) if one.is_own_report_stale]
+        old = [column for column, one in enumerate(nodes, 1) if one.is_stale]
         heads = [one.id + self._stale_age(one) for one in nodes]
         title = "Compared with the leader" if len(nodes) == 2 else "Values"
         return section(title, table(heads, rows, old))
 
     def _stale_age(self, node: NodeState) -> str:
-        if node.own_report_ns is None or not node.is_own_report_stale:
+        if node.reported_ns is None or not node.is_stale:
             return ""
-        return f"  {age_text(self._view.now_ns - node.own_report_ns)} ago"
+        return f"  {age_text(self._view.now_ns - node.reported_ns)} ago"
 
     def _values(self) -> tuple[tuple[str, Callable[[NodeState], str]], ...]:
+        members = self._view.health.members
         return (
-            ("Role", lambda node: role_word(node.role)),
+            ("Role", lambda node: role_word(members[node.id].role) if node.id in members else UNKNOWN),
             ("Term", lambda node: amount_text(node.term)),
             ("Commit index", lambda node: amount_text(node.commit_index)),
             ("Last applied", lambda node: amount_text(node.last_applied)),
@@ -243,22 +240,22 @@ class NodeDetails(DetailsPage):
         reports = {node: one.report for node, one in own.items()}
 
         def writes_text(name: str, node: NodeState) -> str:
-            report = reports.get(node.id, NodeReport())
-            found = [one.stats for known in report.storage for one in known.value.writes if one.name == name]
+            report = reports.get(node.id, MemberReport())
+            found = [one.stats for known in report.measurements for one in known.writes if one.name == name]
             return latency_text(found[-1].p99_value_ms if found else None)
 
         def size(node: NodeState) -> str:
-            report = reports.get(node.id, NodeReport())
-            latest = report.storage[-1].value if report.storage else StorageReport()
-            if latest.size_bytes is None:
+            found = reports.get(node.id, MemberReport()).measurements
+            if not found or found[-1].size_bytes is None:
                 return UNKNOWN
-            return ", ".join(filter(None, (size_text(latest.size_bytes, latest.quota_bytes), forecast_text(report))))
+            size = size_text(found[-1].size_bytes, found[-1].quota_bytes)
+            return ", ".join(filter(None, (size, forecast_text(reports[node.id]))))
 
         def certificate(node: NodeState) -> str:
-            known = reports.get(node.id, NodeReport()).certificate
+            known = reports.get(node.id, MemberReport()).certificate
             return UNKNOWN if known is None else format_timestamp(known.value.expires_s * NS)[:10]
 
-        storage = [known.value for report in reports.values() for known in report.storage]
+        storage = [known for report in reports.values() for known in report.measurements]
         for name in dict.fromkeys(writes.name for known in storage for writes in known.writes):
             yield f"{name[:1].upper()}{name[1:]}, p99", partial(writes_text, name)
         if storage:
@@ -281,33 +278,28 @@ def _quality(gateway: ObserverState) -> Iterator[DetailLine]:
         yield DetailLine("Round trip", latency_text(gateway.rtt_ns / 1e6))
     if gateway.clock_offset_ns is not None:
         yield DetailLine("Clock skew", signed_text(latency_text, gateway.clock_offset_ns / 1e6))
-    if is_numbered(gateway):
+    if gateway.capabilities.numbers_messages:
         yield DetailLine("Dropped", plural(gateway.lost, "message"))
-    elif gateway.is_go_gateway:
+    elif gateway.capabilities.has_topics and not gateway.capabilities.pushes_changes:
         # It does not number its messages, so only missing statuses are noticed.
         missed = gateway.counters.missed_statuses
         yield DetailLine("Dropped", f"About {plural(missed, 'status message')}" if missed else "None noticed")
 
 
-def _is_about(conflict: Disagreement, node: str) -> bool:
-    return conflict.subject == node or any(claim.node == node for claim in conflict.claims)
-
-
 def _own_report(gateway: ObserverState) -> tuple[str, str]:
     """Return what a node reports about itself."""
     report = gateway.report
+    if report.stopped is not None:
+        return f"Its {gateway.server} reports that it is stopped.", ""
     if report.role is None:
         return "No status yet.", ""
-    if report.role.value is Role.UNREACHABLE:
-        return "Its gateway reports that it is stopped.", ""
     role = role_word(report.role.value)
-    strong = f"{role}." if report.term is None else f"{role}, term {report.term}."
+    strong = f"{role}." if report.term is None else f"{role}, term {report.term.value}."
     if report.role.value is Role.LEADER or report.status is None:
         return strong, ""
-    if leader := report.status.value.leader_id:
+    if leader := report.status.value.leader:
         return strong, f"It follows {leader}."
-    # A Go gateway never reports the leader of a follower.
-    return strong, "It knows no leader." if report.status.value.leader == "" else ""
+    return strong, "It knows no leader." if report.status.value.has_leader is False else ""
 
 
 def _median(node: NodeState) -> float | None:
@@ -341,10 +333,3 @@ def _test_line(result: CheckResult) -> DetailLine:
     text = " ".join(filter(None, (result.text, result.advice)))
     name = f"{signs[result.outcome]} {step_name(result.step)}"
     return DetailLine(name, text if is_wrong else "", "" if is_wrong else text)
-
-
-def _member_id(state: ClusterState, node: str) -> str:
-    """Return the ID of an etcd member, as another member reports it; "" if it is unknown."""
-    statuses = [one.report.status.value for one in state.observers.values() if one.report.status is not None]
-    peers = (peer for status in statuses for peer in status.peer_details if peer.id == node)
-    return next((peer.member_id for peer in peers if peer.member_id), "")

@@ -49,7 +49,7 @@ class SavedClustersModel(TableModel[SavedCluster]):
     """One row per saved cluster."""
 
     def __init__(self) -> None:
-        super().__init__("Name", "Environment", "Gateways", "User")
+        super().__init__("Name", "Environment", "Addresses", "User")
 
     def cell(self, row: SavedCluster, column: int, role: int) -> Any:
         """Return what a cell shows."""

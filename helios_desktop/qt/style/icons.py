@@ -8,7 +8,7 @@ from PySide6.QtGui import QColor, QIcon, QPainter, QPixmap
 from PySide6.QtSvg import QSvgRenderer
 
 from helios_desktop.core.cluster.health import Health
-from helios_desktop.core.cluster.state import Role
+from helios_desktop.core.model.report import Role
 
 ICON_PX: Final = 16
 _RATIOS: Final = (1, 2, 3)
@@ -54,7 +54,6 @@ ROLE_SYMBOLS: Final = {
     Role.FOLLOWER: "dot",
     Role.CANDIDATE: "triangle",
     Role.LEARNER: "half",
-    Role.UNREACHABLE: "cross",
     Role.UNKNOWN: "question",
 }
 LEVEL_SYMBOLS: Final = {

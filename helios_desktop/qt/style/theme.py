@@ -13,7 +13,7 @@ from PySide6.QtGui import QColor, QFont, QFontDatabase, QIcon, QPalette
 from PySide6.QtWidgets import QApplication, QWidget
 
 from helios_desktop.core.cluster.health import Health
-from helios_desktop.core.cluster.state import Role
+from helios_desktop.core.model.report import Role
 from helios_desktop.qt.style.style_sheet import BODY, MONO, style_sheet
 
 UI_FAMILY: Final = "Inter"
@@ -141,8 +141,6 @@ class Theme:
                 return self.text_secondary
             case Role.CANDIDATE:
                 return self.warning
-            case Role.UNREACHABLE:
-                return self.critical
             case Role.UNKNOWN:
                 return self.text_tertiary
 

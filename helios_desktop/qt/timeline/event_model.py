@@ -277,7 +277,7 @@ class TimelineModel(QAbstractListModel):
                 since = date_time_text(began.at_ns, self._view.times, digits=9, with_zone=True)
                 lines.append(f"{count_text(count)} times since {since}")
         if (whole := self.event_at(row)) is not None and whole.evidence:
-            lines += (origin_text(whole), happened_text(whole, self._view.times))
+            lines += (origin_text(whole, self._view.state.server), happened_text(whole, self._view.times))
         return "\n".join(line for line in lines if line)
 
     def _repaint(self, first: int, last: int) -> None:

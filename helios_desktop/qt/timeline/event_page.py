@@ -309,7 +309,7 @@ class EventPage(QWidget):
     def _update_status(self) -> None:
         feed, state = self.feed, self._view.state
         self._shown_log = (feed.log.end, feed.log.revision)
-        lasting = [incident.since_ns - LEAD_NS for incident in state.open_incidents.incidents]
+        lasting = [incident.since_ns - LEAD_NS for incident in state.open_incidents]
         titles = {name: observer_title(observer) for name, observer in state.observers.items()}
         self.model.show_time(min(lasting, default=None), titles)
         self.table.set_newer(self._newer_text())

@@ -56,7 +56,7 @@ _COLUMNS: Final = ("received_at", "severity", "node", "type", "summary")
 """Columns of a table that the preview shows."""
 
 
-class Scope(NamedTuple):
+class ExportScope(NamedTuple):
     """A choice of events, with its name."""
 
     name: str
@@ -71,7 +71,7 @@ class ExportDialog(WritingDialog):
         source: ClusterSource,
         view: ViewContext,
         tasks: Tasks,
-        scopes: Sequence[Scope],
+        scopes: Sequence[ExportScope],
         parent: QWidget | None = None,
     ) -> None:
         path = default_path(source, Format.CSV.suffix)
@@ -102,7 +102,7 @@ class ExportDialog(WritingDialog):
         super().done(result)
 
     @property
-    def scope(self) -> Scope:
+    def scope(self) -> ExportScope:
         """The selected events."""
         return next(scope for scope, button in zip(self._scopes, self.scopes, strict=True) if button.isChecked())
 

@@ -230,7 +230,7 @@ class TimelineHeader(QWidget):
         is_wide = width >= _SWITCHES_FROM_PX and self.width() >= _SWITCHES_FROM_PX * 2 // 3
         # In a replay there is nothing to subscribe to, and members of etcd have no topics.
         view = self._view
-        has_topics = not view.is_replay and not any(one.is_member for one in view.state.observers.values())
+        has_topics = not view.is_replay and all(one.capabilities.has_topics for one in view.state.observers.values())
         self.topics.setVisible(is_wide and has_topics)
         self.topics_button.setVisible(not is_wide and has_topics)
 

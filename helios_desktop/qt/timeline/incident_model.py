@@ -36,6 +36,7 @@ from helios_desktop.qt.timeline.incidents import (
 from helios_desktop.qt.timeline.row_delegate import PaintedRow
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.dialogs import Index
+from helios_desktop.qt.wording.event_text import lasting_colour
 
 
 class IncidentModel(QAbstractItemModel):
@@ -107,7 +108,7 @@ class IncidentModel(QAbstractItemModel):
             self._listed = [*(one for one in self._listed if one[0] < first), *found]
         is_new_second = seen[2] != self._seen[2]
         self._seen = seen
-        lasts = bool(self._view.state.open_incidents.incidents) or any(entry.until_ns is None for entry in self.entries)
+        lasts = bool(self._view.state.open_incidents) or any(entry.until_ns is None for entry in self.entries)
         if found or (is_new_second and (lasts or self._view.is_replay)):
             self._show_entries()
 
@@ -123,12 +124,11 @@ class IncidentModel(QAbstractItemModel):
     def _show_entries(self) -> None:
         listed = [*self._past.events, *self._listed]
         state, now_ns = self._view.state, self._view.now_ns
-        lasting = {incident.subject: incident for incident in state.open_incidents.incidents}
-        health = self._view.health
-        can_write = False if health.is_quorum_lost else health.has_leader
+        lasting = {incident.key: incident for incident in state.open_incidents}
+        writes = self._view.health.writes_text
         entries = [
             *incident_entries(
-                listed, self._past.ends_ns, lasting, now_ns, is_replay=self._reads_all, can_write=can_write
+                listed, self._past.ends_ns, lasting, now_ns, is_replay=self._reads_all, writes_text=writes
             ),
             *other_entries(listed, self._past, [(span.since_ns, span.until_ns) for span in state.blind_spans]),
         ]
@@ -248,9 +248,7 @@ class IncidentModel(QAbstractItemModel):
         view, theme = self._view, self._view.theme
         is_later = view.is_replay and entry.since_ns > view.now_ns
         after = self.entries[index.row() + 1] if index.row() + 1 < len(self.entries) else None
-        colour = theme.text_tertiary
-        if entry.is_lasting:
-            colour = theme.warning if entry.symbol == "warning" else theme.critical
+        colour = lasting_colour(entry.symbol, theme) if entry.is_lasting else theme.text_tertiary
         return PaintedRow(
             row_time_text(entry.since_ns, view.now_ns, view.times),
             entry.symbol,

@@ -7,16 +7,21 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from helios_desktop.core.cluster.rule import Scope
+from helios_desktop.core.cluster.rules import RULES
 from helios_desktop.core.journal.events import JournalRow
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import Search
-from helios_desktop.core.model.event import PROBLEMS, Event, Incident, IncidentCause, MonitorSuspended
+from helios_desktop.core.model.event import Event, MonitorSuspended
 from helios_desktop.core.model.event_filter import EventFilter, PatternError, TextMatcher, matches_event
 from helios_desktop.core.model.event_types import PERIODIC_TYPES, Severity
 from helios_desktop.core.model.formatting import age_text, count_text, duration_text
-from helios_desktop.core.model.incident_list import INCIDENT_TYPES, IncidentRow, incident_rows
+from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.incident_list import INCIDENT_TYPES, incident_rows
 from helios_desktop.core.model.messages import PeerChange
+from helios_desktop.core.model.sentences import as_sentence
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.qt.wording.event_text import incident_symbol
 
 CHANGES: Final = EventFilter(hidden_types=PERIODIC_TYPES | {"snapshot", "connection"})
 """All events except periodic messages, snapshots and routine connection events."""
@@ -28,22 +33,6 @@ MAX_EVENTS: Final = 1_000
 LEAD_NS: Final = 12 * NS
 """An incident is recognised some seconds after the first events that belong to it."""
 _SHORTEST_GAP_NS: Final = 10 * NS
-_SYMBOLS: Final = {
-    IncidentCause.TRANSFERRED: "star",
-    IncidentCause.FROZEN: "warning",
-    IncidentCause.SLOW: "warning",
-    IncidentCause.FLAPPING: "warning",
-    IncidentCause.DUPLICATE_ID: "warning",
-    **dict.fromkeys(PROBLEMS, "warning"),
-    IncidentCause.CAUGHT_UP: "plus",
-}
-_WITHOUT_WRITES_TEXT: Final = frozenset(
-    {
-        *(PROBLEMS - {IncidentCause.SLOW_DISK}),
-        *(IncidentCause.TRANSFERRED, IncidentCause.FLAPPING, IncidentCause.DATA_LOST, IncidentCause.SPLIT_BRAIN),
-    }
-)
-"""Causes for which "writes continued" or "writes stopped" would be too simple."""
 
 
 @dataclass(frozen=True)
@@ -72,6 +61,7 @@ class Entry:
     nodes: frozenset[str] = frozenset()
     is_lasting: bool = False
     is_at_least: bool = False  # its end is unknown
+    has_duration: bool = True
     has_events: bool = False
     count: int | None = None
     serial: int = 0
@@ -102,67 +92,67 @@ def read_history(reader: JournalReader, before: int) -> JournalHistory:
 def incident_entries(
     listed: Iterable[tuple[int, Event]],
     ends_ns: Iterable[int],
-    lasting: Mapping[str, Incident],
+    lasting: Mapping[tuple[str, int], Incident],
     now_ns: int,
     *,
     is_replay: bool,
-    can_write: bool | None,
+    writes_text: str,
 ) -> Iterable[Entry]:
     """Return the rows of incidents.
 
-    lasting:   the incidents of the present state, by subject
-    can_write: whether writes work at present, None if that is unknown
+    lasting:     the incidents of the present state, by key
+    writes_text: whether writes work at present
     """
     numbers = {id(event): number for number, event in listed}
     rows = incident_rows([event for _number, event in listed], ends_ns)
-    outages = [row for row in rows if row.severity is Severity.CRITICAL]
     for row in rows:
         incident = row.incident
         if is_replay:
             is_lasting = row.begun.at_ns <= now_ns and (incident.until_ns is None or incident.until_ns > now_ns)
         else:
-            is_lasting = incident.until_ns is None and incident.subject in lasting
+            is_lasting = incident.until_ns is None and incident.key in lasting
         if is_lasting:
             # The state knows more than the event with which it began, such as the new leader.
-            incident = lasting.get(incident.subject, incident)
-            writes = {True: "Writes continue.", False: "Writes are stopped.", None: ""}[can_write]
+            incident = lasting.get(incident.key, incident)
+            writes = writes_text
         else:
             # If recording stopped before its end, it lasted at least until then.
             incident = replace(incident, until_ns=incident.until_ns or row.last_ns)
-            was_stopped = any(_overlap(row, outage) for outage in outages)
-            writes = "Writes continued."
-            if was_stopped:
-                writes = "Writes stopped." if row.severity is Severity.CRITICAL else ""
-        strong, takeover = sentence_of_incident(incident)
+            writes = "Writes continued." if incident.wrote and incident.outage is None else ""
+        strong, outage = sentence_of_incident(incident)
         yield Entry(
             ("incident", numbers[id(row.begun)]),
             row.incident.since_ns,
-            # The duration of a transfer says nothing.
-            row.incident.since_ns if incident.cause is IncidentCause.TRANSFERRED else incident.until_ns,
+            incident.until_ns,
             strong,
-            takeover or ("" if incident.cause in _WITHOUT_WRITES_TEXT else writes),
-            symbol_of(incident.cause),
+            outage or (writes if _can_affect_writes(incident) else ""),
+            incident_symbol(incident),
             row.severity,
             numbers[id(row.begun)],
             row.event,
-            frozenset(node for node in (incident.node, incident.new_leader) if node),
+            frozenset(node for node in (*incident.nodes, incident.new_leader) if node),
             is_lasting=is_lasting,
             is_at_least=row.incident.until_ns is None and not is_lasting,
+            has_duration=is_lasting or has_duration(incident),
             has_events=True,
         )
 
 
-def _overlap(row: IncidentRow, other: IncidentRow) -> bool:
-    return (
-        row.incident.since_ns <= other.incident.since_ns + other.duration_ns
-        and other.incident.since_ns <= row.incident.since_ns + row.duration_ns
-    )
+def has_duration(incident: Incident) -> bool:
+    """Return whether an incident has a duration of its own. One that is nothing but its outage has none."""
+    return "{duration}" in incident.phrases[1]
+
+
+def _can_affect_writes(incident: Incident) -> bool:
+    """Return whether a sentence about writes adds something to that of the incident."""
+    return incident.cause in RULES and RULES[incident.cause].scope is Scope.CAUSE
 
 
 def sentence_of_incident(incident: Incident) -> tuple[str, str]:
-    """Return what happened, and how long it took another node to take over."""
-    strong, after, rest = incident.sentence.partition(" after ")
-    return (strong, f"after {rest}") if after else (strong, "")
+    """Return what happened, and how long writes were stopped by it; "" if they were not, or still are."""
+    what = replace(incident, outage=None)
+    outage = incident.text().removeprefix(what.text()).removeprefix("; ")
+    return what.sentence, outage and as_sentence(outage)
 
 
 def other_entries(
@@ -190,18 +180,13 @@ def other_entries(
             yield _gap(since_ns, until_ns, "Nothing was recorded.")
     for since_ns, ended_ns in blind_spans:
         if ended_ns is None or ended_ns - since_ns >= _SHORTEST_GAP_NS:
-            yield _gap(since_ns, ended_ns, "No gateway reported the state of the cluster.")
+            yield _gap(since_ns, ended_ns, "The state of the cluster was not reported.")
     if past.started_ns is not None:
         yield Entry(("start", 0), past.started_ns, past.started_ns, "Recording started.", symbol="plus")
 
 
 def _gap(since_ns: int, until_ns: int | None, reason: str) -> Entry:
     return Entry(("gap", since_ns), since_ns, until_ns, "No data.", reason, "question")
-
-
-def symbol_of(cause: IncidentCause) -> str:
-    """Return the symbol of an incident. While it lasts, `cross` is red, and `warning` is amber."""
-    return _SYMBOLS.get(cause, "cross")
 
 
 def read_events(
@@ -248,7 +233,7 @@ def event_count_text(entry: Entry) -> str:
 def entry_duration_text(entry: Entry, now_ns: int) -> str:
     """Return how long it lasted, or lasts until now; "" for something without a duration."""
     until_ns = now_ns if entry.until_ns is None or (entry.is_lasting and entry.until_ns > now_ns) else entry.until_ns
-    if until_ns <= entry.since_ns:
+    if until_ns <= entry.since_ns or not entry.has_duration:
         return ""
     duration_ns = until_ns - entry.since_ns
     text = age_text(duration_ns) if duration_ns >= NS else duration_text(duration_ns)

@@ -17,7 +17,7 @@ from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for
 from helios_desktop.qt.timeline.event_menu import EventCopier, event_menu
 from helios_desktop.qt.timeline.event_model import TimelineModel
 from helios_desktop.qt.timeline.event_page import EventPage
-from helios_desktop.qt.timeline.export_dialog import ExportDialog, Scope
+from helios_desktop.qt.timeline.export_dialog import ExportDialog, ExportScope
 from helios_desktop.qt.timeline.header import Tab, TimelineHeader
 from helios_desktop.qt.timeline.incident_list import IncidentList
 from helios_desktop.qt.timeline.incident_model import IncidentModel
@@ -154,22 +154,22 @@ class TimelinePanel(QWidget):
         dialog.open()
         return dialog
 
-    def _scopes(self) -> list[Scope]:
+    def _scopes(self) -> list[ExportScope]:
         """Return what can be exported, the most specific first."""
         view, scopes = self._view, []
         entry = self.incidents.entry_at(self.incident_list.currentIndex())
         if entry is not None and entry.has_events and self.header.tab is Tab.INCIDENTS:
             name = f"Selected incident: {entry.strong.rstrip('.')}"
-            scopes.append(Scope(name, self.incidents.events_filter(entry)))
+            scopes.append(ExportScope(name, self.incidents.events_filter(entry)))
         listed = self.header.effective_filter
         if listed != EVERYTHING:
-            scopes.append(Scope("Events that match the filter", listed))
+            scopes.append(ExportScope("Events that match the filter", listed))
         visible = self.visible_ns()
         if visible is not None:
             since, until = (row_time_text(at_ns, view.now_ns, view.times) for at_ns in visible)
             name = f"Visible range, {since} to {until}"
-            scopes.append(Scope(name, EventFilter(since_ns=visible[0], until_ns=visible[1])))
-        return [*scopes, Scope("Everything recorded", EVERYTHING)]
+            scopes.append(ExportScope(name, EventFilter(since_ns=visible[0], until_ns=visible[1])))
+        return [*scopes, ExportScope("Everything recorded", EVERYTHING)]
 
     def event_menu(self, row: int) -> QMenu:
         """Return what a right click on that row offers."""
@@ -219,7 +219,7 @@ class TimelinePanel(QWidget):
         if self.incidents.total:
             return "No incidents match the filter."
         if self._view.health.level is Health.UNKNOWN:
-            return "Unknown: no gateway has reported the state of the cluster."
+            return f"Unknown: no {self._view.state.server} has reported the state of the cluster."
         at_ns, _types = source.log.columns(source.log.first, source.log.first + 1)
         return (
             f"No incidents since {row_time_text(int(at_ns[0]), self._view.now_ns, self._view.times)}."

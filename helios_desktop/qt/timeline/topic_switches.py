@@ -6,9 +6,10 @@ from typing import Any, Final
 from msgspec import Struct
 from PySide6.QtWidgets import QHBoxLayout, QMenu, QWidget
 
-from helios_desktop.core.cluster.state import ObserverState, Sourced
+from helios_desktop.core.cluster.state import ObserverState
 from helios_desktop.core.model.formatting import age_text, rate_text
 from helios_desktop.core.model.observation import Observation, Phase
+from helios_desktop.core.model.report import Sourced
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.monitor import Monitor

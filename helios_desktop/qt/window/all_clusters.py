@@ -7,11 +7,13 @@ from PySide6.QtCore import QPointF, QRectF, Qt, Signal
 from PySide6.QtGui import QPainter, QPaintEvent, QPen, QResizeEvent
 from PySide6.QtWidgets import QAbstractButton, QWidget
 
-from helios_desktop.core.cluster.health import Health, assess
+from helios_desktop.core.cluster.health import Health, Writes
 from helios_desktop.core.cluster.series import SeriesKey
-from helios_desktop.core.model.event import Incident, IncidentCause
+from helios_desktop.core.cluster.state import assess
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.formatting import age_text, clock_style, rate_text, row_time_text, split_unit
+from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.incident_list import INCIDENT_TYPES
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource, environment_of
 from helios_desktop.core.monitor.fleet import OpenCluster
@@ -19,7 +21,7 @@ from helios_desktop.qt.clusters.open_clusters import WORST_FIRST
 from helios_desktop.qt.host import AppInterface
 from helios_desktop.qt.style.icons import draw_symbol
 from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for
-from helios_desktop.qt.timeline.incidents import symbol_of
+from helios_desktop.qt.timeline.incidents import has_duration
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import PADDING, FlatButton, RowButton
 from helios_desktop.qt.widgets.labels import make_label
@@ -42,6 +44,7 @@ from helios_desktop.qt.window.header import Headline, headline_of
 from helios_desktop.qt.window.layout import scroll_area
 from helios_desktop.qt.window.node_tiles import Tile, tiles_of
 from helios_desktop.qt.wording.connection_text import ProblemTracker, active_observers
+from helios_desktop.qt.wording.event_text import incident_symbol, lasting_colour
 
 if TYPE_CHECKING:
     import numpy as np
@@ -50,7 +53,7 @@ if TYPE_CHECKING:
 COMMITS: Final = SeriesKey("commit_rate", "", "value")
 VALID_S: Final = 15.0
 """A rate is no longer current after three status messages are missing."""
-_INCIDENTS: Final = EventFilter(types=frozenset({"incident", "outage", "incident_resolved"}))
+_INCIDENTS: Final = EventFilter(types=INCIDENT_TYPES)
 _MAX_INCIDENTS: Final = 30
 _INCIDENT_PX: Final = 26
 SPAN_S: Final = 900.0
@@ -221,12 +224,12 @@ class IncidentButton(RowButton):
         is_over = incident.until_ns is not None
         when = row_time_text(incident.since_ns, now_ns, clock_style(self._view.times))
         draw_text(painter, QPointF(MARGIN, middle), when, theme.text_secondary)
-        is_planned, symbol = incident.cause is IncidentCause.TRANSFERRED, symbol_of(incident.cause)
-        colour = theme.text_tertiary if is_over else theme.warning if symbol == "warning" else theme.critical
+        symbol = incident_symbol(incident)
+        colour = theme.text_tertiary if is_over else lasting_colour(symbol, theme)
         draw_symbol(painter, symbol, QPointF(152, middle), colour)
         draw_text(painter, QPointF(168, middle), opened.config.name, theme.text_secondary, width=88)
         lasted = until_ns - incident.since_ns
-        duration = "" if is_planned or lasted < NS else age_text(lasted)
+        duration = "" if lasted < NS or (is_over and not has_duration(incident)) else age_text(lasted)
         right = draw_text_before(painter, QPointF(width - MARGIN, middle), duration, theme.text_secondary)
         draw_text(painter, QPointF(264, middle), self.text(), theme.text, weight=MEDIUM, width=right - 280)
         draw_focus(painter, self, theme)
@@ -334,15 +337,10 @@ def incidents_of(opened: OpenCluster) -> list[ClusterIncident]:
         return []
     log = opened.monitor.log
     found: dict[tuple[str, int], ClusterIncident] = {}
-    last: dict[str, int] = {}
     for number in log.select(_INCIDENTS, log.first):
         event = log[number]
         if isinstance(event.body, Incident):
-            # The end of an incident can have another cause and beginning than its first report.
-            subject = event.body.subject
-            begun = last.pop(subject, number) if event.type == "incident_resolved" else number
-            last[subject] = begun
-            found[subject, begun] = ClusterIncident(opened, number, event.body)
+            found[event.body.key] = ClusterIncident(opened, number, event.body)
     return list(found.values())
 
 
@@ -359,9 +357,9 @@ def summary_of(opened: OpenCluster, problems: ProblemTracker, view: ViewContext)
         opened.config.name,
         environment_of(source),
         health.level,
-        headline_of(health, state, problem, now_ns),
+        headline_of(health, problem, now_ns),
         tuple(tiles_of(state, health, now_ns, view.times)),
-        current_commits(source, is_stopped=health.has_leader is False),
+        current_commits(source, is_stopped=health.writes is Writes.STOPPED),
     )
 
 

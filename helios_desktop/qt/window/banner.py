@@ -8,7 +8,8 @@ from PySide6.QtCore import QPointF, Qt, Signal
 from PySide6.QtGui import QFont, QGuiApplication, QPainter, QPaintEvent
 from PySide6.QtWidgets import QHBoxLayout, QLabel, QLineEdit, QSizePolicy, QWidget
 
-from helios_desktop.core.cluster.health import LOST, Health
+from helios_desktop.core.cluster.health import Health
+from helios_desktop.core.cluster.state import observers_by_node
 from helios_desktop.core.journal.errors import UnsupportedSqliteError
 from helios_desktop.core.journal.schema import is_supported
 from helios_desktop.core.model.formatting import TimeStyle, date_time_text, plain_numbers
@@ -119,7 +120,7 @@ class Banner(QWidget):
         if problem is None or (view.health.level is Health.UNKNOWN and not view.is_replay):
             return None
         member = view.health.members.get(problem.observer.node or "")
-        is_known = member is not None and member.reachability in LOST and not needs_sign_in(problem.observer)
+        is_known = member is not None and member.is_lost and not needs_sign_in(problem.observer)
         return None if is_known else problem
 
     def _show_problem(self, problem: ConnectionProblem) -> None:
@@ -145,9 +146,11 @@ class Banner(QWidget):
         if not isinstance(source, Monitor) or len(source.config.addresses) > 1:
             return False
         only = next((one for one in active_observers(view.state) if one.node and not one.is_simulated), None)
-        others = [node.id for node in view.state.nodes.values() if not node.is_direct]
+        others = sorted(view.state.nodes.keys() - observers_by_node(view.state.observers.values()).keys())
         if only is None or only.node is None or not others or only.name in self._dismissed:
             return False
+        if only.capabilities.is_own_process:
+            return False  # the addresses of the others are in its member list
         if only.name != self._only_gateway:
             self._only_gateway = only.name
             guessed = guess_gateways(source.config.addresses[0], only.node, view.state)

@@ -8,7 +8,6 @@ from PySide6.QtCore import QRectF, QSize, Qt
 from PySide6.QtGui import QFont, QGuiApplication, QPainter, QPaintEvent, QPen
 from PySide6.QtWidgets import QAbstractButton, QGridLayout, QSizePolicy, QVBoxLayout, QWidget
 
-from helios_desktop.core.cluster.state import Role
 from helios_desktop.core.config.cluster_config import DemoAccess
 from helios_desktop.core.model.formatting import age_text, latency_text, share_text
 from helios_desktop.core.model.timestamps import NS
@@ -144,7 +143,7 @@ class DemoPanel(QWidget):
     def _heal_all(self) -> None:
         """End all faults of the network, and start all nodes that are stopped."""
         stopped = {node for name, node in self._since_ns if name == "stop"}
-        stopped |= {node.id for node in self._view.state.nodes.values() if node.role is Role.UNREACHABLE}
+        stopped |= {member.id for member in self._view.state.health.members.values() if member.is_lost}
         paused = {key: since_ns for key, since_ns in self._since_ns.items() if key[0] == _PAUSE}
         commands = [{"fault": "heal"}, *({"fault": "start", "node": node} for node in sorted(stopped))]
         # A node that was only partitioned runs already, which is no error.

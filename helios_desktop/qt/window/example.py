@@ -34,6 +34,8 @@ LATENCY: Final = (
     4.40, 4.40, 4.40, 4.40,
 )  # fmt: skip
 """The 99th percentile of AppendEntries in milliseconds, once per second."""
+_OUTAGE_S: Final = 2.6
+"""From the last proof that the old leader had a majority until the election."""
 _SENTENCE: Final = "node1, the leader, is partitioned. node2 takes over, and writes continue."
 _HEADER: Final = 39
 _GAP: Final = 12
@@ -136,6 +138,6 @@ class Example(QWidget):
             draw_text_before(painter, at, text, theme.text_tertiary, measures.axis)
         draw_graph(painter, room, samples, breaks, SPAN_S, top[0], QPen(theme.text, 0))
         if is_stopped:
-            text = f"no leader for up to {duration_text(ELECTED_S * NS)}"
+            text = f"no leader for up to {duration_text(_OUTAGE_S * NS)}"
             at = QPointF(gap.left() - 10, room.bottom() - 14)
             draw_text_before(painter, at, text, theme.critical_text, measures.axis)

@@ -7,10 +7,9 @@ from PySide6.QtCore import QPointF, QRectF, Qt, Signal
 from PySide6.QtGui import QColor, QFont, QFontMetricsF, QPainter, QPaintEvent, QPen, QResizeEvent
 from PySide6.QtWidgets import QHBoxLayout, QWidget
 
-from helios_desktop.core.cluster.health import ClusterHealth, Health, assess, health_since_ns
-from helios_desktop.core.cluster.replication import SLOW_MS, commit_latency_ms
-from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.model.formatting import age_text, date_text, latency_text, time_text
+from helios_desktop.core.cluster.health import ClusterHealth, Health
+from helios_desktop.core.cluster.state import assess
+from helios_desktop.core.model.formatting import age_text, date_text, time_text
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import environment_of
@@ -99,7 +98,7 @@ class Header(QWidget):
             return
         health, now_ns = view.health, view.now_ns
         problem = self._problems.update(active_observers(view.state), now_ns)
-        headline = headline_of(health, view.state, problem, now_ns)
+        headline = headline_of(health, problem, now_ns)
         if (health.level, view.is_replay) != (self._level, self._has_replay_bar):
             self._level, self._has_replay_bar = health.level, view.is_replay
             self.update()
@@ -319,19 +318,16 @@ class _Badge(QWidget):
         painter.drawText(self.rect(), Qt.AlignmentFlag.AlignCenter, self.text)
 
 
-def headline_of(health: ClusterHealth, state: ClusterState, problem: ConnectionProblem | None, now_ns: int) -> Headline:
+def headline_of(health: ClusterHealth, problem: ConnectionProblem | None, now_ns: int) -> Headline:
     """Return the headline. If the health is unknown, the sentence names the connection problem."""
-    since_ns = health_since_ns(health, state)
-    lasted_ns = 0 if since_ns is None else now_ns - since_ns
+    lasted_ns = 0 if health.since_ns is None else now_ns - health.since_ns
     if health.level is Health.HEALTHY and lasted_ns >= _MINUTE_NS:
         lasted_ns -= lasted_ns % _MINUTE_NS  # seconds would be movement without information
     lasted = "" if lasted_ns < NS else age_text(lasted_ns)
     duration = f"for {lasted}" if lasted and health.level in _LEVELS_WITH_FOR else lasted
     sentence = health.detail
     if problem is not None and health.level is Health.UNKNOWN:
-        sentence = f"{problem.sentence} Writes may still work."
-    elif health.has_leader and (latency_ms := commit_latency_ms(state) or 0) >= SLOW_MS:
-        sentence = f"Each write takes about {latency_text(latency_ms)}. {sentence}"
+        sentence = f"{problem.sentence} {health.writes_text}"
     return Headline(health.headline, duration, sentence)
 
 

@@ -6,18 +6,10 @@ from PySide6.QtCore import QPointF, QRectF, Qt
 from PySide6.QtGui import QColor, QFont, QFontMetricsF, QPainter, QPaintEvent, QResizeEvent
 from PySide6.QtWidgets import QAbstractButton, QWidget
 
-from helios_desktop.core.cluster.health import (
-    LOST,
-    ClusterHealth,
-    Health,
-    MemberHealth,
-    Reachability,
-    loss_cause,
-    lost_since_ns,
-)
-from helios_desktop.core.cluster.replication import SLOW_MS
-from helios_desktop.core.cluster.state import ClusterState, NodeState, Role
+from helios_desktop.core.cluster.health import ClusterHealth, Health, MemberHealth, Reachability
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.formatting import TimeStyle, age_text, count_text, latency_text, time_text
+from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.qt.style.icons import ROLE_SYMBOLS, draw_symbol
 from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for
@@ -188,49 +180,50 @@ _ORDER: Final = (Role.LEADER, Role.CANDIDATE, Role.FOLLOWER, Role.UNKNOWN, Role.
 def tiles_of(state: ClusterState, health: ClusterHealth, now_ns: int, times: TimeStyle) -> list[Tile]:
     """Return a tile per member: first those with a problem, then the leader, then the others."""
     members = [health.members.get(name) or MemberHealth(name) for name in state.nodes]
-    members.sort(key=lambda one: (one.reachability not in LOST, _ORDER.index(_role(one, state)), one.id))
-    tiles = [_tile(one, state.nodes[one.id], state, now_ns, times) for one in members]
-    for problem in reversed(health.problems):
-        tiles = [
-            tile._replace(detail=_joined(problem.word, problem.detail), has_problem=not problem.is_minor)
-            if tile.node == problem.node and not tile.is_lost
-            else tile
-            for tile in tiles
-        ]
-    return sorted(tiles, key=lambda tile: (not tile.is_lost, not tile.has_problem))
+    members.sort(key=lambda one: (_ORDER.index(_last_role(one, state)), one.id))
+    tiles = [_with_finding(_tile(one, state, health, now_ns, times), one, health) for one in members]
+    return sorted(tiles, key=lambda tile: (not tile.is_lost, tile.node if tile.is_lost else "", not tile.has_problem))
 
 
-def _role(member: MemberHealth, state: ClusterState) -> Role:
-    """Return the current role, or the last one that was reported."""
-    role = state.nodes[member.id].role if member.role is Role.UNKNOWN else member.role
-    return Role.UNKNOWN if role is Role.UNREACHABLE else role
+def _last_role(member: MemberHealth, state: ClusterState) -> Role:
+    """Return the current role, or the last one that was known if nothing is known about the member now."""
+    if member.role is not Role.UNKNOWN or member.reachability is not Reachability.UNKNOWN:
+        return member.role
+    roles = (span.role for span in reversed(state.role_spans.get(member.id, ())))
+    return next((role for role in roles if role is not Role.UNKNOWN), None) or Role.UNKNOWN
 
 
-def _tile(member: MemberHealth, node: NodeState, state: ClusterState, now_ns: int, times: TimeStyle) -> Tile:
-    role = _role(member, state)
-    if member.reachability in LOST:
-        partitioned = member.reachability is Reachability.PARTITIONED
-        word = "Partitioned" if partitioned else "Unreachable"
-        lost_ns = lost_since_ns(member, state)
-        since = "" if lost_ns is None else _since_text(lost_ns, now_ns, times)
-        since = f"{loss_cause(member, state)} {since}".strip()
+def _with_finding(tile: Tile, member: MemberHealth, health: ClusterHealth) -> Tile:
+    """Return the tile with what is wrong with a member that is not lost, in place of its values."""
+    if member.is_lost or not member.label:
+        return tile
+    found = next((one for one in health.findings if member.id in one.nodes and one.label == member.label), None)
+    has_problem = found is None or found.level is not Health.HEALTHY
+    return tile._replace(detail=_joined(member.label, found.detail if found else ""), has_problem=has_problem)
+
+
+def _tile(member: MemberHealth, state: ClusterState, health: ClusterHealth, now_ns: int, times: TimeStyle) -> Tile:
+    node, role = state.nodes[member.id], _last_role(member, state)
+    if member.is_lost:
+        word = member.reachability.value.capitalize()
+        cause = "" if member.label == word else member.label[:1].lower() + member.label[1:]
+        since = f"{cause} {_since_text(member.since_ns, now_ns, times)}".strip()
         behind = f"{count_text(node.lag)} {'entry' if node.lag == 1 else 'entries'} behind" if node.lag else ""
-        return Tile(node.id, "cross", word, _joined(since, behind), is_lost=True, role=Role.UNREACHABLE)
+        return Tile(node.id, "cross", word, _joined(since, behind), is_lost=True)
     if member.role is Role.UNKNOWN and member.reachability is Reachability.UNKNOWN:
         ago = "" if node.reported_ns is None else f"{age_text(now_ns - node.reported_ns)} ago"
-        was = {Role.LEADER: "was leader", Role.FOLLOWER: "was follower", Role.CANDIDATE: "was candidate"}
+        was = "Unknown" if role is Role.UNKNOWN else f"was {role.value}"
         symbol = {Role.LEADER: "star_outline", Role.FOLLOWER: "dot_outline"}.get(role, "question")
-        return Tile(node.id, symbol, was.get(role, "Unknown"), _joined(_term(node), ago), is_past=True, role=role)
+        return Tile(node.id, symbol, was, _joined(_term(node.term), ago), is_past=True, role=role)
     if role is Role.LEADER:
-        since = "" if state.leader_since_ns is None else _since_text(state.leader_since_ns, now_ns, times)
-        detail = _joined(_term(node), since)
+        detail = _joined(_term(health.term), _since_text(health.leader_since_ns, now_ns, times))
     elif role is Role.CANDIDATE:
-        detail = _term(node)
+        detail = _term(node.term)
     else:
         lag = "" if node.lag is None else f"lag {count_text(node.lag)}"
         latency = None if node.latency is None else node.latency.p50_value_ms or node.latency.avg_value_ms
-        delay = "" if latency is None else ("slow: " if latency >= SLOW_MS else "") + latency_text(latency)
-        detail = _joined(lag, delay) or _term(node)
+        delay = "" if latency is None else latency_text(latency)
+        detail = _joined(lag, delay) or ("" if node.is_stale else _term(node.term))
     return Tile(node.id, ROLE_SYMBOLS[role], role_word(role), detail, role=role)
 
 
@@ -238,11 +231,13 @@ def _joined(*parts: str) -> str:
     return "  ·  ".join(part for part in parts if part)
 
 
-def _term(node: NodeState) -> str:
-    return "" if node.term is None else f"term {count_text(node.term)}"
+def _term(term: int | None) -> str:
+    return "" if term is None else f"term {count_text(term)}"
 
 
-def _since_text(at_ns: int, now_ns: int, times: TimeStyle) -> str:
+def _since_text(at_ns: int | None, now_ns: int, times: TimeStyle) -> str:
+    if at_ns is None:
+        return ""
     if now_ns - at_ns >= _DAY_NS or times is TimeStyle.RELATIVE:
         return f"for {age_text(now_ns - at_ns)}"
     return f"since {time_text(at_ns, times)}"

@@ -90,7 +90,7 @@ class StartPage(QWidget):
             view,
             ("arrow", "Connect to a cluster", "Connect…"),
             "You need the address of a Helios gateway or of an etcd member, and a login.",
-            "With the address of a gateway.",
+            "With the address of a server.",
         )
         self.recording = StartChoice(
             view,

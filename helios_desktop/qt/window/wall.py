@@ -7,11 +7,9 @@ from PySide6.QtCore import QEvent, QObject, QPointF, QRectF, Qt
 from PySide6.QtGui import QKeyEvent, QMouseEvent, QPainter, QPaintEvent, QPen
 from PySide6.QtWidgets import QMainWindow, QWidget
 
-from helios_desktop.core.cluster.health import Health
-from helios_desktop.core.cluster.role_history import leadership_intervals
+from helios_desktop.core.cluster.health import Health, Writes
 from helios_desktop.core.model.formatting import (
     TimeStyle,
-    age_text,
     clock_style,
     minute_text,
     rate_text,
@@ -21,6 +19,7 @@ from helios_desktop.core.model.formatting import (
 )
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import environment_of
+from helios_desktop.qt.graphs.history import outage_bands
 from helios_desktop.qt.graphs.time_axis import tick_text
 from helios_desktop.qt.style.icons import LEVEL_SYMBOLS, draw_symbol
 from helios_desktop.qt.view import ViewContext
@@ -69,7 +68,7 @@ class WallDisplay(QWidget):
         """The same headline as in the header of the window."""
         view = self._view
         problem = self._problems.update(active_observers(view.state), view.now_ns)
-        return headline_of(view.health, view.state, problem, view.now_ns)
+        return headline_of(view.health, problem, view.now_ns)
 
     def toggle(self) -> None:
         """Open it, or leave it."""
@@ -195,7 +194,7 @@ class WallDisplay(QWidget):
         view, theme, source = self._view, self._view.theme, self._view.source
         if source is None or room.height() < 100:
             return
-        rate = current_commits(source, is_stopped=view.health.has_leader is False)
+        rate = current_commits(source, is_stopped=view.health.writes is Writes.STOPPED)
         number, unit = split_unit(rate_text(rate))
         draw_text(painter, QPointF(_MARGIN, room.top() + 18), "Commits", theme.text_secondary, _TEXT)
         end = draw_text(painter, QPointF(_MARGIN, room.top() + 66), number, theme.text, _NAME, MEDIUM)
@@ -211,17 +210,14 @@ class WallDisplay(QWidget):
         for y, text in ((room.top(), f"{top:g}"), (room.bottom(), "0")):
             painter.fillRect(QRectF(room.left(), y, room.width(), 1.5), theme.hairline)
             draw_text_before(painter, QPointF(room.left() - 12, y), text, theme.text_tertiary, _AXIS)
-        for one in leadership_intervals(view.state):
-            if one.leader is None and one.is_known and one.until_ns / NS > since:
-                left = room.left() + max(0.0, one.since_ns / NS - since) * wide
-                right = room.left() + min(until - since, one.until_ns / NS - since) * wide
-                if right - left < _MIN_GAP_PX:
-                    right = left + _MIN_GAP_PX / 2
-                painter.fillRect(QRectF(left, room.top(), right - left, room.height()), theme.no_leader)
-                text = f"no leader, {age_text(one.until_ns - one.since_ns)}"
-                at = QPointF(left - 16, room.bottom() - 30)
-                if one.until_ns - one.since_ns >= 5 * NS and left - room.left() > 300:
-                    draw_text_before(painter, at, text, theme.critical_text, _AXIS)
+        for one in outage_bands(view.state, round(since * NS), view.now_ns):
+            left = room.left() + max(0.0, one.since_ns / NS - since) * wide
+            right = room.left() + min(until - since, one.until_ns / NS - since) * wide
+            if right - left < _MIN_GAP_PX:
+                right = left + _MIN_GAP_PX / 2
+            painter.fillRect(QRectF(left, room.top(), right - left, room.height()), theme.no_leader)
+            if one.until_ns - one.since_ns >= 5 * NS and left - room.left() > 400:
+                draw_text_before(painter, QPointF(left - 16, room.bottom() - 30), one.text, theme.critical_text, _AXIS)
         breaks = [] if series is None else series.breaks_s.tolist()
         draw_graph(painter, room, samples, breaks, (since, until), top, QPen(theme.text, 3))
         self._draw_axis(painter, room, since, until)

@@ -1,8 +1,9 @@
 """Explains why a graph is empty, and what to do about it. Pure functions of the state."""
 
-from helios_desktop.core.cluster.state import ClusterState, ObserverState, Role
+from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.model.formatting import amount_text
-from helios_desktop.core.model.observation import STATUS_PERIOD_S, Cause, Phase
+from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.qt.wording.connection_text import (
@@ -19,47 +20,51 @@ def latency_absence(state: ClusterState, now_ns: int) -> str:
     """Return why there is no latency."""
     if reason := _common_absence(state, Topic.LATENCY, now_ns):
         return reason
-    gateways = [observer for observer in state.observers.values() if observer.node is not None]
-    only = gateways[0] if len(gateways) == 1 else None
-    if state.leader is None and only is not None and _role(only) is Role.FOLLOWER and only.is_go_gateway:
+    leader = state.health.leader
+    servers = [observer for observer in state.observers.values() if observer.node is not None]
+    only = servers[0] if len(servers) == 1 else None
+    if (
+        leader is None
+        and only is not None
+        and only.report.has_role(Role.FOLLOWER)
+        and not only.capabilities.names_leader
+    ):
         return (
             "No data: latency is measured by the leader, and the leader is unknown. "
             f"This is the gateway of {only.node}, a follower. Add the gateways of the other nodes to this connection."
         )
-    if state.leader is None:
+    if leader is None:
         return "No data: latency is measured by the leader, and no leader is known."
-    if any(observer.is_member for observer in gateways if observer.node == state.leader):
-        return f"No latency yet: {state.leader} is asked for it every few seconds."
-    if state.members == {state.leader}:
-        return f"No data: {state.leader} is the only member, so it sends no RPCs."
-    if all(observer.node != state.leader for observer in gateways):
-        return f"No data: latency is measured by the leader. Add {state.leader}'s gateway to this connection."
-    if any(observer.is_go_gateway for observer in gateways if observer.node == state.leader):
-        return f"No latency yet: waiting for {state.leader}'s gateway, which is polled over REST every few seconds."
-    return f"No latency yet: waiting for {state.leader}'s gateway, which sends it once per second."
+    if not all(observer.capabilities.reports_latency for observer in servers):
+        return "No data: the members do not report the latency of their RPCs."
+    if state.members.keys() == {leader}:
+        return f"No data: {leader} is the only member, so it sends no RPCs."
+    own = next((observer for observer in servers if observer.node == leader), None)
+    if own is None:
+        return f"No data: latency is measured by the leader. Add {leader}'s gateway to this connection."
+    if not own.capabilities.pushes_changes:
+        return f"No latency yet: waiting for {leader}'s gateway, which is polled over REST every few seconds."
+    return f"No latency yet: waiting for {leader}'s gateway, which sends it once per second."
 
 
 def commit_absence(state: ClusterState, now_ns: int) -> str:
     """Return why there is no commit rate."""
     if reason := _common_absence(state, Topic.STATUS, now_ns):
         return reason
-    return f"No commit rate yet: it needs two status messages (one every {amount_text(STATUS_PERIOD_S, 's')})."
+    return f"No commit rate yet: it needs two status messages (one every {_period_text(state)})."
 
 
 def lag_absence(state: ClusterState, now_ns: int) -> str:
     """Return why there is no replication lag."""
     return (
         _common_absence(state, Topic.STATUS, now_ns)
-        or "No lag yet: it needs status from the leader's gateway and from each follower's."
+        or "No lag yet: it needs the status of the leader and of each follower."
     )
 
 
 def status_absence(state: ClusterState, now_ns: int) -> str:
     """Return why there is no data of the kind that comes with each status."""
-    return (
-        _common_absence(state, Topic.STATUS, now_ns)
-        or f"No data yet: polled every {amount_text(STATUS_PERIOD_S, 's')}."
-    )
+    return _common_absence(state, Topic.STATUS, now_ns) or f"No data yet: polled every {_period_text(state)}."
 
 
 def metric_absence(state: ClusterState, now_ns: int) -> str:
@@ -73,7 +78,7 @@ def metric_absence(state: ClusterState, now_ns: int) -> str:
 def _common_absence(state: ClusterState, topic: Topic, now_ns: int) -> str:
     observers = active_observers(state)
     if not observers:
-        return "No data: not connected. Try the demo or connect to a gateway."
+        return "No data: not connected. Try the demo or connect to a cluster."
     working = [observer for observer in observers if observer.phase in {Phase.SYNCING, Phase.LIVE, Phase.POLLING}]
     if not working:
         if any(is_connecting(observer) and not observer.attempt for observer in observers):
@@ -97,10 +102,12 @@ def _waiting_text(observer: ObserverState, now_ns: int) -> str:
     if cause is Cause.NO_STATUS:
         return f"Connected, but no status received from {gateway}. Check its log."
     if awaits_first_status(observer):
-        period = amount_text(observer.status_period_ns / NS, "s")
+        period = amount_text(observer.capabilities.status_period_ns / NS, "s")
         return f"Connected to {gateway}. Waiting for the first status (one every {period})."
     return ""
 
 
-def _role(observer: ObserverState) -> Role:
-    return Role.UNKNOWN if observer.report.role is None else observer.report.role.value
+def _period_text(state: ClusterState) -> str:
+    """Return how often a status arrives."""
+    periods_ns = (observer.capabilities.status_period_ns for observer in state.observers.values())
+    return amount_text(max(periods_ns) / NS, "s")

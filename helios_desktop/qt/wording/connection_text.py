@@ -8,7 +8,7 @@ from msgspec import Struct
 
 from helios_desktop.core.cluster.connection_stats import is_reported_down, missing_status_cause
 from helios_desktop.core.cluster.health import Health
-from helios_desktop.core.cluster.state import STALE_AFTER_NS, ClusterState, NodeState, ObserverState, Role
+from helios_desktop.core.cluster.state import STALE_AFTER_NS, ClusterState, ObserverState
 from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.model.formatting import age_text, size_text
 from helios_desktop.core.model.observation import Cause, Phase
@@ -238,12 +238,6 @@ def _rejected_text(cause: Cause) -> str:
             return "Not connected (TLS)"
         case _:
             return "Not connected"
-
-
-def is_role_stale(node: NodeState, now_ns: int) -> bool:
-    """Return whether role and term are stale. Those of an unreachable node always are."""
-    is_old = node.reported_ns is None or now_ns - node.reported_ns > STALE_AFTER_NS
-    return node.is_stale or node.role is Role.UNREACHABLE or is_old
 
 
 def recording_text(source: ClusterSource) -> str:

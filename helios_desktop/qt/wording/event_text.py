@@ -5,9 +5,10 @@ from PySide6.QtGui import QColor
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import TimeStyle, interval_text, time_text
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.sentences import plural
-from helios_desktop.core.sources.registry import STREAM
+from helios_desktop.core.sources.registry import read_frame
 from helios_desktop.qt.style.theme import Theme
 
 
@@ -31,15 +32,28 @@ def severity_colour(severity: Severity, theme: Theme) -> QColor:
     }[severity]
 
 
-def origin_text(event: Event) -> str:
+def incident_symbol(incident: Incident) -> str:
+    """Return the symbol of an incident: a cross if it is critical, or if members were lost."""
+    if incident.severity < Severity.WARNING:
+        return "dot" if incident.new_leader is None else "star"
+    has_lost_votes = bool(incident.nodes) and incident.votes is not None and incident.votes.left < incident.votes.voters
+    return "cross" if incident.severity is Severity.CRITICAL or has_lost_votes else "warning"
+
+
+def lasting_colour(symbol: str, theme: Theme) -> QColor:
+    """Return the colour of an incident with this symbol, while it lasts."""
+    return {"cross": theme.critical, "warning": theme.warning}.get(symbol, theme.text_secondary)
+
+
+def origin_text(event: Event, server: str) -> str:
     """Return how the event became known; "" if a server reported it, and nothing else confirms it."""
     if not event.evidence:
         return ""
     if event.is_derived:
-        return f"Inferred from {plural(len(event.evidence), 'message')}; not reported by any gateway."
+        return f"Inferred from {plural(len(event.evidence), 'message')}; not reported by any {server}."
     if any(one is event.observation for one in event.evidence):
-        return "Inferred first, then confirmed by the gateway."
-    return "Reported by the gateway, and confirmed by later messages."
+        return f"Inferred first, then confirmed by the {server}."
+    return f"Reported by the {server}, and confirmed by later messages."
 
 
 def happened_text(event: Event, style: TimeStyle) -> str:
@@ -56,7 +70,7 @@ def evidence_text(observation: Observation) -> str:
     """Return what kind of observation this is."""
     match observation.kind:
         case Kind.FRAME:
-            return STREAM.read_frame(observation.text).type or "message"
+            return read_frame(observation.text).type or "message"
         case Kind.SENT:
             return "sent by Helios Desktop"
         case Kind.REST:

@@ -1,12 +1,14 @@
 """How a period of leadership is described."""
 
 from helios_desktop.core.cluster.role_history import LeadershipInterval
-from helios_desktop.core.model.formatting import UNKNOWN, count_text, duration_text
+from helios_desktop.core.model.formatting import UNKNOWN, count_text
 
 
 def leadership_text(lead: LeadershipInterval) -> str:
     """Return the leader and its term, or how long there was no leader."""
     if lead.leader is None:
-        return f"No leader for {duration_text(lead.duration_ns)}"
+        if lead.outage is not None:
+            return f"No leader for {lead.outage.text}"
+        return "No leader" if lead.is_known else "Leader unknown"
     term = UNKNOWN if lead.term is None else count_text(lead.term)
     return f"Leader {lead.leader} · term {term}"

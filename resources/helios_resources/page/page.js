@@ -182,6 +182,7 @@ function onLost() {
     cluster: $("clusters").selectedOptions[0].textContent,
     environment: overview?.environment ?? "",
     health: "unknown",
+    writes: "unknown",
     headline: "Unknown",
     detail: `No data from the gateway since ${new Date(dataAt).toLocaleString([], TIME)}. `
       + "Check that it is running, and the network path to it.",
@@ -227,13 +228,13 @@ function symbol(name) {
   return svg;
 }
 
-function member({ id, role, reachability, term, lag }) {
+function member({ id, role, reachability, label: problem, term, lag }) {
   const isLost = LOST.includes(reachability);
   const item = element("li", "", isLost ? "lost" : role);
   const label = element("div", "");
   const state = isLost ? reachability : role;
   label.append(element("strong", id), " ", element("span", state[0].toUpperCase() + state.slice(1)));
-  const details = [term === null ? "" : `term ${term}`, lag ? `lag ${lag}` : ""].filter(Boolean);
+  const details = [problem, term === null ? "" : `term ${term}`, lag ? `lag ${lag}` : ""].filter(Boolean);
   label.append(element("small", details.join(" · ")));
   item.append(symbol(isLost ? "lost" : role), label);
   return item;
@@ -249,12 +250,11 @@ function incident({ since, until, text }) {
 
 function show(data) {
   overview = data;
-  const { cluster, environment, health, headline, detail, members, incidents } = overview;
+  const { cluster, environment, health, headline, members, incidents } = overview;
   document.title = `${headline} – ${cluster}`;
   $("cluster").className = health;
   $("environment").textContent = environment;
   $("headline").textContent = headline;
-  $("detail").textContent = detail;
   $("members").replaceChildren(...members.map(member));
   $("incidents").replaceChildren(...incidents.map(incident));
   $("no-incidents").hidden = incidents.length > 0;
@@ -263,13 +263,14 @@ function show(data) {
 
 function showDurations(data) {
   overview = data;
-  const { health, age, incidents } = overview;
+  const { health, detail, age, incidents } = overview;
+  if ($("detail").textContent !== detail) $("detail").textContent = detail;
   $("since").textContent = age && health === "healthy" ? `for ${age}` : age;
   $("incidents").querySelectorAll(".lasted").forEach((span, at) => (span.textContent = incidents[at].lasted));
 }
 
 function withoutDurations(data) {
-  return JSON.stringify(data, (key, value) => (key === "age" || key === "lasted" ? undefined : value));
+  return JSON.stringify(data, (key, value) => (["age", "lasted", "detail"].includes(key) ? undefined : value));
 }
 
 setInterval(checkSilence, 1000);

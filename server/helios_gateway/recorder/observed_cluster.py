@@ -15,9 +15,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.health import is_state_old
 from helios_desktop.core.cluster.series import split_samples
-from helios_desktop.core.cluster.state import ObserverState, observers_by_node
+from helios_desktop.core.cluster.state import ObserverState, is_state_old, observers_by_node
 from helios_desktop.core.config.cluster_config import ClusterConfig, retention_limits
 from helios_desktop.core.config.resolve import MissingLoginError, ResolveError, SourceOptions, resolve_cluster
 from helios_desktop.core.config.saved_clusters import SavedClusters
@@ -211,10 +210,12 @@ class ObservedCluster:
         return self._members
 
     def main_node(self) -> str:
-        """Return the leader; without one, a node that reports a status."""
-        leader = None if self._monitor is None else self._monitor.state.leader
+        """Return the leader if it reports a status; otherwise another node that does."""
+        leader = None if self._monitor is None else self._monitor.state.health.leader
         running = (node for node in self._members if self.is_running(node))
-        return leader or next(running, next(iter(self._members), ""))
+        if leader is not None and leader in self._running:
+            return leader
+        return next(running, next(iter(self._members), ""))
 
     def is_running(self, node: str) -> bool:
         """Return whether the node reports a status at present."""
@@ -240,13 +241,13 @@ class ObservedCluster:
         status = report.status.value
         return Status(
             node_id=node,
-            state=(status.state or "unknown").capitalize(),
+            state=status.role.value.capitalize(),
             term=status.term or 0,
             commit_index=status.commit_index or 0,
-            last_applied=status.last_applied or 0,
-            leader=status.leader_id or "",
+            last_applied=status.applied_index or 0,
+            leader=status.leader or "",
             peers=tuple(member for member in self._members if member != node),
-            snapshot_last=status.snapshot_last,
+            snapshot_last=None if report.snapshot is None else report.snapshot.value.index,
         )
 
     def latency(self, node: str) -> Latency | None:
@@ -356,7 +357,10 @@ class ObservedCluster:
         self._running = frozenset(
             node
             for node, observer in observers_by_node(state.observers.values()).items()
-            if node in state.nodes and not observer.is_stale and not observer.is_down
+            if node in state.nodes
+            and not observer.is_stale
+            and observer.report.stopped is None
+            and not observer.is_refused
         )
         for node in before:
             if node not in state.nodes:

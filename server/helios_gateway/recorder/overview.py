@@ -6,10 +6,11 @@ from collections.abc import Iterable
 from typing import Any, Final
 
 from helios_desktop.core.cluster.fold import fold
-from helios_desktop.core.cluster.health import HIGH_LAG, LOST, assess, health_since_ns
-from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.model.event import Event, Incident, timestamp_or_none
+from helios_desktop.core.cluster.replication import HIGH_LAG
+from helios_desktop.core.cluster.state import ClusterState, assess
+from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.formatting import age_text
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.incident_list import incident_rows
 from helios_desktop.core.model.messages import ServerError, StateChange
 from helios_desktop.core.model.observation import (
@@ -20,14 +21,14 @@ from helios_desktop.core.model.observation import (
     connection_observation,
     tick,
 )
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, timestamp_or_none
 from helios_desktop.core.sources.failures import explain
 from helios_gateway.backend import NodeEvent, NodeStarted, NodeStopped, Notice
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from helios_gateway.websocket.envelopes import Envelopes
 
 _MAX_EVENTS: Final = 200
-"""How many events about the start or end of an incident are kept."""
+"""How many events about incidents are kept."""
 MAX_INCIDENTS: Final = 50
 _MAX_IDLE_NS: Final = 5 * NS
 
@@ -47,13 +48,14 @@ class Overview:
     def describe(self, state: ClusterState, now_ns: int) -> dict[str, Any]:
         """Return the page's data as a JSON object. Members that are lost, and the latest incidents, come first."""
         health = assess(state, now_ns)
-        members = sorted(health.members.values(), key=lambda one: (one.reachability not in LOST, one.id))
+        members = sorted(health.members.values(), key=lambda one: (not one.is_lost, one.id))
         rows = incident_rows(self._events, [now_ns])
-        since_ns = health_since_ns(health, state)
+        since_ns = health.since_ns
         return {
             "cluster": self._name,
             "environment": "DEMO" if state.is_simulated else self._environment,
             "health": health.level.value,
+            "writes": health.writes.value,
             "headline": health.headline,
             "detail": health.detail if health.members else _connection_problem(state) or health.detail,
             "since": timestamp_or_none(since_ns),
@@ -61,8 +63,9 @@ class Overview:
             "members": [
                 {
                     "id": member.id,
-                    "role": member.role.value.lower(),
+                    "role": member.role.value,
                     "reachability": member.reachability.value,
+                    "label": member.label,
                     "term": None if (node := state.nodes.get(member.id)) is None else node.term,
                     "lag": None if node is None or (node.lag or 0) < HIGH_LAG else node.lag,
                 }

@@ -37,7 +37,7 @@ async def test_changes_between_two_times_of_day(recorded: Path) -> None:
     assert lines[0].startswith("Before  2024-01-15 10:30:19.623 UTC  ")
     assert lines[1].startswith("After   2024-01-15 10:30:49.623 UTC  ")
     assert [line.split()[:6] for line in lines[3:6]] == [
-        ["•", "Leader", "node1", "→", "node2"],
+        ["•", "Leader", "node1", "→", "node2", "no"],
         ["•", "Role", "node1", "Leader", "→", "Follower"],
         ["•", "Term", "5", "→", "6"],
     ]

@@ -62,7 +62,7 @@ async def test_json_has_cause_times_and_duration(observations: list[Observation]
     path = tmp_path / "a.helios"
     write_journal(path, observations)
     first, second = map(json.loads, await show(path, as_json=True))
-    assert (first["type"], first["severity"], first["node_id"]) == ("incident", "warning", "node2")
+    assert (first["type"], first["severity"], first["node_ids"]) == ("incident", "warning", ["node2"])
     assert first["since"] < first["until"] < second["since"]
     assert second["until"] is None
     assert 15 <= first["duration_s"] <= 30

@@ -98,6 +98,10 @@ class Scene:
         self.now_ns = until_ns
         return events
 
+    def tick(self) -> tuple[Event, ...]:
+        """Fold a tick now, so that the view is up to date."""
+        return self.see(tick(self.now_ns))
+
     def live(self, *observers: str) -> tuple[Event, ...]:
         """Open the next connection to each gateway."""
         events: tuple[Event, ...] = ()
@@ -195,6 +199,12 @@ class Scene:
     def observer(self, name: str) -> ObserverState:
         """Return the state of one gateway."""
         return self.state.observers[name]
+
+    @property
+    def commit_index(self) -> int | None:
+        """The commit index in the latest status that was applied."""
+        statuses = [one.report.status for one in self.state.observers.values() if one.report.status is not None]
+        return max(statuses, key=lambda status: status.at_ns).value.commit_index
 
     def node(self, name: str) -> NodeState:
         """Return the merged state of one member."""

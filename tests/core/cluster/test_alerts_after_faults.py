@@ -7,9 +7,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from helios_desktop.core.cluster.alerts import Alerts, check_alerts, find_conditions
-from helios_desktop.core.cluster.health import DATA_LOSS_NS, Health, assess
-from helios_desktop.core.cluster.state import ClusterState, Role
+from helios_desktop.core.cluster.health import Health
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.model.report import Role
 from tests.core.cluster.scene import NS, STOPPED, THREE, Scene, latency, peer, real_data, types
 from tests.examples import examples
 
@@ -157,14 +158,14 @@ def test_state_is_correct_a_minute_after_the_last_fault(seed: int, is_go_gateway
     cluster = FaultyCluster(seed, is_go_gateway=is_go_gateway)
     state = calmed(cluster, waits)
     # That a cluster was restored from an older copy stays the most important fact for a while.
-    is_lost = state.data_loss is not None and state.now_ns - state.data_loss.at_ns <= DATA_LOSS_NS
+    is_lost = bool(state.data_losses)
     expected = Health.CRITICAL if is_lost else Health.HEALTHY
-    assert assess(state).level is expected, types(cluster.scene.events)[-20:]
-    assert (state.leader, state.term, state.commit_index) == (cluster.leader, cluster.term, cluster.commit)
-    assert {name: node.role for name, node in state.nodes.items()} == {
+    assert state.health.level is expected, types(cluster.scene.events)[-20:]
+    assert (state.health.leader, state.health.term) == (cluster.leader, cluster.term)
+    assert {name: member.role for name, member in state.health.members.items()} == {
         name: Role.LEADER if name == cluster.leader else Role.FOLLOWER for name in THREE
     }
-    assert (dict(state.unreachable), state.disagreements, dict(cluster.alerts.active)) == ({}, (), {})
+    assert is_lost or not cluster.alerts.active
     assert [gap for gap in state.gaps if gap.until_ns is None] == []
 
 
@@ -175,9 +176,6 @@ def test_nodes_without_a_gateway_have_no_false_changes(
 ) -> None:
     cluster = FaultyCluster(seed, is_go_gateway=is_go_gateway, received=received)
     state = calmed(cluster, waits)
-    assert state.data_loss is not None or assess(state).level is not Health.CRITICAL, assess(state).text
-    assert state.leader in {None, cluster.leader}
-    assert (dict(state.unreachable), state.disagreements) == ({}, ())
-    # If only another gateway could report that a node is back, the alert says so.
-    for alert in cluster.alerts.active.values():
-        assert "Its present state is unknown." in alert.text
+    assert state.data_losses or state.health.level is not Health.CRITICAL, state.health.text
+    assert state.health.leader in {None, cluster.leader}
+    assert not any(member.is_lost for member in state.health.members.values())

@@ -1,13 +1,16 @@
 """Conditions that are worth an alert, and those that are unknown."""
 
+from msgspec.structs import replace
+
 from helios_desktop.core.cluster.alerts import find_conditions
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.alert import Condition
-from helios_desktop.core.model.event import Incident, IncidentCause
 from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Cause, Kind, Phase
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.helios.subscription import subscribe_frame
+from tests.core.cluster.reporting import watched
 from tests.core.cluster.scene import NS, STOPPED, THREE, Scene, three_live
 
 
@@ -34,11 +37,11 @@ def test_incident_of_a_member_has_its_name_time_and_consequence() -> None:
     scene.wait(1)
     condition = found(scene)["incident"]
     assert (condition.subject, condition.severity) == ("node3", Severity.WARNING)
-    assert condition.text == "node3 is stopped. Writes work. One more failure stops them."
+    assert condition.text == f"node3 is stopped. {scene.state.health.writes_text}"
     assert 0 <= (condition.since_ns or 0) - stopped_ns <= 6 * NS
 
 
-def test_incident_of_a_node_without_valid_reports_says_that_its_state_is_unknown() -> None:
+def test_incident_of_a_node_without_valid_reports_stays_a_condition() -> None:
     scene = three_live()
     scene.frame("node3", "error", STOPPED)
     scene.wait(5)
@@ -47,7 +50,7 @@ def test_incident_of_a_node_without_valid_reports_says_that_its_state_is_unknown
     for node in THREE:
         scene.phase(node, Phase.BACKOFF, Cause.SERVER_CLOSED)
     scene.wait(20)
-    assert found(scene)["incident"].text == "node3 was stopped. Its present state is unknown."
+    assert found(scene)["incident"].text == "node3 is stopped. Whether writes work is unknown."
 
 
 def test_all_nodes_stopped_is_an_outage_and_no_lost_gateway() -> None:
@@ -59,13 +62,6 @@ def test_all_nodes_stopped_is_an_outage_and_no_lost_gateway() -> None:
     assert {one.kind for one in conditions} == {"incident"}
     assert conditions[-1].text.endswith(" Writes are stopped.")
     assert conditions[-1].severity is Severity.CRITICAL
-
-
-def test_data_loss_stays_a_critical_condition() -> None:
-    scene = three_live()
-    loss = Incident(IncidentCause.DATA_LOST, "", scene.now_ns, scene.now_ns)
-    (condition,) = find_conditions(scene.state, data_losses=(loss,)).conditions
-    assert (condition.text, condition.severity) == ("The cluster came back with older data or none.", Severity.CRITICAL)
 
 
 def test_lost_gateway_is_a_condition_of_its_own() -> None:
@@ -112,7 +108,8 @@ def test_split_brain_is_a_critical_incident() -> None:
     scene.status("node2", "Leader", 1)
     scene.wait(1)
     condition = found(scene)["incident"]
-    assert (condition.text, condition.severity) == ("Split brain: two leaders in one term.", Severity.CRITICAL)
+    assert condition.text.startswith("Split brain: node1 and node2 ")
+    assert condition.severity is Severity.CRITICAL
 
 
 def test_stopped_node_explains_why_its_gateway_is_lost() -> None:
@@ -134,3 +131,28 @@ def test_stopped_node_explains_why_its_gateway_is_lost() -> None:
         scene.real_status("node2:8443", node="node2")
     scene.wait(1)
     assert set(found(scene)) == {"incident"}
+
+
+def with_incident(severity: Severity, back_ns: int | None = None) -> ClusterState:
+    phrases = ("node3 is gone", "node3 was gone")
+    incident = Incident(
+        subject="node3",
+        cause="stopped",
+        nodes=("node3",),
+        since_ns=0,
+        phrases=phrases,
+        severity=severity,
+        back_ns=back_ns,
+    )
+    return replace(watched(*THREE).state, open_incidents=(incident,))
+
+
+def test_incident_that_seems_to_be_over_is_an_ending_condition() -> None:
+    (condition,) = find_conditions(with_incident(Severity.CRITICAL, back_ns=NS)).conditions
+    assert (condition.text, condition.severity, condition.is_ending) == ("node3 was gone.", Severity.CRITICAL, True)
+
+
+def test_planned_work_ends_the_condition_with_its_sentence() -> None:
+    conditions = find_conditions(with_incident(Severity.NOTICE))
+    assert conditions.conditions == ()
+    assert conditions.ended["incident", "node3"].text == "node3 is gone."

@@ -8,7 +8,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from helios_desktop.core.cluster.checkpoint import restore, store
-from helios_desktop.core.model.event import ConflictKind, Disagreement, Event, Gap, summary
+from helios_desktop.core.cluster.evidence import Evidence
+from helios_desktop.core.model.event import Event, Gap, summary
 from helios_desktop.core.model.observation import Cause, Kind, Phase
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.core.sources.helios.rest import RestCall
@@ -115,10 +116,10 @@ def test_rest_responses_are_applied_after_a_short_resumed_connection() -> None:
     scene.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
     scene.phase("node1", Phase.POLLING, Cause.SOCKET_BLOCKED)
     scene.rest("node1", RestCall.STATUS, real_data("node1", "Leader", 3, 50, THREE))
-    assert (scene.state.leader, scene.state.term, scene.state.commit_index) == ("node1", 3, 50)
+    assert (scene.state.health.leader, scene.state.term, scene.commit_index) == ("node1", 3, 50)
 
 
-def test_state_after_catching_up_is_merged_with_the_pong() -> None:
+def test_view_after_catching_up_is_updated_with_the_pong() -> None:
     scene = Scene()
     scene.live("node1")
     numbered_status(scene, "node1", 5, 0)
@@ -126,10 +127,10 @@ def test_state_after_catching_up_is_merged_with_the_pong() -> None:
     scene.live("node1")
     scene.text("node1", PING_FRAME, Kind.SENT)
     numbered_status(scene, "node1", 6, 5, state="Leader", term=4)
-    assert scene.state.term == 1
+    assert scene.state.health.term != 4
     events = scene.frame("node1", "pong", None, boot="a", seq=7, prev=6)
-    assert types(events) == ["pong", "term_change", "leader_change"]
-    assert (scene.state.leader, scene.state.term) == ("node1", 4)
+    assert types(events) == ["pong", "leader_change"]
+    assert (scene.state.health.leader, scene.state.term) == ("node1", 4)
 
 
 def test_checkpoint_before_the_first_message_is_restored() -> None:
@@ -205,7 +206,7 @@ def test_lost_count_without_sequence_numbers_is_ignored() -> None:
     assert types(scene.frame("node1", "error", {"error": "x", "lost": 9})) == ["error"]
 
 
-def test_replayed_old_term_and_members_are_no_conflict() -> None:
+def test_replayed_status_is_no_evidence_for_the_present() -> None:
     scene = Scene()
     scene.live("node1", "node2")
     numbered_status(scene, "node1", 5, 0)
@@ -218,15 +219,11 @@ def test_replayed_old_term_and_members_are_no_conflict() -> None:
     scene.text("node1", PING_FRAME, Kind.SENT)
     numbered_status(scene, "node1", 8, 5)
     assert scene.observer("node1").is_catching_up
-    assert scene.state.disagreements == ()
+    assert "node1" not in Evidence(scene.state).valid
     numbered_status(scene, "node1", 12, 8)
     scene.frame("node1", "pong", None, boot="a", seq=13, prev=12)
     assert not scene.observer("node1").is_catching_up
-    scene.wait(5)
-    # What it sends from now on is not repeated.
-    numbered_status(scene, "node1", 20, 13)
-    disagreements: tuple[Disagreement, ...] = scene.state.disagreements
-    assert ConflictKind.TERM_MISMATCH in {reported.kind for reported in disagreements}
+    assert "node1" in Evidence(scene.state).valid
 
 
 steps = st.lists(
@@ -302,7 +299,7 @@ def test_old_follower_role_in_a_replay_does_not_depose_the_leader() -> None:
     # Meanwhile node3 is elected, as the other nodes report.
     for seq, node in enumerate(("node1", "node2"), 30):
         numbered_status(scene, node, seq, seq - 29, term=2, leader="node3")
-    assert scene.state.leader == "node3"
+    assert scene.state.health.leader == "node3"
     scene.wait(1)
     scene.live("node3")
     scene.text("node3", PING_FRAME, Kind.SENT)

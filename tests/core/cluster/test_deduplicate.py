@@ -57,7 +57,7 @@ def test_push_after_the_status_completes_the_inferred_change() -> None:
 def test_status_after_a_push_fills_in_the_term() -> None:
     scene = real()
     (pushed,) = scene.frame("node2", "state_change", {"old_state": "", "new_state": "Leader", "term": 0})[:1]
-    assert pushed.body == StateChange("Follower", "Leader", 5)  # from what is known
+    assert pushed.body == StateChange("Follower", "Leader", 0)  # the old role is known, the new term is not
     scene.wait(2)
     scene.real_status("node2", "Leader", 6)
     (reported,) = of_type(scene, "state_change")
@@ -83,8 +83,8 @@ def test_inferred_election_events_have_evidence_and_interval() -> None:
     derived = [event for event in scene.events if event.is_derived and event.at_ns == scene.now_ns]
     assert [event.type for event in derived] == ["state_change", "term_change", "leader_change"]
     for event in derived:
-        assert len(event.evidence) == 2
-        assert event.after_ns == event.evidence[0].received_ns < event.at_ns
+        assert event.evidence[-1] is event.observation
+        assert event.after_ns == event.at_ns - 5 * NS
 
 
 def test_two_pushes_from_one_node_are_two_events() -> None:

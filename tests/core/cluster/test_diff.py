@@ -16,18 +16,19 @@ from helios_desktop.core.cluster.diff import (
     UnknownFacts,
     difference,
 )
+from helios_desktop.core.cluster.health import ClusterHealth, MemberHealth, Reachability
 from helios_desktop.core.cluster.state import (
     BlindSpan,
     ClusterState,
     LeadershipSpan,
     NodeState,
     ObserverState,
-    Role,
-    Sourced,
 )
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.messages import Snapshot, Stats
 from helios_desktop.core.model.observation import Kind, Observation, Phase
+from helios_desktop.core.model.report import ListedMember, Role, Sourced
+from tests.core.cluster.reporting import viewed
 from tests.core.cluster.scene import NS, START_S, STOPPED, Scene, latency, peer, three_live
 from tests.examples import examples
 
@@ -45,17 +46,13 @@ def node_states(node: str, now_ns: int) -> st.SearchStrategy[NodeState]:
     return st.builds(
         NodeState,
         id=st.just(node),
-        role=st.sampled_from(Role),
         commit_index=indices,
         last_applied=indices,
         lag=indices,
         lag_ns=st.just(now_ns),
         reported_ns=st.just(now_ns),
-        own_report_ns=st.just(now_ns),
         is_stale=st.booleans(),
-        is_own_report_stale=st.booleans(),
         snapshot=snapshots,
-        is_reachable=st.sampled_from((None, True, False)),
     )
 
 
@@ -66,11 +63,17 @@ def states(draw: st.DrawFn, now_ns: int = THEN_NS) -> ClusterState:
     led = draw(st.none() | st.sampled_from(MEMBERS))
     return ClusterState(
         now_ns=now_ns,
-        members=members,
+        members={node: ListedMember(node) for node in sorted(members)},
         nodes={node: draw(node_states(node, now_ns)) for node in sorted(members)},
         term=draw(st.none() | st.integers(0, 9)),
-        leader=led,
-        leaderships=draw(st.sampled_from(((), (LeadershipSpan(led, 1, THEN_NS - NS),)))),
+        health=ClusterHealth(
+            leader=led,
+            members={
+                node: MemberHealth(node, draw(st.sampled_from(Role)), draw(st.sampled_from(Reachability)))
+                for node in sorted(members)
+            },
+        ),
+        leaderships=draw(st.sampled_from(((), (LeadershipSpan(led or "node1", 1, THEN_NS - NS),)))),
         blind_spans=draw(st.sampled_from(((), (BlindSpan(now_ns - NS),)))),
         observers={"node1": ObserverState("node1", phase=draw(st.sampled_from(Phase)))},
     )
@@ -90,7 +93,7 @@ def known_indices(state: ClusterState) -> dict[tuple[str, FactKind], int]:
     return {
         (node.id, kind): index
         for node in state.nodes.values()
-        if not node.is_own_report_stale and node.role is not Role.UNREACHABLE
+        if not node.is_stale
         for kind, index in ((FactKind.COMMIT_INDEX, node.commit_index), (FactKind.APPLIED_INDEX, node.last_applied))
         if index is not None
     }
@@ -112,7 +115,7 @@ def test_each_change_is_listed_once_and_unknown_is_never_zero(before: ClusterSta
     assert reported == {key: (old, new) for key, (old, new) in expected.items() if old != new}
     both = bool(before.members and after.members and not before.blind_spans and not after.blind_spans)
     moved = {change.key.node for change in found.changes if change.key.kind is FactKind.MEMBER}
-    assert moved == (before.members ^ after.members if both else set())
+    assert moved == (set(before.members) ^ set(after.members) if both else set())
     assert not {change.key.kind for change in found.changes} & set(found.same)
     weights = [change.severity for change in found.changes]
     assert weights == sorted(weights, reverse=True)
@@ -131,21 +134,22 @@ def test_difference_has_leader_changes_and_leaderless_time() -> None:
     scene = three_live()
     scene.wait(5)
     scene.beat(commit=150)
-    before = scene.state
+    before = viewed(scene)
     scene.frame("node1", "error", STOPPED)
     for node in ("node2", "node3"):
         scene.status(node, "Candidate", 2, 150, "")
     scene.wait(3)
     scene.beat("node3", 2, 750, but=("node1",))
-    found = difference(before, scene.state)
+    found = difference(before, viewed(scene))
     leader = of(found, FactKind.LEADER)
     assert values(leader) == ("node1", "node3")
-    assert found.leadership == LeadershipSummary(1, 0, 3 * NS, is_complete=True)  # it may have led earlier
+    (outage,) = scene.state.outages
+    assert found.leadership == LeadershipSummary(1, 0, outages=(outage,))  # it may have led earlier
     assert values(of(found, FactKind.TERM)) == (1, 2)
     lost = of(found, FactKind.ROLE, "node1")
     assert values(lost) == ("leader", "unreachable")
     assert lost.severity is Severity.CRITICAL
-    assert found.changes[0] is lost
+    assert found.changes[0].key == FactKey(FactKind.INCIDENT, "node1", "stopped")
     commit = of(found, FactKind.COMMIT_INDEX, "node2")
     assert (values(commit), commit.passed_ns) == ((150, 750), 3 * NS)
     assert FactKind.MEMBER in found.same
@@ -156,22 +160,22 @@ def test_difference_has_leader_changes_and_leaderless_time() -> None:
 
 def test_returning_leader_is_a_change() -> None:
     scene = three_live()
-    before = scene.state
+    before = viewed(scene)
     scene.wait(2)
     scene.beat("node2", 2)
     scene.wait(2)
     scene.beat("node1", 3)
-    found = difference(before, scene.state)
+    found = difference(before, viewed(scene))
     assert values(of(found, FactKind.LEADER)) == ("node1", "node1")
     assert found.leadership.elections == 2
 
 
 def test_added_member_has_no_other_changes() -> None:
     scene = three_live()
-    before = scene.state
+    before = viewed(scene)
     scene.live("node4")
     scene.beat(members=("node1", "node2", "node3", "node4"))
-    found = difference(before, scene.state)
+    found = difference(before, viewed(scene))
     assert [change.key for change in found.changes if change.key.node == "node4"] == [FactKey(FactKind.MEMBER, "node4")]
     assert values(of(found, FactKind.MEMBER, "node4")) == (None, True)
     assert found.unknown == ()
@@ -218,13 +222,13 @@ def test_restart_is_detected_by_session_or_uptime() -> None:
     scene = three_live()
     for node, sessions in (("node1", 1), ("node2", None), ("node3", None)):
         uptime(scene, node, "5m0s", sessions)
-    before = scene.state
+    before = viewed(scene)
     scene.wait(600)
     scene.beat()
     uptime(scene, "node1", "15m0s", 3)  # the session counter decides, not the uptime
     uptime(scene, "node2", "6m0s")  # higher than before, but by less than the time that passed
     uptime(scene, "node3", "15m0s")
-    found = difference(before, scene.state)
+    found = difference(before, viewed(scene))
     restarted = [change for change in found.changes if change.key.kind is FactKind.RESTART]
     assert [change.key.node for change in restarted] == ["node1", "node2"]
     assert {change.severity for change in restarted} == {Severity.WARNING}
@@ -233,20 +237,20 @@ def test_restart_is_detected_by_session_or_uptime() -> None:
 def test_unchanged_restart_fact_needs_recent_uptimes() -> None:
     scene = three_live()
     uptime(scene, "node1", "5m0s", 1)
-    before = scene.state
+    before = viewed(scene)
     scene.wait(10)
     scene.beat()
-    assert FactKind.RESTART in difference(before, scene.state).same
+    assert FactKind.RESTART in difference(before, viewed(scene)).same
     scene.wait(2)
-    assert FactKind.RESTART not in difference(before, scene.state).same
+    assert FactKind.RESTART not in difference(before, viewed(scene)).same
 
 
 def test_lag_below_the_write_rate_is_noise() -> None:
     scene = three_live()
-    before = scene.state
+    before = viewed(scene)
     scene.wait(10)
     scene.status("node1", "Leader", commit=10_100)
     scene.status("node2", commit=9_700)
     scene.status("node3", commit=5_000)
-    found = difference(before, scene.state)
+    found = difference(before, viewed(scene))
     assert [change.key.node for change in found.changes if change.key.kind is FactKind.LAG] == ["node3"]

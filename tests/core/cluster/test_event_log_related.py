@@ -30,16 +30,18 @@ def only(scene: Scene, event_type: str) -> Event:
 def test_events_are_related_only_by_their_evidence() -> None:
     scene = election()
     lost, elected = only(scene, "leader_lost"), only(scene, "leader_change")
-    stood, stopped = only(scene, "state_change"), only(scene, "node_unreachable")
+    stopped = only(scene, "node_unreachable")
     assert relation(lost, elected) is Relation.END
     assert relation(elected, lost) is Relation.BEGINNING
-    assert relation(lost, stopped) is Relation.TOGETHER
+    assert relation(next(event for event in scene.events if event.type == "error"), stopped) is Relation.TOGETHER
     assert relation(stopped, only(scene, "node_reachable")) is Relation.END
     assert relation(stopped, elected) is Relation.AROUND
+    inferred = next(
+        event for event in scene.events if event.type == "state_change" and event.node == "node3" and event.is_derived
+    )
     candidacy = next(event for event in scene.events if event.type == "state_change")
-    assert relation(elected, candidacy) is Relation.BASIS
-    assert relation(candidacy, elected) is Relation.CONSEQUENCE
-    assert stood is not candidacy
+    assert relation(inferred, candidacy) is Relation.BASIS
+    assert relation(candidacy, inferred) is Relation.CONSEQUENCE
 
 
 def test_related_events_are_sorted_and_distinct() -> None:
@@ -61,7 +63,9 @@ def test_related_events_are_sorted_and_distinct() -> None:
 def test_related_events_are_found_among_many_others() -> None:
     scene = election()
     lost = scene.events.index(only(scene, "leader_lost"))
-    others = [replace(only(scene, "term_change"), node=f"node{number}", observer=f"{number}") for number in range(30)]
+    others = [
+        replace(only(scene, "node_reachable"), node=f"node{number}", observer=f"{number}") for number in range(30)
+    ]
     log = EventLog()
     log.extend([*scene.events[: lost + 1], *others, *scene.events[lost + 1 :]])
     types = [one.event.type for one in related_events(log, lost)]

@@ -10,23 +10,25 @@ from pathlib import Path
 import pytest
 
 from helios_desktop.core.cluster.fold import fold
-from helios_desktop.core.cluster.health import Health, assess
+from helios_desktop.core.cluster.health import Health, Reachability, Writes
 from helios_desktop.core.cluster.series import SeriesKey
-from helios_desktop.core.cluster.state import ClusterState, Role
-from helios_desktop.core.model.event import Event, LeaderChange, LeaderLost, NodeReach, TermChange, summary
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.event import Event, LeaderChange, NodeReach, TermChange, summary
 from helios_desktop.core.model.messages import PeerChange, Snapshot, StateChange
+from helios_desktop.core.model.report import Role
 from tests.core.cluster.scene import NS, START_S, Scene, captured, keep
 
 SILENT = frozenset({"status", "status_update", "pong", "connection", "latency", "uptime"})
 LEADS = "ƒ leader_change node-3 is leader, term 1"
-SUCCESS = "Healthy. node-3 is leader. Writes work, and the cluster tolerates 1 failure."
-UNKNOWN_PEERS = "Unknown. node-3 is leader. Whether node-1 and node-2 respond is unknown."
+IDLE = (Health.HEALTHY, Writes.IDLE)
+UNKNOWN_PEERS = (Health.UNKNOWN, Writes.IDLE)
 """The leader did not report when its peers responded."""
-NO_LEADER_REPORTED = "Unknown. No gateway reports a leader. Writes may still work."
-STALLED = "Writes are stalled. The commit index does not move, although entries wait."
-THREE = {"node-1": "unknown None None", "node-2": "unknown None None", "node-3": "leader 1 126"}
-"""The result if only the leader is connected: its role, term and commit index, and the names of the other members."""
-EMPTY = {"node-1": "unknown None None", "node-2": "unknown None None", "node-3": "leader 1 1"}
+UNKNOWN = (Health.UNKNOWN, Writes.UNKNOWN)
+STALLED = (Health.CRITICAL, Writes.STOPPED)
+THREE = {"node-1": "follower None None", "node-2": "follower None None", "node-3": "leader 1 126"}
+"""The result if only the leader is connected: its role, term and commit index, and who responds to it."""
+EMPTY = {**THREE, "node-3": "leader 1 1"}
+UNHEARD = {"node-1": "unknown None None", "node-2": "unknown None None"}
 PUSHED_METRICS = "custom_metrics"
 
 
@@ -36,76 +38,76 @@ class Scenario:
 
     leader: str | None
     nodes: dict[str, str]
-    health: str
+    health: tuple[Health, Writes]
     story: list[str] = field(default_factory=lambda: [LEADS])
 
 
-STEADY = Scenario("node-3", THREE, SUCCESS)
+STEADY = Scenario("node-3", THREE, IDLE)
 ERROR = "error adapter error"
 SCENARIOS = {
-    "custom_metrics_rest": Scenario("node-3", EMPTY, SUCCESS, [LEADS, *[PUSHED_METRICS] * 12]),
-    "latency_broadcast": Scenario("node-3", EMPTY, SUCCESS),
+    "custom_metrics_rest": Scenario("node-3", EMPTY, IDLE, [LEADS, *[PUSHED_METRICS] * 12]),
+    "latency_broadcast": Scenario("node-3", EMPTY, IDLE),
     "peer_added_removed": Scenario(
         "node-3",
-        {**THREE, "node-4": "unreachable None None"},
-        "node-4 is unreachable. Writes work. One more failure stops them.",
+        {**THREE, "node-4": "unknown None None"},
+        (Health.DEGRADED, Writes.IDLE),
         [
             LEADS,
             "peer_change node-4 added (127.0.0.1:17003)",
-            "ƒ node_unreachable node-4 is unreachable: no response to its peers",
+            "ƒ incident_noted the members are being changed (node-4 added)",
+            "ƒ node_unreachable node-4 is unreachable",
         ],
     ),
     "ping_pong": STEADY,
     "snapshot": Scenario(
         "node-2",
-        {"node-1": "unknown None None", "node-2": "leader 3 2063", "node-3": "unknown None None"},
+        {"node-1": "follower None None", "node-2": "leader 3 2063", "node-3": "follower None None"},
         STALLED,
         [
             "ƒ leader_change node-2 is leader, term 3",
             "snapshot no snapshot yet",
             "snapshot snapshot up to index 2063, term 3, 14.3\xa0kB, took 1\xa0ms",
-            "ƒ commit_stalled commit index 2063 stalled for 15.0\xa0s",
+            "ƒ outage writes are stopped",
         ],
     ),
     "status_single_node": Scenario(
         "node-1",
         {"node-1": "leader 1 0"},
         STALLED,  # it has 6 entries, and never committed any
-        ["ƒ leader_change node-1 is leader, term 1"],
+        ["ƒ leader_change node-1 is leader, term 1", "ƒ outage writes are stopped"],
     ),
     "steady_follower_60s_header": Scenario(
         None,
         {"node-1": "follower 1 1", "node-2": "unknown None None", "node-3": "unknown None None"},
-        NO_LEADER_REPORTED,
+        UNKNOWN,
         [],
     ),
-    "steady_leader_60s_query": Scenario("node-3", EMPTY, SUCCESS),
+    "steady_leader_60s_query": Scenario("node-3", EMPTY, IDLE),
     "subscribe_partial_data": Scenario(
-        "node-3",
-        THREE,
-        "Unknown. No gateway is reporting. Writes may still work.",  # at the end, the client unsubscribed from `status`
+        None,
+        {**UNHEARD, "node-3": "unknown 1 126"},
+        UNKNOWN,  # at the end, the client unsubscribed from `status`
         [LEADS, *[ERROR] * 5, "ƒ gap custom_metrics was turned off", PUSHED_METRICS, ERROR, PUSHED_METRICS, ERROR],
     ),
     "subscribe_subset": Scenario(
         "node-3",
-        {**THREE, "node-9": "unknown None None"},
-        "Unknown. node-3 is leader. Whether node-1, node-2 and node-9 respond is unknown.",
+        {**THREE, **UNHEARD, "node-9": "unknown None None"},
+        UNKNOWN_PEERS,
         [LEADS, PUSHED_METRICS, "peer_change node-9 added (127.0.0.1:7009)", ERROR],
     ),
     "token_expires_while_connected": STEADY,
     "two_clients": STEADY,
     "unknown_type": STEADY,
-    "unsubscribe": Scenario("node-3", THREE, UNKNOWN_PEERS, [LEADS, ERROR, ERROR]),
-    "uptime_broadcast": Scenario("node-3", EMPTY, UNKNOWN_PEERS),
+    "unsubscribe": Scenario("node-3", THREE | UNHEARD, UNKNOWN_PEERS, [LEADS, ERROR, ERROR]),
+    "uptime_broadcast": Scenario("node-3", EMPTY | UNHEARD, UNKNOWN_PEERS),
     "no_quorum_candidate_loop": Scenario(
         None,
-        {"node-1": "unreachable None None", "node-2": "candidate 21 4", "node-3": "unreachable None None"},
-        NO_LEADER_REPORTED,
+        {"node-1": "unknown None None", "node-2": "candidate 21 4", "node-3": "unknown None None"},
+        (Health.CRITICAL, Writes.UNKNOWN),
         [
             "state_change Follower → Candidate, term 4",
+            "ƒ outage the members that respond have no leader",
             "ƒ term_change term 1 → 4",
-            "ƒ node_unreachable node-1 is unreachable: no response to its peers",
-            "ƒ node_unreachable node-3 is unreachable: no response to its peers",
             *(f"ƒ term_change term {old} → {new}" for old, new in ((4, 7), (7, 11), (11, 15), (15, 18), (18, 21))),
         ],
     ),
@@ -136,8 +138,12 @@ def story(scene: Scene) -> list[tuple[str, object]]:
 def test_captured_scenario_leads_to_the_expected_state_and_events(captures: Path, name: str) -> None:
     expected = SCENARIOS[name]
     scene = played(captures / f"{name}.jsonl")
-    nodes = {node.id: f"{node.role.value} {node.term} {node.commit_index}" for node in scene.state.nodes.values()}
-    assert (scene.state.leader, nodes, assess(scene.state).text) == (expected.leader, expected.nodes, expected.health)
+    health = scene.state.health
+    nodes = {
+        name: f"{health.members[name].role} {one.term} {one.commit_index}" for name, one in scene.state.nodes.items()
+    }
+    assert (health.leader, nodes) == (expected.leader, expected.nodes)
+    assert (health.level, health.writes) == expected.health
     events = [event for event in scene.events if event.type not in SILENT]
     rows = [f"{'ƒ ' if event.is_derived else ''}{event.type} {summary(event)}" for event in events]
     assert len(rows) == len(expected.story)
@@ -148,23 +154,25 @@ def test_every_capture_has_a_scenario(captures: Path) -> None:
     assert {path.stem for path in captures.glob("*.jsonl")} == SCENARIOS.keys() | OTHERS
 
 
-def test_stopped_leader_leads_to_leader_lost_and_leader_change(captures: Path) -> None:
+def test_stopped_leader_leads_to_a_leader_change(captures: Path) -> None:
     scene = played(captures / "leader_stopped_election_upstream_wiring.jsonl")
     reported = story(scene)
     assert reported[0] == ("leader_change", LeaderChange(None, "node-1", 2))
-    assert [name for name, _ in reported[1:4]] == ["connection_lost", "leader_lost", "node_unreachable"]
-    assert reported[2][1] == LeaderLost("node-1", 2, "its gateway refuses connections")
-    assert [name for name, _ in reported[7:] if name != "node_reachable"] == ["incident", "incident_resolved"]
-    assert [row for row in reported[4:] if not row[0].startswith("incident")] == [
+    assert reported[2:5] == [
         ("state_change", StateChange("Follower", "Leader", 3)),
         ("term_change", TermChange(2, 3)),
         ("leader_change", LeaderChange("node-1", "node-2", 3)),
-        # It was started again. There is no connection to its gateway here, but the new leader reaches it.
-        ("node_reachable", NodeReach("node-1", "", START_S * NS + 6_202_000_000)),
     ]
-    assert [led.leader for led in scene.state.leaderships] == ["node-1", None, "node-2"]
+    # It was started again. There is no connection to its gateway here, but the new leader reaches it.
+    reach = [(name, body.node_id) for name, body in reported if isinstance(body, NodeReach)]
+    assert reach == [("node_unreachable", "node-1"), ("node_reachable", "node-1")]
+    assert [led.leader for led in scene.state.leaderships] == ["node-1", "node-2"]
     node3 = scene.node("node-3")
-    assert (node3.role, node3.lag, node3.address) == (Role.FOLLOWER, 0, "127.0.0.1:17002")
+    assert (scene.state.health.members["node-3"].role, node3.lag, node3.address) == (
+        Role.FOLLOWER,
+        0,
+        "127.0.0.1:17002",
+    )
     assert node3.latency is not None
     assert node3.uptime_ns is not None
 
@@ -177,7 +185,7 @@ def test_new_leader_begins_new_segments_in_captured_election(captures: Path) -> 
     assert (series.values > 0).all()
 
 
-def test_node_without_quorum_raises_its_term_and_reports_unreachable_peers(captures: Path) -> None:
+def test_node_without_quorum_raises_its_term_and_proves_nothing_about_its_peers(captures: Path) -> None:
     scene = Scene()
     for observation in captured(captures / "no_quorum_candidate_loop.jsonl"):
         if observation.received_ns < (START_S + 30) * NS:
@@ -186,11 +194,10 @@ def test_node_without_quorum_raises_its_term_and_reports_unreachable_peers(captu
     # The push contained neither: the old role is known from before, the term from the next status.
     assert reported[0] == ("state_change", StateChange("Follower", "Candidate", 4))
     assert [body for name, body in reported if name == "term_change"][:2] == [TermChange(1, 4), TermChange(4, 7)]
-    lost = [body for name, body in reported if name == "node_unreachable"]
-    assert [body.node_id for body in lost if isinstance(body, NodeReach)] == ["node-1", "node-3"]
-    assert (scene.state.leader, scene.state.leaderships) == (None, ())
+    assert "node_unreachable" not in [name for name, _body in reported]
+    assert (scene.state.health.leader, scene.state.leaderships) == (None, ())
     # The others may have elected a leader without it.
-    assert assess(scene.state).level is Health.UNKNOWN
+    assert scene.state.health.writes is Writes.UNKNOWN
 
 
 def peer_changes(scene: Scene) -> list[tuple[str, str, bool]]:
@@ -223,12 +230,12 @@ def test_each_peer_change_is_one_event(captures: Path) -> None:
 
 def test_leader_reports_lag_latency_and_reachability_of_its_peers(captures: Path) -> None:
     scene = played(captures / "steady_leader_60s_query.jsonl")
-    peers = [node for node in scene.state.nodes.values() if node.id != scene.state.leader]
+    peers = [node for node in scene.state.nodes.values() if node.id != scene.state.health.leader]
     assert len(peers) == 2
     for node in peers:
-        assert (node.role, node.is_direct, node.is_reachable, node.lag) == (Role.UNKNOWN, False, True, 0)
+        assert (scene.state.health.members[node.id].reachability, node.lag) == (Reachability.REACHABLE, 0)
         assert node.latency is not None
-    assert assess(scene.state).text == "Healthy. node-3 is leader. Writes work, and the cluster tolerates 1 failure."
+    assert scene.state.health.tolerance == 1
     assert scene.state.term == scene.state.leaderships[-1].term
 
 

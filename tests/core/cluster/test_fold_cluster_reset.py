@@ -1,6 +1,5 @@
 """A cluster that is set up again behind the same address inherits nothing from the old one."""
 
-from helios_desktop.core.model.event import LeaderLost
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.sources.helios.rest import RestCall
 from tests.core.cluster.scene import STOPPED, THREE, Scene, latency, peer, real_data, three_live, types
@@ -23,12 +22,12 @@ def test_cluster_reset_starts_with_the_new_term() -> None:
     scene.live("node1")
     events = scene.status("node1", "Follower", 1, 0, leader="", members=("node1", "node2"))
     assert types(events) == ["state_change", "leader_lost"]
-    assert (scene.state.term, scene.state.leader, list(scene.state.nodes)) == (1, None, ["node1", "node2"])
-    assert scene.state.commit_index == 0
-    assert (scene.state.leader_since_ns, scene.state.leaderships[0].until_ns) == (None, scene.now_ns)
-    assert not scene.state.unreachable
+    assert (scene.state.term, scene.state.health.leader, list(scene.state.nodes)) == (1, None, ["node1", "node2"])
+    assert scene.commit_index == 0
+    assert (scene.state.health.leader_since_ns, scene.state.leaderships[0].until_ns) == (None, scene.now_ns)
+    assert not any(member.is_lost for member in scene.state.health.members.values())
     scene.status("node1", "Leader", 2, 1, members=("node1", "node2"))
-    assert (scene.state.term, scene.state.leader, scene.state.commit_index) == (2, "node1", 1)
+    assert (scene.state.term, scene.state.health.leader, scene.commit_index) == (2, "node1", 1)
 
 
 def test_lower_term_of_one_node_is_not_a_cluster_reset() -> None:
@@ -37,7 +36,7 @@ def test_lower_term_of_one_node_is_not_a_cluster_reset() -> None:
     scene.phase("node3", Phase.BACKOFF, Cause.SERVER_CLOSED)
     scene.live("node3")
     scene.status("node3", term=1)
-    assert (scene.state.leader, scene.state.term, len(scene.state.nodes)) == ("node1", 5, 3)
+    assert (scene.state.health.leader, scene.state.term, len(scene.state.nodes)) == ("node1", 5, 3)
 
 
 def test_cluster_reset_is_one_event_for_all_nodes() -> None:
@@ -52,11 +51,7 @@ def test_cluster_reset_is_one_event_for_all_nodes() -> None:
         events += types(scene.status(node, "Leader" if node == "node1" else "Follower", 1, 3))
         scene.wait(1)
     assert events.count("leader_change") == 1
-    assert [(led.leader, led.term) for led in scene.state.leaderships[-3:]] == [
-        ("node1", 5),
-        (None, None),
-        ("node1", 1),
-    ]
+    assert [(led.leader, led.term) for led in scene.state.leaderships[-2:]] == [("node1", 5), ("node1", 1)]
 
 
 def test_cluster_reset_is_detected_when_no_node_reports_the_old_term() -> None:
@@ -70,14 +65,14 @@ def test_cluster_reset_is_detected_when_no_node_reports_the_old_term() -> None:
     scene.phase("node3", Phase.BACKOFF, Cause.SERVER_CLOSED)
     scene.wait(5)
     scene.beat("node2", term=2, commit=6, but=("node3",))
-    assert (scene.state.term, scene.state.leader) == (2, "node2")
+    assert (scene.state.term, scene.state.health.leader) == (2, "node2")
     # After the reset, the high term of an isolated candidate is not another reset.
     scene.live("node3")
     scene.status("node3", "Candidate", 4, 6, leader="")
     scene.phase("node3", Phase.BACKOFF, Cause.SERVER_CLOSED)
     scene.wait(5)
     assert "leader_lost" not in types(scene.beat("node2", term=2, commit=7, but=("node3",)))
-    assert (scene.state.term, scene.state.leader) == (4, "node2")
+    assert (scene.state.term, scene.state.health.leader) == (4, "node2")
 
 
 def test_cluster_reset_is_detected_after_the_node_was_stopped() -> None:
@@ -86,7 +81,7 @@ def test_cluster_reset_is_detected_after_the_node_was_stopped() -> None:
     scene.status("gateway", "Leader", 9, 1_000, node="node1")
     scene.frame("gateway", "error", STOPPED)
     scene.status("gateway", "Follower", 2, 7, leader="node2", node="node1")
-    assert (scene.state.term, scene.state.leader) == (2, "node2")
+    assert (scene.state.term, scene.state.health.leader) == (2, "node2")
 
 
 def test_cluster_reset_is_detected_by_uptime_while_polling() -> None:
@@ -95,21 +90,8 @@ def test_cluster_reset_is_detected_by_uptime_while_polling() -> None:
     scene.rest("gateway", RestCall.STATUS, real_data("node1", "Leader", 9, 1_000, THREE) | {"uptime": "1h0m0s"})
     scene.wait(5)
     scene.rest("gateway", RestCall.STATUS, real_data("node1", "Leader", 2, 7, THREE) | {"uptime": "3s"})
-    assert (scene.state.term, scene.state.leader, scene.state.commit_index) == (2, "node1", 7)
+    assert (scene.state.term, scene.state.health.leader, scene.commit_index) == (2, "node1", 7)
     assert scene.state.leaderships[-1].term == 2
-
-
-def test_cluster_reset_ends_a_commit_stall() -> None:
-    scene = Scene()
-    scene.live("node1")
-    for commit in (100, 110, 120, 130, 140, 140, 140, 140):
-        scene.status("node1", "Leader", 7, commit)
-        scene.wait(5)
-    assert scene.state.is_commit_stalled
-    start_again(scene, "node1")
-    scene.frame("node1", "status", {"node_id": "node1", "state": "Follower", "term": 1, "peers": []})
-    now = scene.state
-    assert (now.commit_index, now.commit_moved_ns, now.commit_streak, now.is_commit_stalled) == (None, None, 0, False)
 
 
 def test_cluster_reset_discards_the_lag() -> None:
@@ -131,24 +113,12 @@ def test_cluster_reset_keeps_past_leaderships() -> None:
     scene.status("node1", "Leader", 7)
     scene.status("node1", "Follower", 8, leader="node2")
     scene.status("node1", "Candidate", 9, leader="")
-    since_ns = scene.now_ns
+    lost_ns = scene.now_ns
     scene.wait(5)
     start_again(scene, "node1")
     scene.status("node1", "Follower", 1, 0, leader="")
-    assert [(led.leader, led.term) for led in scene.state.leaderships] == [("node1", 7), ("node2", 8), (None, 9)]
-    assert (scene.state.leaderships[-1].since_ns, scene.state.leaderships[-1].until_ns) == (since_ns, None)
-
-
-def test_cluster_reset_loses_the_old_leader() -> None:
-    scene = Scene()
-    scene.live("node2")
-    scene.status("node2", term=6, leader="node3")
-    scene.status("node2", term=7)
-    start_again(scene, "node2")
-    events = scene.status("node2", term=1, leader="")
-    (lost,) = [event.body for event in events if event.type == "leader_lost"]
-    assert lost == LeaderLost("node1", 7, "the cluster was reset")
-    assert [led.leader for led in scene.state.leaderships] == ["node3", "node1", None]
+    assert [(led.leader, led.term) for led in scene.state.leaderships] == [("node1", 7), ("node2", 8)]
+    assert scene.state.leaderships[-1].until_ns == lost_ns
 
 
 def test_a_restarted_demo_gateway_serves_another_cluster() -> None:
@@ -173,5 +143,5 @@ def test_a_restarted_demo_gateway_serves_another_cluster() -> None:
     scene.live(*THREE)
     events = [event for _second in range(10) for event in (*beat("b", THREE, 3 + _second), *scene.wait(1))]
     assert set(events) <= {"status", "gap", "leader_change"}
-    assert (list(scene.state.nodes), scene.state.commit_index) == (list(THREE), 12)
-    assert not scene.state.open_incidents.incidents
+    assert (list(scene.state.nodes), scene.commit_index) == (list(THREE), 12)
+    assert not scene.state.open_incidents

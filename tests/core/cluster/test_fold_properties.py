@@ -11,10 +11,10 @@ from hypothesis import strategies as st
 from helios_desktop.core.cluster.checkpoint import restore, store
 from helios_desktop.core.cluster.event_log import EventLog
 from helios_desktop.core.cluster.fold import fold
-from helios_desktop.core.cluster.health import assess
-from helios_desktop.core.cluster.role_history import present_role, present_term, role_intervals
+from helios_desktop.core.cluster.health import Reachability
+from helios_desktop.core.cluster.role_history import role_intervals
 from helios_desktop.core.cluster.series import SeriesStore
-from helios_desktop.core.cluster.state import ClusterState, Role
+from helios_desktop.core.cluster.state import ClusterState, assess
 from helios_desktop.core.model.event import MAX_CHARACTERS, Event, summary
 from helios_desktop.core.model.observation import (
     Cause,
@@ -25,6 +25,7 @@ from helios_desktop.core.model.observation import (
     connection_observation,
     tick,
 )
+from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.helios.subscription import subscribe_frame
 from tests.core.cluster.scene import NS
@@ -164,7 +165,7 @@ def test_fold_never_raises_an_exception(recording: list[Observation]) -> None:
         assert event.severity is not None
     assert assess(state).text
     assert restore(store(state)).observers == state.observers
-    assert set(state.nodes) == state.members
+    assert set(state.nodes) == state.members.keys()
     assert all(span.until_ns is not None for span in state.leaderships[:-1])
     for event in events:
         at = [reported.received_ns for reported in event.evidence]
@@ -180,10 +181,10 @@ def test_role_history_matches_the_state_at_each_time(recording: list[Observation
 def compare_roles(recording: list[Observation]) -> None:
     """Assert that the role history at the end has the roles of each state. The last state at a time counts."""
     state = ClusterState()
-    expected: dict[int, dict[str, tuple[Role, int | None]]] = {}
+    expected: dict[int, dict[str, tuple[Role, Reachability]]] = {}
     for observation in recording:
         state, _ = fold(state, observation)
-        expected[state.now_ns] = {name: (present_role(node), present_term(node)) for name, node in state.nodes.items()}
+        expected[state.now_ns] = {name: (one.role, one.reachability) for name, one in state.health.members.items()}
     # One more nanosecond, so that the last span is not empty.
     history = {name: role_intervals(spans, state.now_ns + 1) for name, spans in state.role_spans.items()}
     assert {name for roles in expected.values() for name in roles} == set(history)
@@ -191,7 +192,7 @@ def compare_roles(recording: list[Observation]) -> None:
         assert all(one.until_ns <= other.since_ns for one, other in pairwise(spans))
     for at_ns, roles in expected.items():
         assert roles == {
-            name: (span.role, span.term)
+            name: (span.role, span.reachability)
             for name, spans in history.items()
             for span in spans
             if span.since_ns <= at_ns < span.until_ns

@@ -66,7 +66,7 @@ def test_disorder_and_loss_cause_no_false_leader_or_duplicate_event(
     for event in scene.events:
         if isinstance(event.body, LeaderChange):
             assert (event.body.new_leader, event.body.term) in true
-    assert all(led.leader is None or (led.leader, led.term) in true for led in scene.state.leaderships)
+    assert all((led.leader, led.term) in true for led in scene.state.leaderships)
     _assert_no_duplicates(scene.events)
 
 
@@ -97,8 +97,8 @@ def test_election_reports_can_arrive_in_any_order(order: list[int]) -> None:
         observer, state, term, node = tellings[number]
         scene.wait(1)
         scene.real_status(observer, state, term, node=node)
-        assert scene.state.leader in {None, "node1", "node2"}
-    led = [(span.leader, span.term) for span in scene.state.leaderships if span.leader is not None]
+        assert scene.state.health.leader in {None, "node1", "node2"}
+    led = [(span.leader, span.term) for span in scene.state.leaderships]
     assert len(led) == len(set(led))
     assert all(leader == ("node1" if term == 1 else "node2") for leader, term in led)
     assert scene.state.term == 2

@@ -32,9 +32,9 @@ def test_change_shown_by_two_gateways_is_one_event() -> None:
     events = scene.real_status("gw1", "Candidate", 2, node="node1", **AFTER)
     changes = ["state_change", "snapshot", "custom_metrics", "node_restarted", "node_crashed", "term_change"]
     assert types(events) == changes
+    said_ns = scene.now_ns
     scene.wait(1)
     assert types(scene.real_status("gw2", "Candidate", 2, node="node1", **AFTER)) == []
-    said_ns = scene.now_ns
     scene.wait(1)
     (_status, changed) = scene.real_status("gw1", "Follower", 2, node="node1", **AFTER)
     assert (changed.type, changed.after_ns) == ("state_change", said_ns)
@@ -80,7 +80,7 @@ def test_commit_index_follows_either_gateway_of_the_leader(beats: int) -> None:
     for beat in range(beats):
         scene.wait(2.5)
         scene.real_status(("gw1", "gw2")[beat % 2], "Leader", 3, 100 + beat, node="node1")
-    assert scene.state.commit_index == 100 + beats - 1
+    assert scene.commit_index == 100 + beats - 1
 
 
 def test_two_nodes_with_one_id_do_not_take_turns_as_leader() -> None:
@@ -91,3 +91,4 @@ def test_two_nodes_with_one_id_do_not_take_turns_as_leader() -> None:
             scene.wait(2.5)
             scene.real_status(gateway, role, 3, node="node1")
     assert types(scene.events).count("leader_change") == 1
+    assert "state_change" not in types(scene.events)

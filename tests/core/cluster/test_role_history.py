@@ -2,18 +2,19 @@
 
 from collections.abc import Mapping
 
-from msgspec.structs import replace
-
 from helios_desktop.core.cluster.checkpoint import restore, store
+from helios_desktop.core.cluster.health import ClusterHealth, MemberHealth, Reachability
 from helios_desktop.core.cluster.role_history import (
     MAX_REMOVED,
     MAX_ROLE_SPANS,
+    Spans,
     known_since_ns,
     role_intervals,
     update_role_spans,
 )
-from helios_desktop.core.cluster.state import ClusterState, NodeState, Role, RoleSpan
+from helios_desktop.core.cluster.state import ClusterState, NodeState
 from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.model.report import Role
 from tests.core.cluster.scene import NS, START_S, STOPPED, THREE, Scene, three_live
 
 START_NS = START_S * NS
@@ -37,7 +38,7 @@ def test_election_changes_the_role_history_of_each_node() -> None:
     scene.wait(1)
     scene.beat("node2", 2)
     scene.wait(3)
-    assert story(scene, "node1") == [("leader", 1, 0, 7), ("follower", 2, 7, 10)]
+    assert story(scene, "node1") == [("leader", 1, 0, 6), ("unknown", None, 6, 7), ("follower", 2, 7, 10)]
     assert story(scene, "node2") == [("follower", 1, 0, 5), ("candidate", 2, 5, 6), ("leader", 2, 6, 10)]
 
 
@@ -50,7 +51,8 @@ def test_role_is_unknown_without_a_status() -> None:
     scene.live(*THREE)
     scene.beat()
     scene.wait(2)
-    assert story(scene, "node3") == [("follower", 1, 0, 3), ("unknown", None, 3, 23), ("follower", 1, 23, 25)]
+    # The last status is evidence until the next one is overdue.
+    assert story(scene, "node3") == [("follower", 1, 0, 8), ("unknown", None, 8, 23), ("follower", 1, 23, 25)]
 
 
 def test_stopped_node_is_unreachable_without_a_term() -> None:
@@ -58,8 +60,9 @@ def test_stopped_node_is_unreachable_without_a_term() -> None:
     scene.wait(5)
     scene.beat(but=("node3",))
     scene.frame("node3", "error", STOPPED)
-    scene.wait(12)
-    assert story(scene, "node3")[-1][:2] == ("unreachable", None)
+    scene.wait(2)
+    last = role_intervals(scene.state.role_spans["node3"], scene.now_ns)[-1]
+    assert (last.reachability, last.term) == (Reachability.UNREACHABLE, None)
 
 
 def test_removed_member_keeps_its_role_history() -> None:
@@ -102,21 +105,20 @@ def test_checkpoint_contains_role_history() -> None:
     assert restore(store(scene.state)).role_spans == scene.state.role_spans
 
 
-def test_removed_node_has_no_role_although_another_changes_its_role_at_the_same_time() -> None:
-    first, second = NodeState("first", Role.FOLLOWER, is_stale=False), NodeState("second", Role.LEADER, is_stale=False)
-    spans = update_role_spans({}, (first, second), (), 1)
-    spans = update_role_spans(spans, (replace(first, role=Role.LEADER),), ("second",), 2)
-    assert {node: [(span.role, span.since_ns) for span in own] for node, own in spans.items()} == {
-        "first": [(Role.FOLLOWER, 1), (Role.LEADER, 2)],
-        "second": [(Role.LEADER, 1), (None, 2)],
+def seen(spans: Mapping[str, Spans], at_ns: int, term: int = 1, **roles: Role) -> Mapping[str, Spans]:
+    """Return the spans after a view with these members."""
+    health = ClusterHealth(members={name: MemberHealth(name, role) for name, role in roles.items()})
+    nodes = {
+        name: NodeState(name, term=term if role is Role.CANDIDATE else 1, is_stale=False)
+        for name, role in roles.items()
     }
+    return update_role_spans(spans, health, nodes, at_ns)
 
 
 def test_last_of_two_roles_at_the_same_time_is_kept() -> None:
-    spans: Mapping[str, tuple[RoleSpan, ...]] = {}
-    roles = (Role.FOLLOWER, Role.CANDIDATE, Role.LEADER, Role.FOLLOWER)
-    for at_ns, role in zip((1, 2, 3, 3), roles, strict=True):
-        spans = update_role_spans(spans, (NodeState("node1", role, is_stale=False),), (), at_ns)
+    spans: Mapping[str, Spans] = {}
+    for at_ns, role in ((1, Role.FOLLOWER), (2, Role.CANDIDATE), (3, Role.LEADER), (3, Role.FOLLOWER)):
+        spans = seen(spans, at_ns, node1=role)
     assert [(span.role, span.since_ns) for span in spans["node1"]] == [
         (Role.FOLLOWER, 1),
         (Role.CANDIDATE, 2),
@@ -125,34 +127,18 @@ def test_last_of_two_roles_at_the_same_time_is_kept() -> None:
 
 
 def test_oldest_roles_of_a_node_are_dropped_and_unknown_afterwards() -> None:
-    spans = update_role_spans({}, (NodeState("steady", Role.FOLLOWER, is_stale=False),), (), 0)
-    for at_ns in range(1, MAX_ROLE_SPANS + 10):
-        after = NodeState("unstable", Role.CANDIDATE, term=at_ns, is_stale=False)
-        spans = update_role_spans(spans, (after,), (), at_ns)
-    assert len(spans["unstable"]) == MAX_ROLE_SPANS
-    assert len(spans["steady"]) == 1
+    spans: Mapping[str, Spans] = {}
+    for at_ns in range(MAX_ROLE_SPANS + 10):
+        spans = seen(spans, at_ns, at_ns, steady=Role.FOLLOWER, unstable=Role.CANDIDATE)
+    assert (len(spans["unstable"]), len(spans["steady"])) == (MAX_ROLE_SPANS, 1)
     state = ClusterState(role_spans=spans)
-    assert known_since_ns(state, "unstable") == 10
-    assert known_since_ns(state, "steady") == 0
-    assert known_since_ns(state, "missing") == 0
+    assert [known_since_ns(state, node) for node in ("unstable", "steady", "missing")] == [10, 0, 0]
     assert known_since_ns(ClusterState(), "missing") is None
 
 
 def test_role_history_of_the_nodes_removed_first_is_dropped() -> None:
-    spans: Mapping[str, tuple[RoleSpan, ...]] = {}
+    spans: Mapping[str, Spans] = {}
     for number in range(MAX_REMOVED + 3):
-        spans = update_role_spans(spans, (NodeState(f"node{number}"),), (), 2 * number)
-        spans = update_role_spans(spans, (), (f"node{number}",), 2 * number + 1)
-    assert list(spans) == [f"node{number}" for number in range(3, MAX_REMOVED + 3)]
-
-
-def test_role_history_of_the_oldest_node_is_kept_if_it_was_removed_last() -> None:
-    spans: Mapping[str, tuple[RoleSpan, ...]] = {}
-    for at_ns, role in enumerate((Role.UNKNOWN, Role.FOLLOWER, Role.LEADER)):
-        spans = update_role_spans(spans, (NodeState("old", role, is_stale=False),), (), at_ns)
-    for number in range(MAX_REMOVED):
-        spans = update_role_spans(spans, (NodeState(f"node{number}"),), (), 10 + 2 * number)
-        spans = update_role_spans(spans, (), (f"node{number}",), 11 + 2 * number)
-    spans = update_role_spans(spans, (), ("old",), 10_000)
-    assert "old" in spans
-    assert "node0" not in spans
+        spans = seen(spans, number, 1, old=Role.LEADER, **{f"node{number}": Role.FOLLOWER})
+    spans = seen(spans, 10_000)
+    assert list(spans) == ["old", *(f"node{number}" for number in range(4, MAX_REMOVED + 3))]

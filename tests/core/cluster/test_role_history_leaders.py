@@ -1,7 +1,8 @@
 """Past leaders, with leaderless and unknown periods."""
 
 from helios_desktop.core.cluster.role_history import leaderless_ns, leadership_intervals, unknown_ns
-from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.cluster.state import MAX_SPANS, BlindSpan, ClusterState, LeadershipSpan
+from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.observation import Cause, Phase
 from tests.core.cluster.scene import NS, START_S, THREE, Scene, three_live
 
@@ -30,13 +31,12 @@ def election() -> Scene:
     return scene
 
 
-def test_election_is_a_leaderless_span() -> None:
+def test_election_that_no_report_shows_is_unknown() -> None:
     scene = election()
     # The new leader was a candidate at 10 s. When it won within the next 5 s is unknown.
     assert story(scene) == [("node1", True, 0, 10), (None, False, 10, 15), ("node2", True, 15, 20)]
-    assert [lead.term for lead in leadership_intervals(scene.state)] == [1, 2, 2]
+    assert [lead.term for lead in leadership_intervals(scene.state)] == [1, None, 2]
     assert leaderless_ns(scene.state, 0, scene.now_ns) == 0
-    assert unknown_ns(scene.state, START_NS + 12 * NS, START_NS + 13 * NS) == NS
 
 
 def test_leader_is_unknown_during_a_blind_span() -> None:
@@ -50,7 +50,7 @@ def test_leader_is_unknown_during_a_blind_span() -> None:
     scene.beat("node2", 2)
     scene.wait(3)
     assert story(scene)[2:] == [("node2", True, 15, 20), (None, False, 20, 42), ("node2", True, 42, 45)]
-    assert unknown_ns(scene.state, 0, scene.now_ns) == 27 * NS
+    assert unknown_ns(scene.state, 0, scene.now_ns) == 22 * NS
 
 
 def test_blind_spans_split_leaderships() -> None:
@@ -84,4 +84,29 @@ def test_election_of_an_unknown_leader_is_no_leaderless_span() -> None:
     scene.wait(5)
     scene.real_status("node1", "Follower", 3)
     scene.wait(5)
-    assert story(scene) == [("node1", True, 0, 5), (None, False, 5, 10)]
+    assert story(scene) == [("node1", True, 0, 5), (None, False, 5, 15)]
+
+
+def test_only_the_certain_part_of_a_proved_outage_is_leaderless() -> None:
+    outage = Outage((8, 11), 14, 17, is_leaderless=True)
+    state = ClusterState(
+        now_ns=40,
+        leaderships=(LeadershipSpan("node1", 1, 0, 12), LeadershipSpan("node2", 2, 17, 30)),
+        outages=(outage, Outage((20, 21), 25, 26), Outage((30, 31), 35, is_leaderless=True, is_proved=False)),
+        blind_spans=(BlindSpan(37),),
+    )
+    assert [(one.leader, one.is_known, one.until_ns, one.outage) for one in leadership_intervals(state)] == [
+        ("node1", True, 11, None),
+        (None, True, 14, outage),
+        (None, False, 17, None),
+        ("node2", True, 30, None),
+        (None, False, 37, None),
+        (None, False, 40, None),
+    ]
+    assert (leaderless_ns(state, 0, 40), unknown_ns(state, 0, 40)) == (3, 3)
+
+
+def test_intervals_begin_with_the_oldest_leader_that_is_kept() -> None:
+    spans = tuple(LeadershipSpan("node1", at_ns, at_ns, at_ns + 1) for at_ns in range(10, 10 + MAX_SPANS))
+    state = ClusterState(now_ns=10 + MAX_SPANS, leaderships=spans, blind_spans=(BlindSpan(2, 4),))
+    assert leadership_intervals(state)[0].since_ns == 10

@@ -254,6 +254,7 @@ def test_follower_lag_is_updated_in_each_status_period_and_unknown_while_it_is_d
         scene.wait(5)
         scene.status("node1", "Leader", commit=500)
         scene.status("node2", commit=500 - behind)
+        scene.tick()
     assert values(scene, SeriesKey("lag", "node2", "value"))[-2:] == [30, 20]
     assert values(scene, SeriesKey("lag", "node1", "value")) == []
     before = values(scene, SeriesKey("lag", "node3", "value"))

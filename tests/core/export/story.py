@@ -44,14 +44,17 @@ def status(second: float, *, term: int = 5, leader: str = "node1", commit: int =
     return frame(second, {"type": "status", "timestamp": "2024-01-15T10:30:00Z", "data": data})
 
 
-def story(seconds: int, *, elections: Sequence[int] = ()) -> list[Observation]:
-    """Return the observations of a connection with one status per second, and a new leader at each of `elections`."""
+def story(seconds: int, *, elections: Sequence[int] = (), writes_s: int = 10**9) -> list[Observation]:
+    """Return the observations of a connection with one status per second, and a new leader at each of `elections`.
+
+    writes_s: the writes end after so many seconds
+    """
     observations = [connection_observation(OBSERVER, 1, START_NS, ConnectionChange(Phase.LIVE))]
     term, leader = 5, "node1"
     for second in range(seconds):
         if second in elections:
             term, leader = term + 1, "node2" if leader == "node1" else "node1"
-        observations.append(status(second + 0.5, term=term, leader=leader, commit=10 + second))
+        observations.append(status(second + 0.5, term=term, leader=leader, commit=10 + min(second, writes_s)))
         observations.append(tick(START_NS + (second + 1) * NS))
     return observations
 

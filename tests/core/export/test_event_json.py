@@ -9,7 +9,6 @@ import pytest
 
 from helios_desktop.core.export.event_json import event_record, evidence_record
 from helios_desktop.core.model.event import (
-    CommitProgress,
     ConnectionEvent,
     Event,
     Fact,
@@ -276,7 +275,6 @@ INFERRED: list[tuple[str, Fact, dict[str, Any]]] = [
         NodeRestarted("n1", 1_500_000_000, 0),
         {"node_id": "n1", "old_uptime_s": 1.5, "new_uptime_s": 0.0},
     ),
-    ("commit_stalled", CommitProgress(7, 15_000_000_000), {"commit_index": 7, "stalled_s": 15.0}),
 ]
 
 

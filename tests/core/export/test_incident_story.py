@@ -4,12 +4,17 @@ from datetime import UTC
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
-from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan
+from helios_desktop.core.cluster.health import Finding
+from helios_desktop.core.cluster.rules import RULES
+from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan, ObserverState
 from helios_desktop.core.export.incident_story import RecordedPart, Story, checks, figures, headline, lines, read_story
-from helios_desktop.core.model.event import DataLost, Event, Fact, Incident, IncidentCause, LeaderChange, LeaderLost
+from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.formatting import Clock
+from helios_desktop.core.model.incident import Ending, Incident, Outage, Votes
 from helios_desktop.core.model.observation import tick
+from helios_desktop.core.model.report import Capabilities, ListedMember
 
 NS = 1_000_000_000
 START_S = 1_800_000_000
@@ -22,20 +27,24 @@ def ns(second: float) -> int:
     return START_S * NS + round(second * NS)
 
 
-def event(second: float, event_type: str, body: Fact, after_s: float | None = None) -> Event:
-    at_ns = ns(second)
-    after_ns = None if after_s is None else ns(after_s)
-    return Event(event_type, at_ns, "", "", "", body, tick(at_ns), (tick(at_ns),), after_ns)
+def incident(cause: str, node: str, since_s: float, until_s: float | None = None, **more: Any) -> Incident:
+    nodes = (node,) if node else ()
+    return Incident(
+        subject=node or cause,
+        cause=cause,
+        nodes=nodes,
+        since_ns=ns(since_s),
+        until_ns=None if until_s is None else ns(until_s),
+        phrases=RULES[cause].describe(Finding(nodes=nodes, text="")).phrases,
+        **more,
+    )
 
 
-def incident(cause: IncidentCause, node: str, since_s: float, until_s: float | None = None, **more: Any) -> Incident:
-    return Incident(cause, node, ns(since_s), None if until_s is None else ns(until_s), **more)
-
-
-def story(*events: Event, members: int = 3, learners: frozenset[str] = frozenset()) -> Story:
-    names = frozenset(f"node{number + 1}" for number in range(members))
-    leaderships = (LeadershipSpan("node1", 1, ns(0)),)
-    end = ClusterState(now_ns=ns(END_S), members=names, learners=learners, leaderships=leaderships)
+def story(*incidents: Incident) -> Story:
+    members = {name: ListedMember(name) for name in ("node1", "node2", "node3")}
+    end = ClusterState(now_ns=ns(END_S), members=members, leaderships=(LeadershipSpan("node1", 1, ns(0)),))
+    end = replace(end, open_incidents=tuple(one for one in {i.key: i for i in incidents}.values() if not one.until_ns))
+    events = [Event("incident", one.since_ns, "", "", "", one, tick(one.since_ns)) for one in incidents]
     return read_story([RecordedPart(ns(0), ns(END_S), ClusterState(), end, events)], ())
 
 
@@ -44,133 +53,76 @@ def printed(found: Story) -> list[str]:
     return [f"{CLOCK.time(line.at_ns, 1)[3:]} {line.sign}: {line.what} {line.more}".strip() for line in lines(found)]
 
 
-def test_writes_resume_only_with_a_leader_that_keeps_its_majority() -> None:
+def test_longest_outage_is_the_title_and_has_one_duration_everywhere() -> None:
+    short, long = Outage((ns(130), ns(130.4)), ns(131.3), ns(131.4)), Outage((ns(400), ns(401)), ns(440), ns(441))
     found = story(
-        event(100, "incident", incident(IncidentCause.STOPPED, "node3", 100)),
-        event(200.9, "leader_change", LeaderChange("node1", "node2", 2), after_s=200),
-        event(201, "outage", incident(IncidentCause.STOPPED, "node1", 200.5)),
-        event(203, "leader_lost", LeaderLost("node2", 2, ""), after_s=202),
-        event(300, "leader_change", LeaderChange("node2", "node2", 3), after_s=299),
-        event(301, "incident_resolved", incident(IncidentCause.STOPPED, "node1", 200.5, 299)),
+        incident("partitioned", "node1", 130, 489, outage=short, ending=Ending.RECOVERED),
+        incident("stopped", "node2", 400),
+        incident("stopped", "node2", 400, 550, outage=long, was_leader=True, votes=Votes(1, 3, 2)),
     )
-    leaders = [line for line in printed(found) if " leader: " in line]
-    assert [line.endswith("Writes resumed.") for line in leaders] == [False, True]
+    title, reason = headline(found)
+    assert title == f"Writes were stopped for {long.text}"
+    assert reason.startswith("node2 ")
+    assert reason.endswith(f"{long.text}. There was 1 other incident. All are resolved.")
+    assert figures(found)[0][1] == long.text
+    assert printed(found)[1].endswith(f"{long.text}. It was the leader. 1 of 3 votes was left, and a leader needs 2.")
+    assert ["node2" in question for question, _steps in checks(found, CLOCK)] == [True, False]
 
 
-def test_outage_without_a_quorum() -> None:
-    partitioned = incident(IncidentCause.PARTITIONED, "node1", 130)
-    stopped = incident(IncidentCause.STOPPED, "node2", 400)
+def test_outage_that_is_not_proved_is_not_called_a_stop() -> None:
+    outage = Outage((ns(100), ns(101)), ns(END_S), is_proved=False)
+    found = story(incident("unreachable", "node2", 100, outage=outage))
+    title, reason = headline(found)
+    assert title == f"The members that responded could not write for {outage.text}"
+    assert reason.endswith("At the end of this report, it was not resolved.")
+    assert printed(found)[0].endswith(f"{title}.")
+
+
+@pytest.mark.parametrize(("wrote", "title"), [(True, "Writes continued"), (False, "No outage was seen")])
+def test_writes_continued_only_if_each_incident_saw_writes(*, wrote: bool, title: str) -> None:
     found = story(
-        event(130.4, "leader_lost", LeaderLost("node1", 7, ""), after_s=130),
-        event(131.4, "leader_change", LeaderChange("node1", "node2", 8), after_s=131.3),
-        event(139, "incident", partitioned),
-        event(400.2, "leader_lost", LeaderLost("node2", 8, ""), after_s=400),
-        event(402, "incident", stopped),  # the monitor did not know yet that there was no quorum
-        event(489.4, "leader_change", LeaderChange("node2", "node3", 103), after_s=489.3),
-        event(490, "incident_resolved", incident(IncidentCause.PARTITIONED, "node1", 130, 489)),
-        event(560, "incident_resolved", incident(IncidentCause.STOPPED, "node2", 400, 550, new_leader="node3")),
+        incident("stopped", "node2", 100, 150, wrote=True), incident("frozen", "node3", 200, 250, wrote=wrote)
     )
-    assert headline(found) == (
-        "Writes were stopped for 1\xa0min 29\xa0s",
-        "node2, the leader, was stopped while node1 was partitioned, so no leader could be elected. It is resolved.",
-    )
-    assert printed(found) == [
-        (
-            "02:10.0 lost: node1, the leader, was partitioned. Its process ran, but it took no part in the cluster. "
-            "From here on, the cluster tolerated no failure."
-        ),
-        "02:11.4 leader: node2 became leader of term 8, after 0.9 to 1.4\xa0s without a leader.",
-        (
-            "06:40.0 critical: node2, the leader, was stopped. Writes stopped with it. "
-            "1 of 3 votes was left, and a leader needs 2."
-        ),
-        "08:09.0 back: node1 was reachable again after 5\xa0min 59\xa0s.",
-        "08:09.4 leader: node3 became leader of term 103, after 1\xa0min 29\xa0s without a leader. Writes resumed.",
-        "09:10.0 back: node2 was started again after 2\xa0min 30\xa0s.",
-    ]
-    assert [figure[1:] for figure in figures(found, CLOCK)][:3] == [
-        ("1\xa0min 29\xa0s", "and 0.9 to 1.4\xa0s before"),
-        ("None", "no commit index went down"),
-        ("node1, node2", "partitioned; stopped"),
-    ]
-    assert [question for question, _answer in checks(found, CLOCK)] == ["Why did node2 stop?", "What cut node1 off?"]
-    assert "before 08:06:40" in checks(found, CLOCK)[0][1]
-
-
-def test_quorum_lost_although_the_leader_still_reports() -> None:
-    lost = [incident(IncidentCause.STOPPED, node, second) for node, second in (("node2", 100), ("node3", 200))]
-    found = story(event(107, "incident", lost[0]), event(207, "outage", lost[1]))
-    assert headline(found) == (
-        "Writes were stopped for at least 6\xa0min 40\xa0s",
-        (
-            "node3 was stopped while node2 was stopped, so no leader could be elected. "
-            "At the end of this report, it was not resolved."
-        ),
-    )
-
-
-def test_lost_learner_is_no_lost_vote() -> None:
-    lost = [incident(IncidentCause.STOPPED, node, second) for node, second in (("node4", 100), ("node2", 200))]
-    events = [event(one.since_ns // NS - START_S + 7, "incident", one) for one in lost]
-    assert printed(story(*events, members=4, learners=frozenset({"node4"}))) == [
-        "01:40.0 lost: node4 was stopped.",
-        "03:20.0 lost: node2 was stopped. From here on, the cluster tolerated no failure.",
-    ]
-
-
-def test_transfer_does_not_stop_writes() -> None:
-    transfer = incident(IncidentCause.TRANSFERRED, "node1", 60, 60, new_leader="node2", is_probable=True)
-    found = story(
-        event(60, "leader_change", LeaderChange("node1", "node2", 2), after_s=58),
-        event(68, "incident_resolved", transfer),
-    )
-    text = "Leadership was probably transferred from node1 to node2."
-    assert headline(found) == ("Writes continued", text)
-    assert printed(found) == [f"01:00.0 leader: {text} There was no leader for up to 2.0\xa0s."]
-
-
-def test_unstable_leadership_is_one_line() -> None:
-    changes = [
-        event(at, "leader_change", LeaderChange("node1", "node2", at), after_s=at - 1) for at in range(60, 90, 5)
-    ]
-    unstable = incident(IncidentCause.FLAPPING, "", 60, 85, elections=6)
-    found = story(*changes, event(92, "incident_resolved", unstable))
-    assert printed(found) == ["01:00.0 lost: Leadership was unstable: 6 elections."]
+    assert headline(found)[0] == title
+    assert ("it is unknown whether writes worked" in headline(found)[1]) is not wrote
+    assert [line.endswith("Writes continued.") for line in printed(found)] == [True, wrote]
 
 
 @pytest.mark.parametrize(
-    ("node", "title", "lost"), [("", "Data was lost", "2\xa0008"), ("node2", "Writes continued", "None")]
+    ("ending", "text"),
+    [
+        (Ending.RESTARTED, "was started again"),
+        (Ending.REMOVED, "was removed from the cluster"),
+        (Ending.RECOVERED, "recovered"),
+    ],
+)
+def test_ending_is_the_stored_one(ending: Ending, text: str) -> None:
+    assert printed(story(incident("stopped", "node2", 100, 150, ending=ending)))[1:] == [f"02:30.0 back: node2 {text}."]
+
+
+@pytest.mark.parametrize(
+    ("node", "title", "lost"), [("", "Data was lost", "In the cluster"), ("node2", "Writes continued", "On node2")]
 )
 def test_lost_data(node: str, title: str, lost: str) -> None:
-    loss = DataLost(node, 173, 1, 2_108, 100)
-    found = story(event(60, "data_lost", loss), event(60, "outage", incident(IncidentCause.DATA_LOST, node, 59, 59)))
+    found = story(incident("data_lost", node, 59, 70, detail="the term fell from 173 to 1", wrote=True))
     assert headline(found)[0] == title
-    assert figures(found, CLOCK)[1][1] == lost
-    assert "The term fell from 173 to 1." in printed(found)[0]
-
-
-def test_late_report_of_an_election_is_no_time_without_a_leader() -> None:
-    found = story(
-        event(1, "leader_change", LeaderChange(None, "node1", 1)),
-        event(2, "leader_lost", LeaderLost("node1", 1, "its new role is candidate"), after_s=1),
-        event(2, "leader_change", LeaderChange("node1", "node1", 1), after_s=2),
-    )
-    assert (headline(found)[0], printed(found)) == ("No incidents", [])
+    assert figures(found)[1][1:] == (lost, "the term fell from 173 to 1")
 
 
 def test_without_any_leader_nothing_is_claimed() -> None:
-    state = ClusterState(now_ns=ns(END_S), members=frozenset({"node1"}))
+    observers = {"a": ObserverState("a", capabilities=Capabilities(server="member"))}
+    state = ClusterState(now_ns=ns(END_S), observers=observers, members={"node1": ListedMember("node1")})
     found = read_story([RecordedPart(ns(0), ns(END_S), ClusterState(), state)], ())
-    assert headline(found) == ("Unknown", "No gateway reported a leader in this range.")
-    assert figures(found, CLOCK)[0][1] == "Unknown"
+    assert headline(found) == ("Unknown", "No member reported a leader in this range.")
+    assert figures(found)[0][1] == "Unknown"
     assert headline(read_story([], ()))[0] == "No data"
 
 
-@pytest.mark.parametrize("cause", IncidentCause)
-def test_every_cause_has_a_sentence_and_something_to_check(cause: IncidentCause) -> None:
-    found = story(event(60, "incident", incident(cause, "a. {b}", 55, new_leader="node2")))
-    ((question, answer),) = checks(found, CLOCK)
+@pytest.mark.parametrize("cause", RULES)
+def test_every_cause_has_a_sentence_and_something_to_check(cause: str) -> None:
+    found = story(incident(cause, "a. {b}", 55, new_leader="node2"))
+    ((question, steps),) = checks(found, CLOCK)
     assert question.endswith("?")
-    assert answer.endswith(".")
+    assert steps
     assert printed(found)[0].endswith(".")
-    assert "{who}" not in printed(found)[0]
+    assert "{" not in (question + printed(found)[0]).replace("{b}", "")

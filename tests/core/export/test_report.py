@@ -19,6 +19,7 @@ from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.system.atomic_file import ExportCancelled, ExportError
 from tests.core.cluster.scene import NS, START_S, THREE, Scene, captured, latency, peer, three_live
 from tests.core.export.reported import Element, record, record_with_a_hole, report, section, sentences, write_note
+from tests.core.sources.etcd.captures import observations as etcd_observations
 
 FIRST_PAGE = ["What happened", "Timeline", "What changed?", "What to check"]
 SECTIONS = [*FIRST_PAGE, "Latency", "Events and evidence", "Data quality"]
@@ -52,31 +53,29 @@ def test_first_page_of_a_stopped_leader(stopped: Path) -> None:
     page = report(stopped)
     assert [h2.text for h2 in page.all("h2")] == SECTIONS
     assert page.one("p", class_="top").text == "prod-eu PROD Incident report 15 January 2027, 08:00:00 to 08:00:36 UTC"
-    assert page.one("h1").text == "Writes were stopped for up to 5.2 s"
-    assert (
-        page.one("p", class_="reason").text == "node-1, the leader, was stopped, and node-2 took over. It is resolved."
-    )
+    assert page.one("h1").text == "Writes may have paused for up to 5.7 s"
+    what = "node-1 was probably stopped; node-2 took over; writes may have paused for up to 5.7 s."
+    assert page.one("p", class_="reason").text == f"{what} At the end of this report, it seemed to be over."
     assert figures(page) == [
-        "Without a leader Up to 5.2 s once",
-        "Committed entries lost None no commit index went down",
-        "Affected node-1 stopped",
-        "Since 08:00:27 Healthy node-2 is leader, term 3",
+        "Longest outage Up to 5.7 s without a leader",
+        "Data lost None seen no member reported less than it had",
+        "Affected node-1 probably stopped",
+        "At the end Healthy node-2 is leader, term 3",
     ]
-    assert sentences(page) == [
-        "08:00:06.2 node-1, the leader, was stopped. From here on, the cluster tolerated no failure.",
-        "08:00:06.7 node-2 became leader of term 3, after up to 5.2 s without a leader.",
-        "08:00:27.0 node-1 was started again after 20.8 s.",
-    ]
+    assert sentences(page) == [f"08:00:01.5 {what} It was the leader. 2 of 3 votes were left, and a leader needs 2."]
     changed = [row.text for row in section(page, "What changed?").all("tr")]
     assert changed[:3] == ["08:00:00 08:00:07 08:00:36", "Leader node-1 node-2 node-2", "Term 2 3 3"]
-    assert section(page, "What to check").one("li").text.startswith("Why did node-1 stop? If it was not planned, check")
+    check = section(page, "What to check").one("li")
+    assert check.text.startswith("node-1: Why did the process end? Start node-1.")
+    assert check.one("code").text.startswith("journalctl ")
     assert page.one("footer").text.startswith("Source: 3 gateways, 20 messages, 1 gap")
 
 
 def test_timeline_has_lanes_and_graphs(stopped: Path) -> None:
     page = report(stopped)
     assert "leader, 08:00:00.200 to 08:00:06.202, 6.0\xa0s" in lanes(page)
-    assert "stopped, 08:00:06.202 to 08:00:27.000, 20.8\xa0s" in lanes(page)
+    assert "probably stopped, 08:00:06.742 to 08:00:26.743, 20.0\xa0s" in lanes(page)
+    assert lanes(page)[-1] == "follower, 08:00:00.200 to 08:00:36.742, 36.5\xa0s"
     timeline = section(page, "Timeline")
     assert [bdi.text for bdi in timeline.all("bdi")] == ["node-1", "node-2", "node-3"]
     graphs = timeline.all("div", class_="graph")
@@ -116,26 +115,32 @@ def test_nothing_in_the_file_needs_another_or_runs(stopped: Path) -> None:
 
 def test_event_has_its_interval_and_evidence(stopped: Path) -> None:
     events = section(report(stopped), "Events and evidence").one("ol", class_="events").all("li")
-    lost = next(event for event in events if "leader_lost" in event.text)
-    assert "node-1 lost leadership, term 2: its gateway refuses connections inferred, up to 4.6 s earlier" in lost.text
-    evidence = [pre.text for pre in lost.one("details").all("pre")]
-    assert '"type":"status_update"' in evidence[0]
-    assert evidence[1] == '{"phase":"backoff","cause":"refused"}'
+    change = next(event for event in events if "state_change" in event.text)
+    assert "Follower → Leader, term 3 inferred, up to 5.0 s earlier" in change.text
+    before, after = (pre.text for pre in change.one("details").all("pre"))
+    assert '"state":"Follower"' in before
+    assert '"state":"Leader"' in after
+
+
+def test_report_about_etcd_does_not_say_gateway(tmp_path: Path) -> None:
+    page = report(record(tmp_path / "etcd.helios", list(etcd_observations("slow_disk_of_leader"))))
+    assert page.one("h1").text == "Writes continued"
+    assert "gateway" not in page.text.lower()
 
 
 def test_time_zone(stopped: Path) -> None:
     page = report(stopped, zone=ZoneInfo("Asia/Kolkata"))
-    assert sentences(page)[0].startswith("13:30:06.2 node-1")
+    assert sentences(page)[0].startswith("13:30:01.5 node-1")
     assert page.one("p", class_="top").text.endswith("13:30:00 to 13:30:36 UTC+05:30")
-    assert page.all("time")[0].attributes["datetime"] == "2027-01-15T13:30:06.202+05:30"
+    assert page.all("time")[0].attributes["datetime"] == "2027-01-15T13:30:01.558+05:30"
 
 
 def test_range_that_begins_within_an_incident(stopped: Path) -> None:
     page = report(stopped, since_ns=(START_S + 10) * NS, until_ns=(START_S + 20) * NS)
     assert page.one("header").classes() == {"degraded"}
-    assert page.one("h1").text == "Writes continued"
+    assert page.one("h1").text == "Writes may have paused for up to 5.7 s"
     assert "At the end of this report, it was not resolved." in page.one("header").text
-    assert "stopped, 08:00:06.202 to 08:00:20.000, 13.8\xa0s" in lanes(page)
+    assert "probably stopped, 08:00:10.000 to 08:00:20.000, 10.0\xa0s" in lanes(page)
 
 
 def test_quiet_range_has_the_same_form(tmp_path: Path) -> None:
@@ -214,11 +219,11 @@ def test_simulated_data_is_labelled(tmp_path: Path) -> None:
 
 
 def test_filter_applies_to_the_listed_events(stopped: Path) -> None:
-    page = report(stopped, event_filter=EventFilter(types=frozenset({"leader_lost", "node_reachable"})))
+    page = report(stopped, event_filter=EventFilter(types=frozenset({"term_change", "node_reachable"})))
     events = section(page, "Events and evidence")
-    assert [event.one("span", class_="type").text for event in events.all("li")] == ["leader_lost", "node_reachable"]
-    assert "2 events. Only these types: leader_lost, node_reachable." in events.text
-    assert len(sentences(page)) == 3
+    assert [event.one("span", class_="type").text for event in events.all("li")] == ["term_change", "node_reachable"]
+    assert "2 events. Only these types: node_reachable, term_change." in events.text
+    assert len(sentences(page)) == 1
     with pytest.raises(PatternError):
         report(stopped, event_filter=EventFilter(pattern="("))
 

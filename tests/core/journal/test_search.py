@@ -165,9 +165,9 @@ def test_events_of_several_batches_are_found(journal: SearchableJournal) -> None
 
 def test_synonyms_find_event_types_on_disk(journal: SearchableJournal) -> None:
     journal.add(
-        [error(1), make_event(2, "leader_lost", "node1", "gw1:80", "gone"), make_event(3, "split_brain", "", "", "")]
+        [error(1), make_event(2, "leader_lost", "node1", "gw1:80", "gone"), make_event(3, "node_restarted", "", "", "")]
     )
-    for text, expected in (("quorum", [2]), ("outage gone", [2]), ("split", [3]), ("outage other", [])):
+    for text, expected in (("quorum", [2]), ("outage gone", [2]), ("reboot", [3]), ("outage other", [])):
         assert numbers(older_pages(journal.search(EventFilter(text=text)), 10)) == expected, text
 
 

@@ -46,7 +46,7 @@ def test_search_words_match_the_beginning_of_words(text: str, is_found: bool) ->
         ("heartbeat", "status_timeout"),
         ("partit", "node_unreachable"),  # the beginning of a synonym
         ("freeze", "monitor_suspended"),
-        ("split brain", "split_brain"),
+        ("split brain", "outage"),
     ],
 )
 def test_synonyms_find_event_types(text: str, event_type: str) -> None:

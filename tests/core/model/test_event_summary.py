@@ -4,13 +4,10 @@ import pytest
 
 from helios_desktop.core.model.event import (
     MAX_CHARACTERS,
-    CommitProgress,
     ConnectionEvent,
     Event,
     Fact,
     Gap,
-    Incident,
-    IncidentCause,
     LeaderChange,
     LeaderLost,
     NodeReach,
@@ -118,12 +115,6 @@ def test_summary_of_messages(text: str, expected: str) -> None:
         ),
         ("status_resumed", NodeReach("node3", "a status arrived"), "node3 is reporting again: a status arrived"),
         ("node_restarted", NodeRestarted("node3", 3_600 * NS, 2 * NS), "node3 restarted: up 2\xa0s, before 1\xa0h"),
-        ("commit_stalled", CommitProgress(140, 15 * NS), "commit index 140 stalled for 15.0\xa0s"),
-        (
-            "commit_resumed",
-            CommitProgress(141, 25 * NS),
-            "commit index 141 moves again after 25.0\xa0s",
-        ),
     ],
 )
 def test_summary_of_inferred_events(event_type: str, body: Fact, expected: str) -> None:
@@ -137,17 +128,3 @@ def test_summary_of_server_text_is_one_short_line() -> None:
     assert found.startswith("a [31mb c x")
     assert len(found) == MAX_CHARACTERS
     assert found.endswith("…")
-
-
-@pytest.mark.parametrize(
-    ("gap_ns", "expected"),
-    [
-        ((0, 0), "node2 took over"),
-        ((0, 13 * NS // 10), "node2 took over after up to 1.3\xa0s"),
-        ((NS, 2 * NS), "node2 took over after 1.0 to 2.0\xa0s"),
-        ((2 * NS, 2 * NS), "node2 took over after 2.0\xa0s"),
-    ],
-)
-def test_time_without_a_leader_is_not_more_exact_than_known(gap_ns: tuple[int, int], expected: str) -> None:
-    incident = Incident(IncidentCause.STOPPED, "node1", NS, new_leader="node2", takeover_ns=gap_ns)
-    assert incident.text() == f"node1 is stopped; {expected}"

@@ -105,7 +105,7 @@ async def test_times_follow_a_clock_change_and_ages_stay(by_ns: int) -> None:
     (changed,) = (event for event in machine.events if event.body == ClockChange(by_ns))
     assert changed.at_ns == START_NS + 11 * NS + by_ns
     assert monitor.now_ns() == monitor.state.now_ns == START_NS + 20 * NS + by_ns
-    assert monitor.state.leader_since_ns == START_NS + NS + by_ns, "it has been the leader for 19 s"
+    assert monitor.state.leaderships[-1].since_ns == START_NS + NS + by_ns, "it has been the leader for 19 s"
     assert monitor.state.observers["node1"].token_expires_at_ns == START_NS + 3_600 * NS + by_ns
     assert jumps == [end + 1], "one status came before the next tick"
     assert monitor.log.first == end + 1, "event numbers go on"
@@ -163,7 +163,7 @@ async def test_recording_continues_after_a_clock_change(recorder: Recorder, by_n
         assert find_manifest(reader).gaps == ()
         at_ns = START_NS + 15 * NS + by_ns
         state = position_at(reader, reader.seq_at(at_ns)).projection.state
-        assert (state.now_ns, state.leader_since_ns) == (at_ns, START_NS + NS + by_ns)
+        assert (state.now_ns, state.leaderships[-1].since_ns) == (at_ns, START_NS + NS + by_ns)
     overview_reader = await asyncio.to_thread(OverviewReader, recorder.path)
     survey = overview_reader.read()
     overview_reader.close()

@@ -72,7 +72,7 @@ async def test_new_member_gets_no_session_while_the_monitor_stops(watching: Watc
     FakeSession.on_observation(Observation("node1", 1, 1, Kind.FRAME, json.dumps({"type": "status", "data": status})))
     await asyncio.wait({running}, timeout=60)
     assert running.cancelled()
-    assert monitor.state.members == {"node1", "node2"}
+    assert monitor.state.members.keys() == {"node1", "node2"}
 
 
 async def test_exception_of_a_session_stays_at_its_member(watching: Watching, monkeypatch: pytest.MonkeyPatch) -> None:

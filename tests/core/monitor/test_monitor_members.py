@@ -32,7 +32,7 @@ async def test_removed_member_is_disconnected_and_reconnected_when_it_returns() 
         running = asyncio.create_task(monitor.run())
         demo = DemoClient(gateway.url, gateway.username, gateway.password)
         three = [f"session node{number}" for number in (1, 2, 3)]
-        await _until(lambda: len(monitor.state.nodes) == 3 and monitor.state.leader is not None)
+        await _until(lambda: len(monitor.state.nodes) == 3 and monitor.state.health.leader is not None)
         epochs = []
         for _time in range(2):
             async with asyncio.timeout(60):
@@ -40,7 +40,7 @@ async def test_removed_member_is_disconnected_and_reconnected_when_it_returns() 
                 while await demo.fault({"fault": "add", "node": "node4"}) is not None:  # noqa: ASYNC110 - there is no event to wait for
                     await asyncio.sleep(0.01)
             await _until(lambda: _sessions() == [*three, "session node4"])
-            await _until(lambda: not monitor.state.nodes["node4"].is_own_report_stale)
+            await _until(lambda: not monitor.state.nodes["node4"].is_stale)
             epochs.append(monitor.state.observers["node4"].epoch)
             assert await demo.fault({"fault": "remove", "node": "node4"}) is None
             await _until(lambda: _sessions() == three)

@@ -5,8 +5,7 @@ import random
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 
-from helios_desktop.core.cluster.health import assess
-from helios_desktop.core.cluster.state import ClusterState, Role
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
@@ -64,21 +63,19 @@ async def until(monitor: Monitor, holds: Callable[[ClusterState], bool]) -> None
 
 async def test_three_gateways_are_merged_and_one_can_stop() -> None:
     async with served() as (gateway, cluster), watching(gateway) as monitor:
-        await until(monitor, lambda state: assess(state).text.endswith("tolerates 1 failure."))
+        await until(monitor, lambda state: state.health.tolerance == 1)
         names = {node: parse_address(port.url).host_and_port for node, port in gateway.ports.items()}
         assert set(monitor.state.observers) == set(names.values())
-        for node in monitor.state.nodes.values():
-            assert (node.is_direct, node.reported_by) == (True, names[node.id])
-        first = monitor.state.leader
+        assert {one.node: name for name, one in monitor.state.observers.items()} == names
+        first = monitor.state.health.leader
         assert first is not None
         await cluster.apply(Stop(first))
-        await until(monitor, lambda state: state.leader not in {first, None})
-        await until(monitor, lambda state: state.nodes[first].role is Role.UNREACHABLE)
+        await until(monitor, lambda state: state.health.leader not in {first, None})
+        await until(monitor, lambda state: state.health.members[first].is_lost)
         others = [node for node in monitor.state.nodes.values() if node.id != first]
-        assert all(not node.is_stale and not node.is_own_report_stale for node in others)
-        await until(monitor, lambda state: assess(state).text.endswith("One more failure stops them."))
+        assert all(not node.is_stale for node in others)
+        await until(monitor, lambda state: state.health.tolerance == 0)
         await cluster.apply(Start(first))
         monitor.reconnect_now()
-        await until(monitor, lambda state: assess(state).text.endswith("tolerates 1 failure."))
-        assert not monitor.state.nodes[first].is_own_report_stale
-        assert monitor.state.disagreements == ()
+        await until(monitor, lambda state: state.health.tolerance == 1)
+        assert not monitor.state.nodes[first].is_stale

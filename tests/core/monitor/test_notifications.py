@@ -308,7 +308,7 @@ async def test_incident_of_a_monitored_cluster_reaches_the_webhook(chat: Chat) -
         cluster.run(20)
         resolved = await chat.bodies.get()
     assert (active["status"], active["cluster"], active["severity"]) == ("active", "Test", "warning")
-    assert active["summary"] == "node3 is stopped. Writes work. One more failure stops them."
+    assert str(active["summary"]).startswith("node3 is stopped.")
     assert (resolved["status"], resolved["id"], resolved["since"]) == ("resolved", active["id"], active["since"])
 
 

@@ -4,9 +4,9 @@ import pytest
 
 from helios_desktop.core.cluster.connection_stats import missing_status_cause
 from helios_desktop.core.model.messages import (
+    Body,
     CustomMetrics,
     Latency,
-    PolledBody,
     Snapshot,
     Status,
     Uptime,
@@ -37,7 +37,7 @@ def why(scene: Scene) -> Cause:
     return missing_status_cause(scene.observer(GATEWAY), scene.now_ns)
 
 
-def wanted(scene: Scene) -> frozenset[type[PolledBody]]:
+def wanted(scene: Scene) -> frozenset[type[Body]]:
     return messages_to_poll(scene.state, scene.observer(GATEWAY), scene.now_ns)
 
 
@@ -76,7 +76,7 @@ def test_status_over_rest_is_used_and_reported_as_polled() -> None:
         scene.wait(5)
         scene.rest(GATEWAY, RestCall.STATUS, real_data("node1", "Leader", 3, 50, ("node1", "node2")))
     assert why(scene) is Cause.STATUS_BY_REST
-    assert (scene.state.leader, scene.node("node1").is_stale) == ("node1", False)
+    assert (scene.state.health.leader, scene.node("node1").is_stale) == ("node1", False)
     assert Status in wanted(scene)
 
 
@@ -84,7 +84,7 @@ def test_blocked_websocket_is_replaced_by_polling() -> None:
     scene = Scene()
     scene.phase(GATEWAY, Phase.POLLING, Cause.SOCKET_BLOCKED)
     scene.rest(GATEWAY, RestCall.STATUS, real_data("node1", "Leader", 3, 50, ("node1", "node2")))
-    assert (scene.state.leader, scene.node("node1").is_stale) == ("node1", False)
+    assert (scene.state.health.leader, scene.node("node1").is_stale) == ("node1", False)
     assert wanted(scene) == POLLED
     scene.wait(12)
     assert scene.node("node1").is_stale

@@ -56,12 +56,12 @@ async def test_a_cluster_with_a_locked_journal_is_recorded_after_the_lock_is_rel
         lock = WriterLock(journal)
         assert lock.acquire()
         task, monitors = start(config, tmp_path, messages)
-        await until(lambda: bool(monitors) and monitors[0].state.leader is not None)
+        await until(lambda: bool(monitors) and monitors[0].state.health.leader is not None)
         assert monitors[0].history is None
         (message,) = messages
         assert message.startswith(f"Not recorded: another process is recording this cluster to {journal}.")
         lock.release()
-        await until(lambda: len(monitors) == 2 and monitors[1].state.leader is not None)
+        await until(lambda: len(monitors) == 2 and monitors[1].state.health.leader is not None)
         assert monitors[1].history == journal
         await stop(task)
     with JournalReader(journal) as reader:

@@ -105,7 +105,7 @@ async def test_seek_backwards_or_to_another_run_replaces_the_log(replay: Replay)
 async def test_seek_to_an_event(replay: Replay) -> None:
     (number,) = events_of(replay.history, "leader_lost")
     assert await replay.seek_event(number)
-    assert replay.state.leader is None
+    assert replay.state.health.leader is None
     assert replay.log[number].type == "leader_lost"
     at_ns = replay.now_ns()
     assert not await replay.seek_event(5)
@@ -145,7 +145,7 @@ async def test_playing_ends_with_the_last_live_state(replay: Replay, story: Stor
     replay.listen(lambda _observation, events: played.extend(events))
     await ended(replay)
     assert replay.now_ns() == replay.last_ns
-    assert replay.state.leader == story.monitor.state.leader == "node2"
+    assert replay.state.health.leader == story.monitor.state.health.leader == "node2"
     assert replay.state.nodes == story.monitor.state.nodes
     await ended(replay)  # there is nothing more to play
     assert replay.now_ns() == replay.last_ns

@@ -98,7 +98,7 @@ async def recorded(path: Path) -> RecordedDemo:
         await recording.until(lambda: recording.has("leader_change"))
         await demo.fault({"fault": "add"})
         await recording.until(lambda: recording.has("peer_change"))
-        await demo.fault({"fault": "stop", "node": recording.monitor.state.leader})
+        await demo.fault({"fault": "stop", "node": recording.monitor.state.health.leader})
         await recording.until(lambda: recording.has("leader_lost"))
         for _ in range(FAULTS):
             await demo.fault(random_fault(rng))

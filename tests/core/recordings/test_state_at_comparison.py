@@ -22,4 +22,4 @@ async def test_comparison_before_the_recording_uses_the_first_known_leader(tmp_p
     with JournalReader(path) as reader:
         found = compare(reader, (BeforeEnd(3_600 * NS), NOW), story.now_ns, story.monitor.state, None)
     assert found.first_ns == story.now_ns - 3_600 * NS
-    assert found.before.leader == "node1"
+    assert found.before.health.leader == "node1"

@@ -47,7 +47,7 @@ async def test_state_at_a_time_contains_its_own_time(recorded: Path) -> None:
         assert state_then(reader, (START_S + 10) * NS + 1).now_ns == (START_S + 10) * NS
         # Nothing was recorded between the runs, so this is the last state of the first run.
         assert state_then(reader, (START_S + 60) * NS).now_ns == (START_S + 30) * NS
-        assert state_then(reader, 2**62).leader == "node2"
+        assert state_then(reader, 2**62).health.leader == "node2"
 
 
 async def test_empty_recording_has_no_state(tmp_path: Path) -> None:

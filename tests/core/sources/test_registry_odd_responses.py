@@ -12,21 +12,23 @@ from hypothesis import strategies as st
 
 from helios_desktop.core.cluster import checkpoint
 from helios_desktop.core.cluster.checkpoint import restore, store
-from helios_desktop.core.cluster.health import assess
 from helios_desktop.core.cluster.projection import blank_projection
 from helios_desktop.core.cluster.series import new_samples, restore_series
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import summary
-from helios_desktop.core.model.messages import LAST_TIME_S, Certificate
+from helios_desktop.core.model.messages import LAST_TIME_S
 from helios_desktop.core.model.observation import Kind, Observation, tick
+from helios_desktop.core.model.report import Certificate
 from helios_desktop.core.model.timestamps import NS, format_timestamp
 from helios_desktop.core.monitor.clock import shifted
 from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.etcd import metrics as metrics_of
 from helios_desktop.core.sources.etcd import session as etcd_session
 from helios_desktop.core.sources.etcd.client import EtcdClient, Request
-from helios_desktop.core.sources.etcd.reader import CERTIFICATE, READERS
+from helios_desktop.core.sources.etcd.responses import CERTIFICATE, DATA_HASH, MEMBER_LIST, METRICS, STATUS
+from helios_desktop.core.sources.failures import CallError
 from helios_desktop.core.sources.source import Endpoint, SessionOptions
 from helios_gateway.recorder.overview import Overview
 from tests.core.cluster.test_checkpoint import CAPTURES, seen, without_completed
@@ -48,11 +50,11 @@ ETCD: Final[dict[Request, Any]] = {
         "raftTerm": "2",
         "raftIndex": "5",
         "raftAppliedIndex": "5",
-        "dbSize": "9",
+        "version": "3.5.16",
         "errors": ["x"],
     },
     Request.MEMBER_LIST: {
-        "header": {"member_id": "1"},
+        "header": {"member_id": "1", "cluster_id": "9"},
         "members": [
             {"ID": str(n), "name": f"n{n}", "clientURLs": [f"http://127.0.0.1:{n}"], "peerURLs": ["http://a:1"]}
             for n in (1, 2)
@@ -93,7 +95,7 @@ def check(observations: Iterable[Observation]) -> ClusterState:
         events = projection.apply(observation).events
         overview.add(events)
         assert all(summary(event) is not None for event in events)
-        assert assess(projection.state).text
+        assert projection.state.health.text
     projection.apply(tick(projection.state.now_ns + NS))
     state = projection.state
     json.dumps(overview.describe(state, state.now_ns), allow_nan=False)
@@ -106,28 +108,27 @@ async def observe(rounds: list[dict[Request, tuple[int, str]]]) -> tuple[list[Ob
     """Return what a session observes of a member with these responses, and the addresses that it finds."""
     observations: list[Observation] = []
     members: dict[str, Address] = {}
-    clock, waiting = count(START_NS, NS), list(rounds)
+    clock, waiting = count(START_NS, NS // 100), list(rounds)
 
     async def send(client: EtcdClient, request: Request, *_others: object, **_options: object) -> tuple[int, str]:
         assert client._token.isprintable()
         return waiting[0][request] if client._token or request is Request.LOGIN else (401, "user name is empty")
 
-    async def next_round() -> None:
-        del waiting[0]
-        if not waiting:
-            session.stop()
-
     session = etcd_session.EtcdSession(
         Endpoint(parse_address("etcd://127.0.0.1:1"), Credentials("root", "secret")),
         SessionOptions("127.0.0.1:1", observations.append, lambda: next(clock), on_members=members.update),
     )
-    with (
-        patch.object(EtcdClient, "_send", send),
-        patch.object(session, "_sleep", next_round),
-        patch.object(etcd_session, "CONFIRM_AFTER_S", 0),
-    ):
-        await session.run()
-    return observations[:-1], members  # without the disconnect
+    client = EtcdClient(session._endpoint)
+    with patch.object(EtcdClient, "_send", send), patch.object(EtcdClient, "measure_connect", return_value=0.001):
+        while waiting:
+            try:
+                await session._poll_status(client)
+            except CallError as error:
+                session._on_failure(error.failure)
+            await session._read_metrics(client)
+            del waiting[0]
+    await client.close()
+    return observations, members
 
 
 USUAL: Final = {request: (200, json.dumps(body)) for request, body in ETCD.items()} | {Request.METRICS: (200, "")}
@@ -154,7 +155,21 @@ async def test_each_odd_value_in_each_place_of_a_member_list_or_status_is_harmle
             before = container[key]
             for container[key] in ODD_VALUES:
                 texts = USUAL | {request: (200, json.dumps(body))}
-                check([*usual, *(rest(one.value[0], texts[one][1]) for one in (Request.MEMBER_LIST, Request.STATUS))])
+                timed = f'{{"took_ms":1,"response":{texts[Request.STATUS][1]}}}'
+                check([*usual, rest(MEMBER_LIST, texts[Request.MEMBER_LIST][1]), rest(STATUS, timed)])
+            container[key] = before
+
+
+async def test_each_odd_number_in_a_recorded_scrape_or_status_is_harmless() -> None:
+    usual, _members = await observe([USUAL])
+    names = (*_GAUGES, *map(_BUCKET.format, _LIMITS[:3]), metrics_of.SYNCS, metrics_of.PENDING, metrics_of.USED)
+    scrape = {"took_ms": 1, "interval_ms": 2000, "uptime_s": 9, "values": dict.fromkeys(names, 1)}
+    timed = {"took_ms": 1, "connect_ms": 1, "response": ETCD[Request.STATUS]}
+    for source, body in ((METRICS, scrape), (STATUS, timed)):
+        for container, key in list(places(body)):
+            before = container[key]
+            for container[key] in (0, 5e-324, 9e18, 2**63 - 1) if isinstance(before, int) else ():
+                check([*usual, *[rest(source, json.dumps(body))] * 3])
             container[key] = before
 
 
@@ -168,7 +183,7 @@ async def test_ipv4_address_in_brackets_is_watched() -> None:
     assert check(observations).nodes["n2"].address == members["n2"].name == "127.0.0.1:2"
 
 
-@pytest.mark.parametrize("source", READERS)
+@pytest.mark.parametrize("source", [STATUS, MEMBER_LIST, METRICS, CERTIFICATE, DATA_HASH])
 async def test_reader_accepts_any_text(source: str) -> None:
     usual, _members = await observe([USUAL])
     for value in ODD_VALUES:
@@ -192,7 +207,7 @@ async def test_state_with_huge_responses_is_restored(monkeypatch: pytest.MonkeyP
     projection = blank_projection(START_NS)
     for observation in observations:
         projection.apply(observation)
-    assert restore(store(projection.state)).leader == "n1"
+    assert restore(store(projection.state)).health.leader == "n1"
 
 
 HELIOS: Final = [list(seen(capture))[:20] for capture in CAPTURES]

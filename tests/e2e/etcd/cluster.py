@@ -134,9 +134,9 @@ class EtcdMember:
         self._send(signal.SIGSTOP)
         self._is_frozen = True
 
-    async def slow_disk(self, delay_s: float) -> None:
-        """Delay each write of the log until `repair`. Raises `OSError` if strace is missing or not permitted."""
-        strace = self._strace = self._inject(f"fdatasync:delay_exit={delay_s * 1_000_000:.0f}")
+    async def slow_disk(self, delay_s: float, call: str = "fdatasync") -> None:
+        """Delay each such system call until `repair`. Raises `OSError` if strace is missing or not permitted."""
+        strace = self._strace = self._inject(call, f"delay_exit={delay_s * 1_000_000:.0f}")
         await until(lambda: self._is_traced_by(strace) or strace.poll() is not None)
         if strace.poll() is not None:
             raise OSError(strace.communicate()[1].strip())
@@ -155,8 +155,8 @@ class EtcdMember:
         """Delete the data of a member that does not run."""
         shutil.rmtree(self._data)
 
-    def _inject(self, fault: str) -> subprocess.Popen[str]:
-        command = ["strace", "-f", "-qq", "-o/dev/null", "--trace=fdatasync", f"--inject={fault}"]
+    def _inject(self, call: str, fault: str) -> subprocess.Popen[str]:
+        command = ["strace", "-f", "-qq", "-o/dev/null", f"--trace={call}", f"--inject={call}:{fault}"]
         return subprocess.Popen([*command, f"--attach={self._pid}"], stderr=subprocess.PIPE, text=True)
 
     def _is_traced_by(self, strace: subprocess.Popen[str]) -> bool:
@@ -290,9 +290,11 @@ class Cluster:
         listed = (await self.call("cluster/member/list"))["members"]
         return next(str(one["ID"]) for one in listed if member.peer_url in one["peerURLs"])
 
-    async def add_learner(self, name: str, replaced: EtcdMember) -> EtcdMember:
-        """Add a learner with the address of a removed member, and return it. `restart` starts it."""
-        learner = replace(replaced, name=name)
+    async def add_learner(self, name: str, replaced: EtcdMember | None = None) -> EtcdMember:
+        """Add a learner, with a new address or that of a removed member, and return it. `restart` starts it."""
+        learner = EtcdMember(name, self._folder) if replaced is None else replace(replaced, name=name)
+        if replaced is None:
+            await self._network.add(learner.peer_port, learner.own_peer_port)
         self.members[name] = learner
         await self.call("cluster/member/add", {"peerURLs": [learner.peer_url], "isLearner": True})
         return learner

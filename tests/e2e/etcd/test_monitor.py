@@ -9,7 +9,8 @@ from typing import Final
 import pytest
 import pytest_asyncio
 
-from helios_desktop.core.cluster.health import assess
+from helios_desktop.core.cluster.health import Health
+from helios_desktop.core.cluster.state import assess
 from helios_desktop.core.config.cluster_config import CertificateFiles, ClusterConfig, make_tls_context
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.timestamps import NS
@@ -54,9 +55,14 @@ class Watch:
         return max(node.commit_index or 0 for node in self._monitor.state.nodes.values())
 
     @property
+    def level(self) -> Health:
+        """The health of the cluster."""
+        return self._monitor.state.health.level
+
+    @property
     def incidents(self) -> str:
         """What the open incidents say."""
-        return "; ".join(incident.text() for incident in self._monitor.state.open_incidents.incidents)
+        return "; ".join(incident.text() for incident in self._monitor.state.open_incidents)
 
     def statements(self) -> dict[str, Hashable]:
         """Return what the monitor says at present, by question."""
@@ -119,7 +125,7 @@ async def watched(
     finally:
         await cluster.repair()  # also after a failure, since the next test uses the same cluster
         # pytest shows this if the test fails.
-        print("Last statements:", watch.statements(), "\nTruth:", cluster.read_truth()[-1])
+        print(watch.statements(), monitor.state.health.text, watch.incidents, cluster.read_truth()[-1], sep="\n")
     assert watch.false_statements() == []
 
 
@@ -141,7 +147,7 @@ async def freeze_leader(cluster: Cluster, watch: Watch) -> None:
 async def freeze_leader_after_restart_of_follower(cluster: Cluster, watch: Watch) -> None:
     follower = await find_follower(cluster)
     follower.kill()
-    await until(lambda: f"{follower.name} is stopped" in watch.incidents)
+    await until(lambda: f"{follower.name} is probably stopped" in watch.incidents)
     await cluster.repair()
     await until(lambda: not watch.incidents)
     await freeze_leader(cluster, watch)
@@ -157,7 +163,9 @@ async def lose_quorum(cluster: Cluster, watch: Watch) -> None:
         if member is not leader:
             member.kill()
     await until(lambda: cluster.read_truth()[-1].leader is None)
-    await watch.until_right("leader", "term", f"reachability {leader.name}")
+    # The other two could also have a quorum, and refuse only the monitor.
+    await watch.until_right("leader", "has_leader", "term", "tolerance", f"reachability {leader.name}")
+    await until(lambda: watch.level is Health.CRITICAL)
 
 
 async def fill_quota(cluster: Cluster, watch: Watch) -> None:
@@ -193,7 +201,7 @@ async def drop_responses_of_follower(cluster: Cluster, watch: Watch) -> None:
     follower = await find_follower(cluster)
     cluster.delay_sent(follower, DROPPED)
     watch.not_logged.add(f"reachability {follower.name}")
-    await until(lambda: f"{follower.name} is unreachable" in watch.incidents)
+    await until(lambda: f"{follower.name} runs, but takes no part" in watch.incidents)
 
 
 async def drop_messages_to_leader(cluster: Cluster, watch: Watch) -> None:
@@ -212,7 +220,8 @@ async def delay_messages_of_leader(cluster: Cluster, watch: Watch) -> None:
 
 async def slow_disk_of_leader(cluster: Cluster, watch: Watch) -> None:
     leader = await cluster.wait_for_leader()
-    # Meanwhile, it sends no heartbeats.
+    # Meanwhile, it sends no heartbeats and no responses, which no member logs.
+    watch.not_logged.add(f"reachability {leader.name}")
     await slow_disk(leader, 3)
     await write(cluster)
     await cluster.wait_for_leader(leader)

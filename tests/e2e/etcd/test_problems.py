@@ -14,9 +14,10 @@ import trustme
 
 from helios_desktop.cli.commands.check import CheckCommandOptions, check_all
 from helios_desktop.cli.exit_codes import ExitCode
-from helios_desktop.core.cluster.health import Health, assess
+from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.config.cluster_config import CertificateFiles, ClusterConfig, make_tls_context
-from helios_desktop.core.model.event import Event, Incident, IncidentCause
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
@@ -24,6 +25,9 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.etcd.session import EtcdSession
 from tests.e2e.etcd.cluster import Certificates, Cluster, until
+
+OF_BUSY_MACHINE = frozenset({"slow_disk", "starved", "slow_writes"})
+"""These causes can be right at any time."""
 
 
 @asynccontextmanager
@@ -49,13 +53,12 @@ async def monitored(
         await asyncio.wait({running})
         assert running.cancelled() or running.exception() is None
         # pytest shows this if the test fails.
-        print(assess(monitor.state).text, *(incident.text() for incident in incidents), sep="\n")
+        print(monitor.state.health.text, *(incident.text() for incident in incidents), sep="\n")
 
 
-def causes(incidents: list[Incident]) -> list[tuple[IncidentCause, bool]]:
+def causes(incidents: list[Incident]) -> list[tuple[str, bool]]:
     """Return the causes of incidents, and whether they are over."""
-    # A busy machine can have a slow disk at any time.
-    return [(one.cause, one.until_ns is not None) for one in incidents if one.cause is not IncidentCause.SLOW_DISK]
+    return [(one.cause, one.until_ns is not None) for one in incidents if one.cause not in OF_BUSY_MACHINE]
 
 
 def reporting(monitor: Monitor) -> list[str]:
@@ -69,26 +72,27 @@ async def test_full_database_is_critical_until_it_is_defragmented_and_the_alarm_
     cluster = create_cluster(options=["--quota-backend-bytes=20000000"])
     await cluster.start()
     async with monitored(cluster) as (monitor, incidents):
-        await until(lambda: assess(monitor.state).level in (Health.HEALTHY, Health.DEGRADED))
+        await until(lambda: monitor.state.health.level in (Health.HEALTHY, Health.DEGRADED))
         await cluster.fill_quota()
-        await until(lambda: (IncidentCause.NO_SPACE, False) in causes(incidents))
-        assert assess(monitor.state).headline == "The database is full, writes are refused"
+        await until(lambda: ("no_space", False) in causes(incidents))
+        assert monitor.state.health.headline == "Writes are refused (full database)"
         await cluster.free_quota()
-        await until(lambda: (IncidentCause.NO_SPACE, True) in causes(incidents))
-        await until(lambda: all(one.cause is IncidentCause.SLOW_DISK for one in assess(monitor.state).problems))
+        await until(lambda: ("no_space", True) in causes(incidents))
+        await until(lambda: all(one.cause in OF_BUSY_MACHINE for one in monitor.state.health.findings))
 
 
-async def test_member_that_was_added_and_never_started_has_an_incident(create_cluster: Callable[..., Cluster]) -> None:
+async def test_member_that_was_added_and_not_started_counts_for_the_quorum(
+    create_cluster: Callable[..., Cluster],
+) -> None:
     cluster = create_cluster()
     await cluster.start()
     async with monitored(cluster) as (monitor, incidents):
-        await until(lambda: len(monitor.state.members) == 3)
+        await until(lambda: monitor.state.health.tolerance == 1)
         added = await cluster.call("cluster/member/add", {"peerURLs": ["http://127.0.0.1:9"]})
-        await until(lambda: assess(monitor.state).headline.endswith(" was never started"))
-        assert assess(monitor.state).tolerance == 0
-        await until(lambda: causes(incidents) == [(IncidentCause.NOT_STARTED, False)])
+        await until(lambda: ("membership_change", False) in causes(incidents))
+        await until(lambda: (monitor.state.health.level, monitor.state.health.tolerance) == (Health.DEGRADED, 0))
         await cluster.call("cluster/member/remove", {"ID": added["member"]["ID"]})
-        await until(lambda: causes(incidents)[1:] == [(IncidentCause.NOT_STARTED, True)])
+        await until(lambda: monitor.state.health.tolerance == 1)
 
 
 async def test_expiring_certificate_is_found_and_data_is_compared(
@@ -106,8 +110,8 @@ async def test_expiring_certificate_is_found_and_data_is_compared(
     await cluster.start()
     files = CertificateFiles(str(paths["ca"]), str(paths["client"]), str(paths["client_key"]))
     async with monitored(cluster, files=files) as (monitor, incidents):
-        await until(lambda: (IncidentCause.CERTIFICATE, False) in causes(incidents))
-        assert any("expires in 5\xa0d" in problem.headline for problem in assess(monitor.state).problems)
+        await until(lambda: ("certificate", False) in causes(incidents))
+        assert any("5\xa0d left" in finding.headline for finding in monitor.state.health.findings)
         await until(lambda: len(reporting(monitor)) == 3)
         assert (await monitor.compare_data()).is_same
     out = io.StringIO()
@@ -129,8 +133,8 @@ async def test_damaged_data_of_one_member_is_found(create_cluster: Callable[...,
     async with monitored(cluster) as (monitor, incidents):
         await until(lambda: len(reporting(monitor)) == 3)
         assert "and replace n3:" in (await monitor.compare_data()).lines[-1]
-        await until(lambda: (IncidentCause.DATA_DIFFERS, False) in causes(incidents))
-        health = assess(monitor.state)
+        await until(lambda: ("data_differs", False) in causes(incidents))
+        health = monitor.state.health
         assert (health.level, health.headline) == (Health.CRITICAL, "Data differs between members")
         assert health.reasons[0].text.startswith("The data of n3 differs from that of n1 and n2 at revision ")
 
@@ -172,6 +176,6 @@ async def test_address_of_another_cluster_changes_nothing_about_the_first(
     await first.start()
     await other.start()
     async with monitored(first, other) as (monitor, incidents):
-        await until(lambda: (IncidentCause.OTHER_CLUSTER, False) in causes(incidents))
+        await until(lambda: ("other_cluster", False) in causes(incidents))
         # Which of them is the first depends on which one responds first.
         assert len(monitor.state.members) in (1, 3)

@@ -17,9 +17,9 @@ import pytest
 
 from helios_desktop.cli.commands.fetch import FetchOptions, fetch
 from helios_desktop.cli.overview import show_overview
-from helios_desktop.core.cluster import health
-from helios_desktop.core.cluster.health import Health, assess
+from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.cluster.series import new_samples
+from helios_desktop.core.cluster.state import assess
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.journal.database import open_journal
@@ -183,11 +183,11 @@ async def test_desktop_app_sees_what_the_gateway_sees(observed: Observed) -> Non
         leader = observed.cluster.main_node()
         async with watching(observed.url) as monitor:
             await until(lambda: assess(monitor.state).level is Health.HEALTHY)
-            assert monitor.state.leader == leader
+            assert monitor.state.health.leader == leader
             assert len(monitor.state.observers) == 3, "the connections are those of the gateway"
             await observed.nodes.apply(Stop(leader))
-            await until(lambda: any(one.node == leader for one in monitor.state.open_incidents.incidents))
-            assert monitor.state.leader != leader
+            await until(lambda: any(one.node == leader for one in monitor.state.open_incidents))
+            assert monitor.state.health.leader != leader
 
 
 async def test_desktop_app_shows_unknown_without_the_gateway_and_recovers(observed: Observed) -> None:
@@ -197,8 +197,10 @@ async def test_desktop_app_shows_unknown_without_the_gateway_and_recovers(observ
             await until(lambda: assess(monitor.state).level is Health.HEALTHY)
         await until(lambda: assess(monitor.state).level is Health.UNKNOWN)
         await until(lambda: all("refused" in one.detail for one in monitor.state.observers.values()))
-        assert monitor.state.unreachable == {}, "only the gateway refuses connections"
-        assert not monitor.state.open_incidents.incidents, "nothing shows that a member is lost"
+        assert not any(one.is_lost for one in monitor.state.health.members.values()), (
+            "only the gateway refuses connections"
+        )
+        assert not monitor.state.open_incidents, "nothing shows that a member is lost"
         async with observed.serving():
             monitor.reconnect_now()
             await until(lambda: assess(monitor.state).level is Health.HEALTHY)
@@ -209,7 +211,7 @@ async def test_no_client_says_healthy_while_the_gateways_monitor_is_stuck(
 ) -> None:
     monkeypatch.setattr(timers, "_RECEIVE_TIMEOUT_NS", 2 * NS)
     monkeypatch.setattr(connection, "PING_INTERVAL_S", 0.2)
-    monkeypatch.setattr(health, "STALE_AFTER_NS", 3 * NS)
+    monkeypatch.setattr("helios_desktop.core.cluster.state.STALE_AFTER_NS", 3 * NS)
     terminal = StringIO()
 
     def headline() -> str:
@@ -227,6 +229,7 @@ async def test_no_client_says_healthy_while_the_gateways_monitor_is_stuck(
                 await until(lambda: headline() == "Unknown")
                 assert (await next_of(socket, "error"))["data"]["error"].startswith("no status from ")
                 assert (observed.cluster.overview() or {})["health"] == "unknown"
+                assert (observed.cluster.overview() or {})["writes"] == "unknown"
                 assert assess(monitor.state).level is Health.UNKNOWN
             await until(lambda: headline() == "Healthy")
         finally:
@@ -497,7 +500,7 @@ async def test_cluster_that_fails_at_every_start_sends_an_alert(
     sent = asyncio.Queue[Notification]()
     monkeypatch.setattr(observed_cluster, "watch", fail)
     monkeypatch.setattr(Notifier, "send", lambda _notifier, notification: sent.put_nowait(notification))
-    monkeypatch.setattr("helios_desktop.core.monitor.monitor.TICK_S", 0.01)
+    monkeypatch.setattr("helios_desktop.core.monitor.monitor._until_tick_s", lambda _now_ns: 0.01)
     monkeypatch.setattr("helios_desktop.core.cluster.alerts.DELAYS_S", {"observer_lost": 0.0})
     # With NATS, a gateway that does not observe usually leaves the alerts to the one that does.
     for nats in (None, NatsAccess(("nats://localhost",))):

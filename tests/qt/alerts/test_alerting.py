@@ -18,7 +18,7 @@ from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.alerts.alerting import Alerting, ClusterAlert
 from helios_desktop.qt.alerts.notifications import DesktopNotifications, NoServiceError, Notice
 from helios_desktop.qt.live_settings import LiveSettings
-from tests.qt.scene import START_S, Story
+from tests.qt.scene import Story
 
 STOPPED = {"error": "Failed to retrieve cluster status"}
 
@@ -78,16 +78,12 @@ def lose_leader(story: Story) -> None:
 
 
 def recover(story: Story) -> None:
-    """Make node2 leader, with node1 as a follower that responds."""
+    """Make node2 leader, with node1 as a follower, and let all report for long enough that the incident is over."""
     story.frame("node2", "state_change", {"old_state": "Candidate", "new_state": "Leader", "term": 5})
-    for node in ("node1", "node2", "node3"):
-        story.status(node, leader="node2", term=5)
-    story.now_s += 1
-    contact = {"reachable": True, "last_contact_unix": START_S + 1}  # the clock of `Story.frame` does not advance
-    peers = {node: {"peer_id": node, **contact} for node in ("node1", "node3")}
-    story.frame("node2", "latency", {"aggregated": {}, "peers": peers})
-    story.tick()
-    story.status("node1", leader="node2", term=5)
+    for second in range(1, 16):
+        for node in ("node1", "node2", "node3"):
+            story.status(node, leader="node2", term=5, commit=104_221 + second)
+        wait(1, story)
 
 
 def test_cluster_in_the_background_raises_an_alert_with_its_event(world: World, live: Story) -> None:
@@ -103,7 +99,6 @@ def test_cluster_in_the_background_raises_an_alert_with_its_event(world: World, 
     assert alert.event is not None
     assert other.monitor.log[alert.event].type == "incident"
     recover(other)
-    wait(4, live, other)
     assert world.kinds[1:] == [("incident", True)]
 
 
@@ -114,7 +109,6 @@ def test_alert_is_open_until_it_is_resolved_and_seen(world: World, live: Story) 
     world.alerting.mark_seen(world.alerting.all)
     assert [(one.is_seen, one.is_open) for one in world.alerting.all] == [(True, True)]
     recover(live)
-    wait(5, live)
     assert [one.is_open for one in world.alerting.all] == [False]
 
 
@@ -230,13 +224,13 @@ async def test_resolved_notification_replaces_that_of_the_lost_leader(
     assert notified is not None
     assert notified.opened is opened
     recover(live)
-    wait(4, live)
     await until(lambda: len(desk.screen.shown) == 2)
     assert desk.screen.shown[1] == (
         key,
         Notice(
             "Resolved: Demo: Incident (6\xa0s)",
-            "From 22:13:20.000 UTC to 22:13:26.000 UTC: “node1 was stopped; node2 took over after 5.0\xa0s.”",
+            "From 22:13:20.000 UTC to 22:13:26.000 UTC: "
+            "“node1 was stopped; writes may have paused for an unknown time.”",
         ),
     )
 
@@ -252,7 +246,6 @@ async def test_notification_falls_back_to_the_tray_and_then_to_an_error_message(
     assert desk.notifying.problem == ""
     desk.has_tray = False
     recover(live)
-    wait(5, live)
     await until(lambda: len(desk.by_tray) == 2)
     assert desk.notifying.problem == "No service."
 

@@ -74,7 +74,7 @@ def test_each_alert_has_its_duration_or_a_bound_if_its_end_was_missed(alert_set:
     assert [alerts.model.parts(one) for one in alerts.model.alerts] == [
         ("Outage  4 times", where, "2\xa0min 10\xa0s"),
         ("Recording failed", where, "12\xa0s"),
-        ("Gateway unreachable", where, "up to 1\xa0min 40\xa0s"),
+        ("Connection lost", where, "up to 1\xa0min 40\xa0s"),
     ]
     text = alerts.model.data(alerts.model.index(1), Qt.ItemDataRole.AccessibleTextRole)
     assert text == f"Recording failed, resolved. <b>So</b> it is. {where}, 12\xa0s"

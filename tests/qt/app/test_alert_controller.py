@@ -84,7 +84,6 @@ async def test_a_click_on_a_notification_brings_a_window_to_the_event(desk: Desk
     assert window.panels.inspector.shown is not None
     assert window.panels.inspector.shown.type == "incident"
     recover(live)
-    wait(5, live)
     assert window.windowTitle() == "Demo [DEMO] · Helios"
 
 
@@ -95,9 +94,9 @@ async def test_a_replay_has_no_alerts(desk: Desk, tmp_path: Path, until: Until) 
     host.show(desk.open(story))
     replay = await open_replay(path, story.monitor.config, story.now_ns - 25 * NS)
     window.show_replay(replay)
-    led = replay.state.leader
+    led = replay.state.health.leader
     await replay.seek(story.now_ns - 18 * NS)
-    assert (led, replay.state.leader) == ("node1", "node2")
+    assert (led, replay.state.health.leader) == ("node1", "node2")
     assert desk.telling.alerting.all == ()
     await story.monitor.close_recording()
 

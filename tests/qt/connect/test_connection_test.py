@@ -126,7 +126,7 @@ async def test_steps_are_listed_before_the_test_and_filled_in_while_the_fields_s
     bench.give(SLOW_CLOCK, None)
     await until(lambda: not bench.test.is_running)
     assert "Set it." in bench.test.rows[CheckStep.CLOCK].toolTip()
-    assert bench.test.summary.accessibleName() == "This gateway passed the test"
+    assert bench.test.summary.accessibleName() == "This server passed the test"
     assert bench.dialog.height() == height
 
 
@@ -155,7 +155,7 @@ async def test_several_gateways_are_tested_one_after_the_other_and_the_first_fai
     assert [address.name for _config, address in bench.asked] == ["localhost:1", "localhost:2", "localhost:3"]
     assert bench.test.title.accessibleName() == "Test of localhost:2"
     assert bench.test.failure.isVisible()
-    assert bench.test.summary.accessibleName() == "1 of 3 gateways failed: localhost:2"
+    assert bench.test.summary.accessibleName() == "1 of 3 servers failed: localhost:2"
     assert list(bench.test.results) == ["localhost:1", "localhost:2", "localhost:3"]
 
 
@@ -273,7 +273,7 @@ async def test_a_real_gateway_passes_all_steps(qapp: QApplication, host: FakeHos
         bench.dialog.password.setText(gateway.password)
         bench.press()
         await until(lambda: not bench.test.is_running)
-        assert bench.test.summary.accessibleName() == "This gateway passed the test"
+        assert bench.test.summary.accessibleName() == "This server passed the test"
         assert {result.step for result in bench.test.results[gateway.url.removeprefix("http://")]} == set(CheckStep)
         assert gateway.password not in bench.test.details
         await bench.close()

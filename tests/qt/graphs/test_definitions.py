@@ -5,15 +5,24 @@ from typing import get_args
 import pytest
 from PySide6.QtWidgets import QApplication
 
+from helios_desktop.core.cluster.rules import GRAPHS
 from helios_desktop.core.cluster.series import Series, SeriesKey, SeriesKind
-from helios_desktop.qt.graphs.definitions import disk_graphs, metric_graphs, standard_graphs
+from helios_desktop.qt.graphs.definitions import measured_graphs, metric_graphs, standard_graphs
 from tests.qt.scene import Story
 
 
 @pytest.mark.parametrize("kind", sorted(set(get_args(SeriesKind)) - {"rpc", "peer"}))  # these two are latencies
 def test_each_kind_of_series_has_a_graph(qapp: QApplication, live: Story, kind: SeriesKind) -> None:
     series, book = Series(), live.monitor.series
-    book.put(SeriesKey(kind, "", "value"), series)
-    graphs = [*standard_graphs(), *disk_graphs(book.keys()), *metric_graphs(book.keys())]
+    key = SeriesKey(kind, next(iter(GRAPHS)) if kind == "measured" else "", "value")
+    book.put(key, series)
+    graphs = [*standard_graphs(), *measured_graphs(book.keys()), *metric_graphs(book.keys())]
     lines = {line.key for graph in graphs for line in graph.lines(book.keys(), live.monitor.state)}
-    assert SeriesKey(kind, "", "value") in lines
+    assert key in lines
+
+
+@pytest.mark.parametrize("name", GRAPHS)
+def test_graph_of_a_rule_is_offered_only_if_it_has_a_series(name: str) -> None:
+    (graph,) = measured_graphs([SeriesKey("measured", name, "value", "10.0.0.1:2379")])
+    declared = GRAPHS[name]
+    assert (graph.key, graph.quantity.unit, graph.high) == (name, declared.unit, declared.high)

@@ -15,16 +15,16 @@ from PySide6.QtTest import QSignalSpy, QTest
 from PySide6.QtWidgets import QApplication
 from pytestqt.qtbot import QtBot
 
-from helios_desktop.core.cluster.health import Health, assess
+from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.cluster.series import SeriesStore
-from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan
+from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan, assess
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.graphs.actions import GraphActions, ValuesDialog
-from helios_desktop.qt.graphs.graph import GraphRow, Reading
-from helios_desktop.qt.graphs.history import History, Outage, Period
+from helios_desktop.qt.graphs.graph import GraphReading, GraphRow
+from helios_desktop.qt.graphs.history import History, OutageBand, Period
 from helios_desktop.qt.graphs.lanes import Lanes
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.time_axis import TimeScale
@@ -36,6 +36,7 @@ from helios_desktop.qt.widgets.flat_button import FlatButton
 from tests.qt.real_cluster import RealCluster
 from tests.qt.recordings import Until, begin, go_on, written
 from tests.qt.scene import NS, START_S, Story, view_of
+from tests.tools import pictures
 from tests.tools.pictures import no_quorum
 
 NBSP = "\N{NO-BREAK SPACE}"
@@ -324,8 +325,8 @@ def test_leader_is_named_in_the_lane_although_its_first_time_was_too_short(
     monkeypatch.setattr(
         "helios_desktop.qt.graphs.lanes.draw_text", lambda *arguments: written.append(str(arguments[3]))
     )
-    times = [("node1", 0, 50), ("node2", 50, 52), (None, 52, 53), ("node2", 53, 100)]
-    spans = tuple(LeadershipSpan(leader, 1, since * NS, until * NS, since * NS) for leader, since, until in times)
+    times = [("node1", 0, 50), ("node2", 50, 52), ("node2", 53, 100)]
+    spans = tuple(LeadershipSpan(leader, 1, since * NS, until * NS) for leader, since, until in times)
     state = ClusterState(leaderships=spans, now_ns=100 * NS)
     lanes, scale = Lanes(), TimeScale(0, 100 * NS, 1_000)
     lanes.update([Period(0, 100 * NS, state, SeriesStore(), ())], assess(state), scale)
@@ -357,7 +358,10 @@ def test_text_of_an_outage_does_not_reach_into_the_next_one(
         edges = [[start_ns + round(x / area.width() * (end_ns - start_ns)) for x in span] for span in spans_px]
         picture = QImage(panel.size(), QImage.Format.Format_RGB32)
         painter = QPainter(picture)
-        outages = [Outage(since_ns, since_ns, until_ns, until_ns) for since_ns, until_ns in edges]
+        outages = [
+            OutageBand(since_ns, since_ns, until_ns, until_ns, f"no leader for {(until_ns - since_ns) / NS:.1f} s")
+            for since_ns, until_ns in edges
+        ]
         graph(panel, "commit_rate").paint(painter, view.theme, measures_for(1_000), area, outages, ())
         painter.end()
         return [text for text in written if text.startswith("no leader for")]
@@ -536,7 +540,7 @@ def test_pyqtgraph_is_not_imported_with_the_panel() -> None:
 
 
 def test_empty_reading_without_a_cluster(panel: GraphsPanel) -> None:
-    assert graph(panel).reading == Reading()
+    assert graph(panel).reading == GraphReading()
 
 
 def test_time_that_is_being_loaded_does_not_look_like_time_without_data(live: Story) -> None:
@@ -603,3 +607,12 @@ async def test_incident_that_lasts_keeps_its_colour_while_the_clock_runs(
     monkeypatch.setattr(story.monitor, "now_ns", lambda: next(clock))
     view.show(story.monitor)
     assert {marker.colour.name() for _mark, marker in panel.marks} == {DARK.critical.name()}
+
+
+async def test_etcd_shows_its_disks_in_place_of_the_latency(
+    panel: GraphsPanel, view: ViewContext, tmp_path: Path
+) -> None:
+    view.show((await pictures.slow_disk(tmp_path)).monitor)
+    assert [one.definition.key for one in panel.graphs] == ["wal_fsync", "commit_rate"]
+    assert "latency" not in panel.selection.titles
+    assert not any("gateway" in one.definition.explanation + one.absence for one in panel.selection.graphs.values())

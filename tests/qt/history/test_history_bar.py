@@ -15,6 +15,7 @@ from pytestqt.qtbot import QtBot
 from helios_desktop.core.cluster.role_history import LeadershipInterval
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.model.formatting import TimeStyle
+from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.overview import EventDensity, Missing, MissingPeriod, RecordingOverview
 from helios_desktop.qt.graphs.time_axis import MIN_SPAN_NS, TimeScale
@@ -192,7 +193,7 @@ def overview() -> RecordingOverview:
         LAST,
         (
             LeadershipInterval("node1", 4, FIRST, lost),
-            LeadershipInterval(None, 5, lost, lost + NS),
+            LeadershipInterval(None, 5, lost, lost + NS, outage=Outage((lost - NS, lost), lost + NS, lost + NS)),
             LeadershipInterval("node2", 5, lost + NS, FIRST + 15 * MINUTE),
             LeadershipInterval("node1", 6, FIRST + 17 * MINUTE, LAST),
         ),
@@ -207,7 +208,7 @@ def test_description_of_a_time_has_leader_gaps_and_notes() -> None:
     scale, note = TimeScale(FIRST, LAST, 1_000), Note(1, FIRST + 10 * MINUTE, None, None, "It began here\nand so on", 1)
     words = describe_time(FIRST + 10 * MINUTE, overview(), (note,), scale, TimeStyle.UTC)
     assert words.splitlines()[1:] == [
-        "No leader for 1.0\N{NO-BREAK SPACE}s",
+        "No leader for 1.0 to 2.0\N{NO-BREAK SPACE}s",
         "2 critical events here",
         "Note: It began here",
     ]
@@ -218,7 +219,7 @@ def test_description_of_a_time_has_leader_gaps_and_notes() -> None:
 def test_table_has_leaders_and_gaps_newest_first(qtbot: QtBot) -> None:
     assert [(row.what, row.problems) for row in history_rows(overview())] == [
         ("Leader node1 · term 4", 0),
-        ("No leader for 1.0\N{NO-BREAK SPACE}s", 1),
+        ("No leader for 1.0 to 2.0\N{NO-BREAK SPACE}s", 1),
         ("Leader node2 · term 5", 1),
         ("Not recorded: Helios Desktop was not running", None),
         ("Leader node1 · term 6", 0),

@@ -74,8 +74,8 @@ def is_at(window: MainWindow, at_ns: int) -> bool:
 async def test_scrubbing_shows_the_past_while_live_goes_on(replaying: MainWindow, story: Story) -> None:
     assert replaying.shown is replay_of(replaying)
     assert replaying.live is story.monitor
-    assert replay_of(replaying).state.leader == "node1"
-    assert story.monitor.state.leader == "node2"
+    assert replay_of(replaying).state.health.leader == "node1"
+    assert story.monitor.state.health.leader == "node2"
     story.now_s += 5
     story.status("node2", leader="node2", term=5, commit=900_000)
     replaying.pacer.refresh()
@@ -298,7 +298,7 @@ async def test_replay_plays_to_the_end_at_1000_times_the_speed(
     controls.play.click()
     await until(lambda: not replay.is_playing)
     assert replay.now_ns() == replay.last_ns
-    assert replay.state.leader == "node2"
+    assert replay.state.health.leader == "node2"
     replaying.pacer.refresh()
     assert controls.play.isEnabled()  # more may come
 

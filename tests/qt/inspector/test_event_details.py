@@ -8,8 +8,8 @@ from PySide6.QtTest import QSignalSpy
 from PySide6.QtWidgets import QApplication
 from pytestqt.qtbot import QtBot
 
-from helios_desktop.core.model.event import Incident
 from helios_desktop.core.model.formatting import TimeStyle
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.inspector.details_page import MAX_CHARACTERS, pretty
 from helios_desktop.qt.inspector.event_details import EventDetails

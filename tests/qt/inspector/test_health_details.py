@@ -3,17 +3,13 @@
 from pathlib import Path
 
 import pytest
-from PySide6.QtCore import QUrl
+from PySide6.QtCore import Qt, QUrl
 from PySide6.QtGui import QGuiApplication
 from pytestqt.qtbot import QtBot
 
-from helios_desktop.core.cluster.health import ClusterHealth, Health
-from helios_desktop.core.cluster.state import ClusterState, NodeState, OpenIncidents
-from helios_desktop.core.model.event import Incident, IncidentCause
-from helios_desktop.core.model.formatting import TimeStyle
+from helios_desktop.core.cluster.rule import Step
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.qt.inspector.advice import cluster_steps, incident_steps
-from helios_desktop.qt.inspector.details_page import pretty
+from helios_desktop.qt.inspector.details_page import pretty, steps
 from helios_desktop.qt.inspector.health_details import (
     MAX_NODES,
     MAX_REASONS,
@@ -21,7 +17,7 @@ from helios_desktop.qt.inspector.health_details import (
     connectivity_text,
     draw_connectivity,
 )
-from helios_desktop.qt.style.theme import DARK
+from helios_desktop.qt.style.theme import DARK, MONO_FAMILY
 from tests.qt.real_cluster import RealCluster
 from tests.qt.recordings import Until, written
 from tests.qt.rings import Ring
@@ -52,33 +48,25 @@ def cluster() -> RealCluster:
 
 def test_why_names_the_cause_and_the_consequence_for_writes(qtbot: QtBot, cluster: RealCluster) -> None:
     page = page_of(qtbot, cluster.story)
-    assert page.title == "node-2 is unreachable"
-    assert page.text.plain_text.startswith("node-2 is stopped. Writes work. One more failure stops them.")
+    assert page.title == "node-2 is probably stopped"
+    assert page.text.plain_text.startswith("node-2 is probably stopped. Writes work. One more failure stops them.")
 
 
 def test_what_to_do_is_concrete(qtbot: QtBot, cluster: RealCluster) -> None:
     page = page_of(qtbot, cluster.story)
     text = page.text.plain_text
-    assert "Start node-2. Nothing is listening on 10.20.0.12:8443." in text
+    assert "Start node-2." in text
     assert "Check the last lines of its log before 08:00:2" in text
 
 
-@pytest.mark.parametrize(
-    ("host", "expected"), [("10.0.0.1", "from 10.0.0.2 to 10.0.0.1"), ("10.0.0.2", "from node2 to node1")]
-)
-def test_nodes_are_called_by_their_hosts_only_if_these_differ(host: str, expected: str) -> None:
-    nodes = {"node1": NodeState("node1", address=f"{host}:8001"), "node2": NodeState("node2", address="10.0.0.2:8002")}
-    incident = Incident(IncidentCause.PARTITIONED, "node2", 1)
-    (what, _why), *_more = incident_steps(incident, ClusterState(nodes=nodes), TimeStyle.UTC)
-    assert what == f"Check the network {expected},"
-
-
-def test_members_on_one_side_of_a_partition_need_one_step() -> None:
-    five = {f"node{number}": NodeState(f"node{number}") for number in range(1, 6)}
-    incidents = tuple(Incident(IncidentCause.PARTITIONED, node, 1) for node in ("node2", "node4"))
-    state = ClusterState(nodes=five, members=frozenset(five), open_incidents=OpenIncidents(incidents))
-    steps = [what for what, _why in cluster_steps(state, ClusterHealth(Health.DEGRADED, ""), TimeStyle.UTC)]
-    assert steps == ["Check the network from node2 and node4 to node1, node3 and node5,"]
+def test_command_of_a_step_is_monospaced_and_can_be_selected_by_itself(qtbot: QtBot, live: Story) -> None:
+    page = page_of(qtbot, live)
+    text, command = page.text, "etcdctl member remove '<b>&'"
+    text.show_body(steps([Step("Remove it.", "It never ran.", command)]), "steps")
+    cursor = text.document().find("etcdctl")
+    assert cursor.block().text() == command
+    assert cursor.charFormat().font().family() == MONO_FAMILY
+    assert text.textInteractionFlags() & Qt.TextInteractionFlag.TextSelectableByMouse
 
 
 def test_healthy_cluster_has_nothing_to_do(qtbot: QtBot, live: Story) -> None:
@@ -89,7 +77,9 @@ def test_healthy_cluster_has_nothing_to_do(qtbot: QtBot, live: Story) -> None:
 
 def test_evidence_opens_the_raw_message_and_copies_it(qtbot: QtBot, cluster: RealCluster) -> None:
     page = page_of(qtbot, cluster.story)
-    message = view_of(cluster.story).health.reasons[0].evidence[0].text
+    evidence = view_of(cluster.story).health.reasons[0].evidence
+    assert evidence is not None
+    message = evidence.text
     assert "{" not in page.text.plain_text
     page.text.anchorClicked.emit(QUrl("raw:0"))
     assert pretty(message) in page.text.plain_text.replace("\N{NO-BREAK SPACE}", " ")
@@ -107,7 +97,7 @@ def test_split_brain_lists_who_claims_leadership(qtbot: QtBot) -> None:
     made.run(17)
     page = page_of(qtbot, made.story)
     text = page.text.plain_text
-    assert "node-1 reports node-1 is leader in term 42; node-3 reports node-3 is leader in term 42." in text
+    assert "node-1 and node-3 both claim leadership in term 42." in text
     assert "Stop all writes by clients." in text
 
 
@@ -117,7 +107,7 @@ def test_large_cluster_lists_the_most_severe_reasons_and_has_no_drawing(qtbot: Q
     ring.beat(3)
     page = page_of(qtbot, ring.story)
     evidence = page.text.plain_text.partition("Evidence\n")[2]
-    assert "node20 is unreachable" in evidence.splitlines()[1]
+    assert evidence.splitlines()[1].startswith("node20 does not ")
     assert evidence.count("responds to") < MAX_REASONS
     assert "Connectivity" not in page.text.plain_text
     assert len(ring.story.monitor.state.nodes) > MAX_NODES

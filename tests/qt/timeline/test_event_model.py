@@ -200,7 +200,7 @@ def test_completed_event_is_painted_again(model: TimelineModel) -> None:
     assert model.data(model.index(1), DISPLAY) == "node1: peer1 added (localhost:8001)"
     tip = model.data(model.index(1), Qt.ItemDataRole.ToolTipRole)
     assert tip.splitlines()[3:] == [
-        "Inferred first, then confirmed by the gateway.",
+        "Inferred first, then confirmed by the server.",
         "It happened between 22:13:20.000 and 22:13:21.000 UTC.",
     ]
 

@@ -27,7 +27,7 @@ from helios_desktop.core.recordings.replay import Replay, open_replay
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.qt.style.theme import DARK
-from helios_desktop.qt.timeline.export_dialog import ExportDialog, Scope
+from helios_desktop.qt.timeline.export_dialog import ExportDialog, ExportScope
 from helios_desktop.qt.timeline.incidents import CHANGES
 from helios_desktop.qt.view import ViewContext
 from tests.core.export.story import NS, START_NS, story, write_journal
@@ -53,7 +53,7 @@ def monitor() -> Monitor:
 
 
 def dialog_of(qtbot: QtBot, source: ClusterSource, *chosen: EventFilter) -> ExportDialog:
-    scopes = [Scope(f"scope {number}", one) for number, one in enumerate(chosen or (CHANGES, EVERYTHING))]
+    scopes = [ExportScope(f"scope {number}", one) for number, one in enumerate(chosen or (CHANGES, EVERYTHING))]
     dialog = ExportDialog(source, ViewContext(DARK, TimeStyle.UTC), strict_tasks(), scopes)
     qtbot.addWidget(dialog, before_close_func=ExportDialog.reject)
     dialog.open()

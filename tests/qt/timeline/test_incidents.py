@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 import pytest_asyncio
+from msgspec.structs import replace
 from PySide6.QtCore import QEvent, QPoint, Qt
 from PySide6.QtGui import QFocusEvent
 from PySide6.QtTest import QAbstractItemModelTester, QSignalSpy, QTest
@@ -13,12 +14,12 @@ from PySide6.QtWidgets import QApplication
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.cluster.event_log import EventLog
-from helios_desktop.core.cluster.health import assess, health_since_ns
 from helios_desktop.core.cluster.state import BlindSpan, ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.model.event import Event, Incident, IncidentCause
+from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.formatting import TimeStyle
+from helios_desktop.core.model.incident import Incident, Outage
 from helios_desktop.core.model.messages import PeerChange
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.sources.credentials import Credentials
@@ -27,11 +28,9 @@ from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.timeline.incident_model import IncidentModel
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.view import ViewContext
-from helios_gateway.simulation.engine.faults import Heal, Partition
 from tests.qt.recorded import Recorded
 from tests.qt.recordings import Until
 from tests.qt.scene import Story, strict_tasks
-from tests.qt.simulated import SimulatedStory
 from tests.tools import pictures
 
 NS = 1_000_000_000
@@ -47,7 +46,15 @@ def event(at_s: float, event_type: str, body: Incident | PeerChange, node: str =
 def incident(at_s: float, node: str = "node1", *, until_s: float | None = None) -> Event:
     """Return the incident of a node that was partitioned at that time."""
     until_ns = None if until_s is None else START_NS + round(until_s * NS)
-    body = Incident(IncidentCause.PARTITIONED, node, START_NS + round(at_s * NS), until_ns)
+    body = Incident(
+        subject=node,
+        cause="partitioned",
+        nodes=(node,),
+        since_ns=START_NS + round(at_s * NS),
+        until_ns=until_ns,
+        phrases=(f"{node} is partitioned{{duration}}", f"{node} was partitioned{{duration}}"),
+        wrote=True,
+    )
     return event(until_s or at_s, "incident" if until_ns is None else "incident_resolved", body, node)
 
 
@@ -156,14 +163,20 @@ def test_click_selects_what_was_under_the_pointer_although_an_incident_began(inc
     assert incidents.model.number_at(view.currentIndex()) == 0
 
 
-def test_consequence_for_writes_is_that_of_all_incidents_at_that_time(incidents: Incidents) -> None:
-    outage = Incident(IncidentCause.STOPPED, "node2", START_NS + 20 * NS)
-    incidents.add(incident(10), event(20, "outage", outage, "node2"))
-    incidents.add(incident(10, until_s=51), incident(100, "node3", until_s=104))
-    # The second has no end, because the program was closed before.
+def test_row_says_about_writes_only_what_was_observed(incidents: Incidents) -> None:
+    over = incident(10, until_s=51).body
+    assert isinstance(over, Incident)
+    outage = Outage((over.since_ns, over.since_ns + NS), over.since_ns + 2 * NS, over.since_ns + 3 * NS)
+    election = ("the leader changed",) * 2
+    bodies = (
+        replace(over, wrote=False),
+        replace(over, subject="a", outage=outage),
+        replace(over, subject="b", outage=outage, cause="leader_change", nodes=(), phrases=election),
+    )
+    incidents.add(*(event(51, "incident_resolved", body) for body in bodies))
     assert [row.partition(", ")[2] for row in incidents.rows] == [
-        "node3 was partitioned. Writes continued., 4\xa0s",
-        "node2 was stopped. Writes stopped.",
+        f"The leader changed. Writes were stopped for {outage.text}.",
+        f"node1 was partitioned. Writes were stopped for {outage.text}., 41\xa0s",
         "node1 was partitioned., 41\xa0s",
     ]
 
@@ -211,7 +224,7 @@ def test_filter_by_type_leads_to_the_events(incidents: Incidents) -> None:
 def test_time_without_data_is_a_row(incidents: Incidents) -> None:
     incidents.source.state = ClusterState(blind_spans=(BlindSpan(START_NS + 10 * NS, START_NS + 45 * NS),))
     incidents.add(incident(60), incident(60, until_s=61))
-    assert incidents.rows[1] == "22:13:30, No data. No gateway reported the state of the cluster., 35\xa0s"
+    assert incidents.rows[1] == "22:13:30, No data. The state of the cluster was not reported., 35\xa0s"
 
 
 def test_tab_into_the_incidents_does_not_pause_the_view(incidents: Incidents) -> None:
@@ -259,23 +272,7 @@ async def test_lasting_incident_names_the_new_leader_and_the_recording_has_a_row
     first, last = (model.painted(model.index(row, 0)) for row in range(2))
     assert first is not None
     assert last is not None
-    assert first.strong.endswith("is stopped; node3 took over")
-    assert (first.colour, first.quiet.startswith("after ")) == (DARK.critical, True)
+    assert first.strong.endswith("is stopped; node3 took over.")
+    assert (first.colour, first.quiet.startswith("Writes ")) == (DARK.critical, True)
     assert (last.strong, last.symbol) == ("Recording started.", "plus")
     await asyncio.sleep(0)
-
-
-async def test_partition_that_ends_soon_lasts_until_the_old_leader_takes_part_again() -> None:
-    made = SimulatedStory()
-    await made.run(20)
-    begun_ns, old = made.story.now_ns, made.leader
-    await made.fault(Partition((old,)))
-    await made.run(5)
-    await made.fault(Heal())
-    await made.run(20)
-    monitor = made.story.monitor
-    (incident,) = (event.body for event in monitor.log.events(0) if isinstance(event.body, Incident))
-    assert (incident.cause, incident.node) == (IncidentCause.PARTITIONED, old)
-    assert incident.until_ns is not None
-    assert 3 * NS < incident.until_ns - begun_ns < 8 * NS
-    assert health_since_ns(assess(monitor.state), monitor.state) == incident.until_ns

@@ -60,7 +60,7 @@ async def test_worst_cluster_comes_first_with_its_headline(window: MainWindow, h
     assert not window.panels.header.isVisible()
     bank, etcd, prod = (card.summary for card in page.cards.values())
     assert (bank.name, bank.level) == ("bank", Health.DEGRADED)
-    assert "is unreachable" in bank.headline.text
+    assert "is stopped" in bank.headline.text
     assert bank.nodes[0].is_lost
     assert (etcd.name, etcd.level) == ("shop-etcd", Health.UNKNOWN)
     assert (prod.name, prod.headline.text) == ("shop-prod", "Healthy")

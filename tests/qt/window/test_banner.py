@@ -6,10 +6,11 @@ import pytest
 from PySide6.QtGui import QGuiApplication
 from pytestqt.qtbot import QtBot
 
-from helios_desktop.core.cluster.state import ClusterState, NodeState
+from helios_desktop.core.cluster.state import ClusterState, NodeState, ObserverState
 from helios_desktop.core.journal.errors import UnsupportedSqliteError
 from helios_desktop.core.journal.writer_thread import RecordingStatus
 from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.model.report import MemberReport
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.failures import explain
 from helios_desktop.qt.connect.targets import guess_gateways
@@ -165,7 +166,8 @@ def test_damaged_journal_is_reported_once(qtbot: QtBot, story: Story) -> None:
 )
 def test_gateways_are_guessed_from_what_is_known(gateway: str, raft: str, guessed: str) -> None:
     state = ClusterState(
-        nodes={"node-1": NodeState("node-1", is_direct=True), "node-2": NodeState("node-2", address=raft)}
+        observers={gateway: ObserverState(gateway, report=MemberReport("node-1"))},
+        nodes={"node-1": NodeState("node-1"), "node-2": NodeState("node-2", address=raft)},
     )
     assert [str(one) for one in guess_gateways(parse_address(gateway), "node-1", state)] == [guessed]
 

@@ -10,9 +10,7 @@ from PySide6.QtTest import QSignalSpy, QTest
 from PySide6.QtWidgets import QApplication
 from pytestqt.qtbot import QtBot
 
-from helios_desktop.core.cluster.health import ClusterHealth, Health, MemberHealth, Reachability
-from helios_desktop.core.cluster.state import ClusterState, OpenIncidents
-from helios_desktop.core.model.event import Incident, IncidentCause
+from helios_desktop.core.cluster.health import ClusterHealth, Health
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.timestamps import NS
@@ -22,7 +20,6 @@ from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import FlatButton
 from helios_desktop.qt.window.header import Header, headline_of
 from helios_gateway.simulation.engine.faults import Add, Start, Stop
-from tests.core.cluster.scene import latency, peer
 from tests.qt.recordings import Until, begin, written
 from tests.qt.scene import Story
 from tests.qt.simulated import SimulatedStory
@@ -66,7 +63,7 @@ async def test_headline_is_never_unknown_while_a_member_joins_or_restarts(header
             await made.run(1)
             header.refresh()
             found.append(header.headline.text)
-    assert set(found) == {"Healthy", f"{follower} is unreachable"}
+    assert set(found) - {"Writes work"} == {"Healthy", f"{follower} is stopped"}
 
 
 def test_a_healthy_cluster_has_a_calm_headline(header: Header, view: ViewContext, live: Story) -> None:
@@ -81,24 +78,10 @@ def test_a_healthy_cluster_has_a_calm_headline(header: Header, view: ViewContext
     assert header.badge.text == "DEMO"
 
 
-def test_duration_is_that_of_the_incident_in_the_headline() -> None:
-    unstable = Incident(IncidentCause.FLAPPING, "", 10 * NS)
-    stopped = Incident(IncidentCause.STOPPED, "node3", 50 * NS)
-    state = ClusterState(open_incidents=OpenIncidents((unstable, stopped)))
-    lost = {"node3": MemberHealth("node3", reachability=Reachability.UNREACHABLE)}
-    health = ClusterHealth(Health.DEGRADED, "node3 is unreachable", has_leader=True, members=lost)
-    assert headline_of(health, state, None, 60 * NS).duration == "10\xa0s"
-    assert headline_of(replace(health, members={}), state, None, 60 * NS).duration == "50\xa0s"
-
-
-def test_slow_round_trip_to_a_majority_is_in_the_sentence_of_a_healthy_cluster(
-    header: Header, view: ViewContext, live: Story
-) -> None:
-    view.show(live.monitor)
-    for node3_ms, is_slow in ((300, True), (1.2, False)):
-        live.frame("node1", "latency", latency(peer("node2", p50=310), peer("node3", p50=node3_ms)))
-        header.refresh()
-        assert header.headline.sentence.startswith("Each write takes about 300\N{NO-BREAK SPACE}ms. ") is is_slow
+def test_duration_is_that_of_the_view_and_is_left_out_if_it_is_unknown() -> None:
+    health = ClusterHealth(Health.DEGRADED, "node3 is unreachable", since_ns=50 * NS)
+    assert headline_of(health, None, 60 * NS).duration == "10\xa0s"
+    assert headline_of(replace(health, since_ns=None), None, 60 * NS).duration == ""
 
 
 def test_unknown_is_a_headline_with_its_cause_and_the_next_attempt(
@@ -112,8 +95,9 @@ def test_unknown_is_a_headline_with_its_cause_and_the_next_attempt(
         live.now_s += 1
         live.tick()
     header.refresh()
-    assert (header.headline.text, header.headline.duration) == ("Unknown", "for 42\xa0s")
-    assert "Writes may still work" in header.headline.sentence
+    # The last statuses were valid for 7 of these seconds.
+    assert (header.headline.text, header.headline.duration) == ("Unknown", "for 34\xa0s")
+    assert "Whether writes work is unknown." in header.headline.sentence
     assert header.reconnect.isVisible()
     assert header.wait.text() == "Attempt 5 in 48\xa0s"
     with qtbot.waitSignal(header.reconnect_requested):

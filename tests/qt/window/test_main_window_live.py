@@ -43,7 +43,7 @@ async def test_failover_and_lost_gateway_are_shown(
         panels = window.panels
         await until(lambda: panels.header.headline.text == "Healthy")
         assert panels.header.live.text() == "Live"
-        first = monitor.state.leader
+        first = monitor.state.health.leader
         assert first is not None
         assert panels.nodes.tiles[first].tile.state == "Leader"
 
@@ -52,7 +52,7 @@ async def test_failover_and_lost_gateway_are_shown(
         panels.demo.buttons["stop"].click()
         await until(lambda: panels.demo.buttons["stop"].is_on)
         await until(lambda: panels.nodes.tiles[first].tile.state == "Unreachable")
-        await until(lambda: monitor.state.leader not in {None, first})
+        await until(lambda: monitor.state.health.leader not in {None, first})
         assert panels.header.live.text() == "Live"
 
     await until(lambda: panels.header.headline.text == "Unknown")

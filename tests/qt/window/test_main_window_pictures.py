@@ -31,8 +31,8 @@ async def test_a_picture_shows_the_whole_window_and_is_the_same_each_time(qapp: 
 
 def test_pictures_of_captured_gateways_show_the_named_state() -> None:
     states = {name: start().monitor.state for name, start in pictures.REAL.items()}
-    assert states["real-follower"].leader is None
-    assert [one.kind.value for one in states["real-disagreement"].disagreements] == ["split_brain"]
+    assert states["real-follower"].health.leader is None
+    assert states["real-disagreement"].health.findings[0].cause == "split_brain"
     assert {observer.phase.value for observer in states["real-polling"].observers.values()} == {"polling"}
 
 
@@ -44,7 +44,7 @@ async def test_a_simulated_cluster_shows_its_election() -> None:
     await made.run(8)
     state = made.story.monitor.state
     assert made.leader in set(made.cluster.members()) - {stopped}
-    assert state.nodes[stopped].role.value == "unreachable"
+    assert state.health.members[stopped].reachability.value == "unreachable"
 
 
 def test_fewer_colours_look_the_same(tmp_path: Path) -> None:

@@ -30,13 +30,15 @@ def nodes(qtbot: QtBot, view: ViewContext) -> NodeTiles:
     return made
 
 
-def test_leader_comes_first_and_says_since_when(nodes: NodeTiles, view: ViewContext, live: Story) -> None:
+def test_leader_comes_first_and_has_no_time_if_its_election_was_not_seen(
+    nodes: NodeTiles, view: ViewContext, live: Story
+) -> None:
     view.show(live.monitor)
     nodes.refresh()
     assert list(nodes.tiles) == ["node1", "node2", "node3"]
     leader = nodes.tiles["node1"].tile
     assert (leader.state, leader.is_lost) == ("Leader", False)
-    assert leader.detail == "term 4  ·  since 22:13:20"
+    assert leader.detail == "term 4"
 
 
 @pytest.mark.parametrize(("fault", "state"), [(Stop, "Unreachable"), (Partition, "Partitioned")])
@@ -53,7 +55,7 @@ async def test_the_node_in_trouble_comes_first(
     first, second, _third = nodes.tiles.values()
     assert (first.tile.node, first.tile.state, first.tile.is_lost) == (leader, state, True)
     assert first.tile.detail.startswith("stopped since" if fault is Stop else "since")
-    assert second.tile.state == "Leader"
+    assert (second.tile.state, "since" in second.tile.detail) == ("Leader", True)
 
 
 def test_old_reports_show_the_last_known_role_and_their_age(nodes: NodeTiles, view: ViewContext, live: Story) -> None:

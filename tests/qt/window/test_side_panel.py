@@ -82,7 +82,7 @@ async def test_why_is_not_offered_while_it_is_open(window: MainWindow, live: Sto
     window.pacer.refresh()
     header, side = window.panels.header, window.panels.side
     header.why.click()
-    assert (side.title.text(), header.why.isHidden()) == ("node3 is unreachable", True)
+    assert (side.title.text(), header.why.isHidden()) == ("node3 is stopped", True)
     # The text can have the focus, and leaves letters to the window.
     side.setFocus()
     assert not is_taken("W", window.panels.why.text)

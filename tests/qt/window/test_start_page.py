@@ -60,7 +60,7 @@ async def test_example_recording_shows_the_story_of_the_page(tmp_path: Path) -> 
         assert not needs_rebuild(reader), "run `python -m tests.tools.example_recording`"
         state = state_at(reader, reader.runs()[-1], reader.seq_at(2**62))
     assert [span.leader for span in state.leaderships] == ["node1", "node2"]
-    assert [one.node for one in state.open_incidents.incidents] == ["node1"]
+    assert [(one.node, one.new_leader) for one in state.open_incidents] == [("node1", "node2")]
 
 
 async def test_enter_connects_to_the_first_saved_cluster(window: MainWindow, host: FakeHost, until: Until) -> None:
@@ -84,7 +84,7 @@ async def test_saved_cluster_shows_its_last_known_state_from_the_journal(
     save(window, host, PROD, STAGE)
     recorded, other = window.start_page.saved_clusters
     assert (
-        recorded.accessibleName() == "shop-prod, PROD, 2 gateways, a:1 + 1"
+        recorded.accessibleName() == "shop-prod, PROD, 2 servers, a:1 + 1"
     )  # nothing is claimed before the journal is read
     await until(lambda: "1 day recorded" in recorded.accessibleName())
     assert "\xa0d" in recorded.accessibleName()

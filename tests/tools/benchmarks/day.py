@@ -11,6 +11,8 @@ from itertools import islice
 from pathlib import Path
 from typing import Final
 
+import msgspec
+
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.journal.retention import RetentionLimits
@@ -27,8 +29,8 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.recorded import describe_run
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
-from helios_desktop.core.sources.etcd.metrics import format_metrics
-from helios_desktop.core.sources.etcd.reader import MEMBER_LIST, METRICS, STATUS
+from helios_desktop.core.sources.etcd.metrics import LINK_HEARTBEATS, RECEIVED, SENT, SYNC_SECONDS, SYNCS, Scrape
+from helios_desktop.core.sources.etcd.responses import MEMBER_LIST, METRICS, STATUS
 from helios_gateway.simulation.engine.cluster import RaftCluster
 from helios_gateway.simulation.engine.network import EventQueue, NetworkProfile
 from helios_gateway.simulation.engine.raft import Raft
@@ -103,7 +105,7 @@ def _of_etcd(election_every_s: int) -> Iterator[list[Observation]]:
             )
             received_ns, observer = at_ns + rng.randrange(1_000_000, 3_000_000) + number * 3_000_000, f"{name}:2379"
             if not second:
-                change = ConnectionChange(Phase.LIVE, status_period_ns=NS, is_member=True)
+                change = ConnectionChange(Phase.LIVE, source="etcd")
                 seen.append(connection_observation(observer, 1, received_ns, change))
                 seen.append(
                     Observation(
@@ -114,24 +116,32 @@ def _of_etcd(election_every_s: int) -> Iterator[list[Observation]]:
                 f'{{{header},"version":"3.5.16","dbSize":"{20480 + index // 100 * 4096}","leader":"{leader}",'
                 f'"raftIndex":"{index}","raftTerm":"{term}","raftAppliedIndex":"{index}","dbSizeInUse":"16384"}}'
             )
-            seen.append(Observation(observer, 1, received_ns, Kind.REST, text, STATUS, 200))
-            if second % 10 == 9:
-                seen.append(Observation(observer, 1, received_ns, Kind.REST, _metrics(rng), METRICS, 200))
+            seen.append(Observation(observer, 1, received_ns, Kind.REST, _timed(text, rng), STATUS, 200))
+            if second % 2:
+                seen.append(Observation(observer, 1, received_ns, Kind.REST, _metrics(member, rng), METRICS, 200))
         second += 1
         index += WRITES_PER_S
         yield [*seen, tick(START_NS + second * NS - 1)]
 
 
-def _metrics(rng: random.Random) -> str:
-    """Return how long the disk took for the writes of ten seconds."""
-    metrics = {}
+def _timed(status: str, rng: random.Random) -> str:
+    return f'{{"took_ms":{rng.uniform(1, 3):.1f},"response":{status}}}'
+
+
+def _metrics(member: str, rng: random.Random) -> str:
+    """Return the messages of two seconds, and how long the disk took for their writes."""
+    metrics = {LINK_HEARTBEATS: 144.0, SYNCS: 2.0 * WRITES_PER_S, SYNC_SECONDS: round(rng.uniform(0.01, 0.03), 4)}
+    for peer in (f"{int(other):x}" for other in _MEMBERS.values() if other != member):
+        metrics[f'{RECEIVED}{{From="{peer}"}}'] = rng.randrange(2000, 2500)
+        metrics[f'{SENT}{{To="{peer}"}}'] = rng.randrange(2000, 2500)
     for family in ("etcd_disk_wal_fsync_duration_seconds", "etcd_disk_backend_commit_duration_seconds"):
         limits = [0.001 * 2**power for power in range(14)] + [float("inf")]
-        taken_s = [rng.lognormvariate(-5.5, 0.5) for _ in range(WRITES_PER_S * 10)]
+        taken_s = [rng.lognormvariate(-5.5, 0.5) for _ in range(WRITES_PER_S * 2)]
         for limit in limits:
             name = "+Inf" if limit == float("inf") else f"{limit:.6g}"
             metrics[f'{family}_bucket{{le="{name}"}}'] = float(sum(one <= limit for one in taken_s))
-    return format_metrics(metrics)
+    values = {name: value for name, value in metrics.items() if value}
+    return msgspec.json.encode(Scrape(round(rng.uniform(5, 9), 1), values, 2000)).decode()
 
 
 async def record(path: Path, source: str, hours: float, elections: int = 0) -> None:

@@ -55,8 +55,8 @@ AREAS: Final = {
     "fold": Area(
         "helios_desktop/core/cluster",
         (
-            "apply_message", "connection_stats", "deduplicate", "disagreement", "fold", "inferred_events", "leadership",
-            "health", "incidents", "merge", "role_history",
+            "connection_stats", "deduplicate", "fold", "inferred_events", "leadership",
+            "incidents", "view", "role_history",
         ),
         "tests/core/cluster",
         slow=("alerts", "diff", "event_log", "fold_properties", "replication"),

@@ -12,7 +12,7 @@ from typing import Final
 
 from tests.tools.truth.faults import KINDS
 from tests.tools.truth.incidents import IncidentTally
-from tests.tools.truth.run import VARIANTS, Result, Run, Tally
+from tests.tools.truth.run import VARIANTS, Result, Run, Tally, random_scenario
 
 WORST: Final = 10
 
@@ -49,7 +49,7 @@ def run_all(seeds: Iterable[int], kind: str, *, has_story: bool = False) -> Iter
 
 def _run(task: tuple[int, str, str, bool]) -> list[Result]:
     seed, variant, kind, has_story = task
-    return Run(seed, variant, kind, has_story=has_story).run()
+    return Run(random_scenario(seed, kind), variant, seed, has_story=has_story).run()
 
 
 def title(result: Result) -> str:
@@ -86,7 +86,7 @@ def print_incidents(results: Iterable[Result]) -> None:
     for (kind, connections), tally in sorted(rows.items()):
         print(f"{kind:19}{connections:14}" + "".join(f"{getattr(tally, name):9}" for name in names))
     for result in wrong[:WORST]:
-        print(f"\n{title(result)}: {'; '.join(result.found) or 'no incident'}")
+        print(f"\n{title(result)}: {'; '.join(one.text() for one in result.found) or 'no incident'}")
 
 
 if __name__ == "__main__":

@@ -1,8 +1,9 @@
 """What is true about a simulated cluster, so that it can be compared with what the monitor says."""
 
+import math
 from collections import deque
 from collections.abc import Hashable, Mapping
-from itertools import pairwise
+from itertools import pairwise, zip_longest
 from typing import Final
 
 from helios_gateway.simulation.engine.cluster import RaftCluster
@@ -16,9 +17,13 @@ ANY: Final = "any"
 FLAPPING_S: Final = 60.0
 FLAPPING_ELECTIONS: Final = 3
 """So many elections within `FLAPPING_S` may be called degraded."""
+WROTE_S: Final = 15.0
+"""Writes may be called working for this long after the last one, so that rare writes do not make that flicker."""
+IDLE_S: Final = 3.0
 
 Answers = Mapping[str, frozenset[Hashable]]
-"""The right answers by question: health, leader, has_leader, term, tolerance, `role node1`, `reachability node1`.
+"""The right answers by question: health, writes, leader, has_leader, term, tolerance, and for each node `role node1`,
+`reachability node1` and `led node1`: whether it has a leader that can commit.
 
 `UNKNOWN` among them means that there is nothing to know, for example the role of a stopped node.
 """
@@ -33,19 +38,28 @@ class Truth:
     extra_bound_s: the delay of the present fault, which is added to the bound
     is_disturbed: the latency or a disk is slower than normal. No limit is defined from which that is "degraded", so
                   "healthy" is accepted as well
+    is_crash_looping: a node restarts again and again, which is degraded also while it runs
     lost_disks:  nodes that started with an empty disk
     same_id:     two nodes whose gateways report the same id
     led:         when there was a leader: pairs of the first and the last second, oldest first
-    leaders:     who that was, oldest first
+    leaders:     who that was in each term, oldest first
+    terms:       the leaders by term, also those without a majority. Terms repeat if all disks are lost
+    writable:    like `led`, for the times in which a write would have been applied
     """
 
     def __init__(self, cluster: RaftCluster, settings: RaftSettings, bound_s: float, *, has_go_log: bool) -> None:
         self.leader: str | None = None
         self.is_disturbed = False
+        self.is_crash_looping = False
         self.lost_disks: set[str] = set()
         self.same_id: frozenset[str] = frozenset()
         self.led: list[list[float]] = []
         self.leaders: list[str] = []
+        self.terms: dict[int, set[str]] = {}
+        self.writable: list[list[float]] = []
+        self._is_writable = False
+        self._commit_index = 0
+        self._wrote_s = 0.0
         self._elections_s: list[float] = []
         self._cluster = cluster
         self._has_go_log = has_go_log
@@ -62,9 +76,12 @@ class Truth:
         """The right answers at the last `sample`."""
         return self._changes[-1][1]
 
-    def is_right(self, question: str, answer: Hashable) -> bool:
-        """Return whether the answer was right at any time within the bound."""
-        for _at_s, answers in self._changes:
+    def is_right(self, question: str, answer: Hashable, since_s: float = -math.inf) -> bool:
+        """Return whether the answer was right at any time within the bound, and after `since_s`."""
+        ends_s = [at_s for at_s, _answers in self._changes][1:]
+        for (_at_s, answers), end_s in zip_longest(self._changes, ends_s):
+            if end_s is not None and end_s < since_s:
+                continue
             right = answers.get(question)
             if answer == UNKNOWN if right is None else (answer in right or ANY in right):
                 return True
@@ -110,15 +127,32 @@ class Truth:
         spare = 0 if half_open is not None else len(group & self._voters) - len(self._voters) // 2 - 1
         answers["tolerance"] = frozenset({max(0, spare)})
         answers["health"] = self._health(now, group, leader)
+        answers["writes"] = self._writes(now, leader)
+        for raft in leaders:
+            self.terms.setdefault(raft.storage.term, set()).update(self._same(raft.id))
         for name in [*servers, *(self._voters - servers.keys())]:
             answers[f"role {name}"] = self._role(name, running)
             answers[f"reachability {name}"] = self._reachability(name, running, group)
+            answers[f"led {name}"] = frozenset({leader is not None and name in group})
         return answers
+
+    def _writes(self, now: float, leader: Raft | None) -> frozenset[Hashable]:
+        was_writable, self._is_writable = self._is_writable, leader is not None and not self._is_stalled(leader)
+        if leader is None or not self._is_writable:
+            return frozenset({"stopped"})
+        if not was_writable:
+            self.writable.append([now, now])
+        self.writable[-1][1] = now
+        if leader.commit_index != self._commit_index:
+            self._commit_index, self._wrote_s = leader.commit_index, now
+        quiet_s = now - self._wrote_s
+        right = {"working": quiet_s < WROTE_S, "idle": quiet_s > IDLE_S, "slow": self.is_disturbed}
+        return frozenset(answer for answer, is_right in right.items() if is_right)
 
     def _add_leadership(self, now: float, leader: Raft) -> None:
         if self.led and leader.storage.term != self._term:  # the first leader replaces no other
             self._elections_s.append(now)
-        if self.leaders[-1:] != [leader.id]:
+        if not self.leaders or leader.storage.term != self._term:
             self.leaders.append(leader.id)
         if self.leader is None:
             self.led.append([now, now])
@@ -146,7 +180,8 @@ class Truth:
         if not group >= self._voters:
             return frozenset({"degraded"})
         is_flapping = sum(at_s > now - FLAPPING_S for at_s in self._elections_s) >= FLAPPING_ELECTIONS
-        is_abnormal = self.is_disturbed or self.same_id or is_flapping
+        is_abnormal = self.is_disturbed or self.same_id or self.lost_disks or is_flapping
+        is_abnormal = is_abnormal or self.is_crash_looping
         return frozenset({"healthy", "degraded"} if is_abnormal else {"healthy"})
 
     def _role(self, name: str, running: Mapping[str, Raft]) -> frozenset[Hashable]:

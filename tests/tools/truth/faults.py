@@ -1,11 +1,11 @@
 """The random faults: what happens to which node, and how it ends."""
 
 import random
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from helios_desktop.core.model.event import IncidentCause
 from helios_gateway.simulation.engine.faults import (
     Add,
     ClusterFault,
@@ -79,6 +79,24 @@ def _restart(run: "Run", node: str, rng: random.Random) -> End:
     _inject(run, Stop(node))
     run.later(rng.uniform(0.1, 4.0), lambda: _inject(run, Start(node)))
     return _already_over
+
+
+def _restart_in_turn(run: "Run", nodes: Sequence[str], rng: random.Random) -> End:
+    run.affected = set(nodes)
+    pause_s = rng.uniform(11.0, 14.0)
+    for number, node in enumerate(nodes):
+        run.later(number * pause_s, partial(_inject, run, Stop(node)))
+        run.later(number * pause_s + rng.uniform(0.5, 3.0), partial(_inject, run, Start(node)))
+    return _already_over
+
+
+def _crash_loop(run: "Run", node: str, rng: random.Random) -> End:
+    run.truth.is_crash_looping = True
+    return _restart_in_turn(run, [node] * 4, rng)
+
+
+def _rolling_restart(run: "Run", _node: str, rng: random.Random) -> End:
+    return _restart_in_turn(run, run.cluster.members()[:3], rng)
 
 
 def _empty_disk(run: "Run", node: str, rng: random.Random) -> End:
@@ -237,30 +255,36 @@ KINDS: Final[dict[str, Callable[["Run", str, random.Random], End]]] = {
     "suspended_monitor": _suspended_monitor,
     "snapshot": _snapshot,
     "split": _split,
+    "crash_loop": _crash_loop,
+    "rolling_restart": _rolling_restart,
 }
 """Each function injects the fault into a node, and returns the function that ends it."""
 
-CAUSES: Final[dict[str, frozenset[IncidentCause]]] = {
-    "kill": frozenset({IncidentCause.STOPPED}),
-    "node_down": frozenset({IncidentCause.STOPPED}),
-    "never_started": frozenset({IncidentCause.STOPPED, IncidentCause.UNREACHABLE}),
-    "restart": frozenset({IncidentCause.STOPPED}),
-    "remove": frozenset({IncidentCause.STOPPED}),  # a node that was removed stops
+CAUSES: Final[dict[str, frozenset[str]]] = {
+    "kill": frozenset({"stopped"}),
+    "node_down": frozenset({"stopped"}),
+    "never_started": frozenset({"membership_change", "not_started"}),
+    "add": frozenset({"membership_change"}),
+    "snapshot": frozenset({"writes_stopped"}),  # behind a Go gateway
+    "crash_loop": frozenset({"crash_loop", "stopped"}),
+    "rolling_restart": frozenset({"rolling_restart", "stopped"}),
+    "restart": frozenset({"stopped"}),
+    "remove": frozenset({"membership_change", "stopped"}),  # a node that was removed stops
     # It is stopped, too, and gets its term and its log back from the leader.
-    "empty_disk": frozenset({IncidentCause.DATA_LOST, IncidentCause.STOPPED}),
-    "freeze": frozenset({IncidentCause.FROZEN}),
-    "partition": frozenset({IncidentCause.PARTITIONED}),
-    "split": frozenset({IncidentCause.PARTITIONED}),
-    "drop_sent": frozenset({IncidentCause.PARTITIONED}),
-    "drop_received": frozenset({IncidentCause.PARTITIONED}),
-    "delay": frozenset({IncidentCause.SLOW}),
-    "loss": frozenset({IncidentCause.SLOW}),
-    "slow_disk": frozenset({IncidentCause.SLOW}),
-    "transfer": frozenset({IncidentCause.TRANSFERRED}),
-    "same_id": frozenset({IncidentCause.DUPLICATE_ID}),
+    "empty_disk": frozenset({"data_lost", "stopped"}),
+    "freeze": frozenset({"frozen"}),
+    "partition": frozenset({"partitioned"}),
+    "split": frozenset({"partitioned"}),
+    "drop_sent": frozenset({"partitioned"}),
+    "drop_received": frozenset({"partitioned"}),
+    "delay": frozenset({"slow_network", "slow_writes"}),
+    "loss": frozenset({"slow_network"}),
+    "slow_disk": frozenset({"slow_network", "slow_writes"}),
+    "transfer": frozenset({"leader_change"}),
+    "same_id": frozenset({"duplicate_id"}),
 }
 """The right causes of an incident, by kind of fault. Other kinds are no incident."""
 
-LOST_CAUSES: Final = frozenset({IncidentCause.STOPPED, IncidentCause.FROZEN, IncidentCause.PARTITIONED})
+LOST_CAUSES: Final = frozenset({"stopped", "frozen", "partitioned"})
 LASTING_KINDS: Final = frozenset({"kill", "node_down", "freeze", "partition", "split", "drop_sent", "drop_received"})
 """With these, a member is lost until the fault ends."""

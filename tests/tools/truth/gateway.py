@@ -33,6 +33,11 @@ _LIMITS: Final = Limits()
 Handler = Callable[[], None]
 
 
+def simulated_s(at_ns: int) -> float:
+    """Convert a time in nanoseconds since the epoch to simulated seconds."""
+    return (at_ns - START_NS) / NS
+
+
 def wall_ns(at_s: float) -> int:
     """Convert simulated seconds to the time in nanoseconds since the epoch."""
     return START_NS + round(at_s * NS)
@@ -109,6 +114,11 @@ class Gateway:
         """Whether the process is suspended."""
         server = self._cluster.servers.get(self.node)
         return not self.is_own_process and server is not None and server.is_frozen
+
+    @property
+    def is_reporting(self) -> bool:
+        """Whether a monitor gets the status of the node."""
+        return self.is_listening and self._has_status
 
     @property
     def _has_status(self) -> bool:

@@ -5,34 +5,36 @@ from dataclasses import dataclass, fields
 from itertools import pairwise
 from typing import Final
 
-from helios_desktop.core.model.event import Event, Incident, IncidentCause
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.incident import Incident
 
-CLUSTER_CAUSES: Final = frozenset({IncidentCause.FLAPPING, IncidentCause.NO_LEADER})
+CLUSTER_CAUSES: Final = frozenset(
+    {"flapping", "no_leader", "no_quorum_seen", "writes_stopped", "slow_writes", "membership_change"}
+)
 """These are about no node."""
 
 
 class FoundIncidents:
     """Collects the incidents of a monitor.
 
-    final:  those that are over, with their final causes
+    final:  the last version of each
     stated: all of them, as they were at any time
     """
 
     def __init__(self) -> None:
-        self.final: list[Incident] = []
+        self.final: dict[tuple[str, int], Incident] = {}
         self.stated: list[Incident] = []
 
     def add(self, events: Iterable[Event], lasting: Iterable[Incident]) -> None:
         """Add what the events and the open incidents say."""
-        ended = [event.body for event in events if isinstance(event.body, Incident) and event.body.until_ns is not None]
-        self.final += ended
-        for incident in (*ended, *lasting):
+        for incident in (*(event.body for event in events if isinstance(event.body, Incident)), *lasting):
+            self.final[incident.key] = incident
             if not any(_is_same(incident, other) for other in self.stated):
                 self.stated.append(incident)
 
 
 def _is_same(incident: Incident, other: Incident) -> bool:
-    return (incident.cause, incident.node, incident.is_probable) == (other.cause, other.node, other.is_probable)
+    return (incident.cause, incident.nodes, incident.is_probable) == (other.cause, other.nodes, other.is_probable)
 
 
 @dataclass
@@ -71,24 +73,27 @@ def judge_incidents(
     final: Collection[Incident],
     stated: Iterable[Incident],
     *,
-    causes: Collection[IncidentCause],
+    causes: Collection[str],
     nodes: Collection[str],
     leaders: Iterable[str] = (),
     is_due: bool,
 ) -> IncidentTally:
     """Compare the incidents of a run with the right causes and nodes; no causes: there should be no incident.
 
-    leaders: all that there were, oldest first
+    leaders: that of each term, oldest first
     """
     is_found = bool(final)
-    # At first, the cause of a loss can be unknown.
-    possible = {*causes, IncidentCause.UNREACHABLE} if causes else causes
-    changes = set(pairwise(leaders))
+    changes = {
+        f"leadership moved from {old} to {new}" if old != new else f"{new} was elected again"
+        for old, new in pairwise(leaders)
+    }
+    # At first, the cause can be unknown. A change of the leader claims none.
+    possible = {*causes, *(["unreachable"] if causes else []), *(["leader_change"] if changes else [])}
 
     def has_right_node(incident: Incident) -> bool:
-        if incident.cause is IncidentCause.TRANSFERRED:
-            return (incident.node, incident.new_leader) in changes
-        return incident.node in nodes or incident.cause in CLUSTER_CAUSES
+        if incident.cause == "leader_change":
+            return incident.detail in changes
+        return set(incident.nodes or [""]) <= set(nodes) or incident.cause in CLUSTER_CAUSES
 
     return IncidentTally(
         runs=1,

@@ -7,10 +7,10 @@ from collections.abc import Callable, Collection, Hashable
 from dataclasses import dataclass, field
 from typing import Final
 
-from helios_desktop.core.cluster.health import ClusterHealth, assess
+from helios_desktop.core.cluster.health import ClusterHealth
 from helios_desktop.core.cluster.role_history import leadership_intervals
-from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.model.event import IncidentCause
+from helios_desktop.core.cluster.state import ClusterState, assess
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.messages import PeerChange, StateChange
 from helios_desktop.core.model.timestamps import NS
 from helios_gateway.simulation.engine.cluster import RaftCluster
@@ -20,7 +20,7 @@ from helios_gateway.simulation.engine.raft_interface import Put, RaftSettings
 from helios_gateway.simulation.engine.reports import PeerChanged, SimulationEvent, StateChanged
 from tests.tools.truth.actual import ANY, FLAPPING_ELECTIONS, UNKNOWN, Answers, Truth, leaderless, led_s
 from tests.tools.truth.faults import CAUSES, KINDS, LASTING_KINDS, LOST_CAUSES
-from tests.tools.truth.gateway import STATUS_PERIOD_S, Gateway, wall_ns
+from tests.tools.truth.gateway import STATUS_PERIOD_S, Gateway, simulated_s
 from tests.tools.truth.incidents import IncidentTally, judge_incidents
 from tests.tools.truth.session import Monitor
 
@@ -42,6 +42,8 @@ NOTICED_S: Final = 15.0
 
 LEADERLESS_ERROR_S: Final = 0.5
 """A stated period without a leader may overlap with a leadership for so long."""
+OUTAGE_ERROR_S: Final = 2 * STEP_S
+"""Both ends of a true outage are only sampled."""
 
 Assess = Callable[[ClusterState, int], ClusterHealth]
 
@@ -50,6 +52,34 @@ _GO_SETTINGS: Final = RaftSettings(
     election_min_s=0.3, election_max_s=0.6, check_quorum=False, snapshot_threshold=_NO_SNAPSHOTS
 )
 _DOCUMENTED_SETTINGS: Final = RaftSettings(snapshot_threshold=_NO_SNAPSHOTS)
+
+
+@dataclass(frozen=True)
+class Scenario:
+    """One fault. Its details, such as its start and the node, are random.
+
+    duration_s: until the fault ends, unless its kind decides that
+    write_s:    the time between two writes
+    """
+
+    kind: str
+    is_leader: bool
+    members: int = 3
+    duration_s: float = RUN_S
+    write_s: float = 0.3
+
+
+def random_scenario(seed: int, kind: str = "") -> Scenario:
+    """Return the scenario of a seed. The rest of it stays the same if the kind is given."""
+    rng = random.Random(f"{seed} scenario")
+    random_kind = rng.choice(list(KINDS))
+    return Scenario(
+        kind or random_kind,
+        is_leader=rng.random() < 0.5,
+        members=rng.choice((3, 3, 3, 4, 5)),
+        duration_s=rng.choice((rng.uniform(0.5, 8.0), rng.uniform(8.0, 35.0), RUN_S)),
+        write_s=rng.choice((0.2, 0.3, 0.5, RUN_S)),
+    )
 
 
 @dataclass
@@ -71,7 +101,7 @@ class Tally:
 class Result:
     """The outcome of one run for one monitor.
 
-    found:            the incidents that the monitor found, in words
+    found:            the incidents that the monitor found
     false_statements: one line per second that had any
     story:            one line per second with all statements, if asked for
     """
@@ -83,7 +113,7 @@ class Result:
     plan: str
     tallies: dict[str, Tally] = field(default_factory=lambda: defaultdict(Tally))
     incidents: IncidentTally = field(default_factory=IncidentTally)
-    found: list[str] = field(default_factory=list)
+    found: list[Incident] = field(default_factory=list)
     false_statements: list[str] = field(default_factory=list)
     story: list[str] = field(default_factory=list)
 
@@ -97,6 +127,7 @@ def statements(health: ClusterHealth) -> dict[str, Hashable]:
     """Return what the monitor says, by question (see `actual.Answers`)."""
     said: dict[str, Hashable] = {
         "health": str(health.level),
+        "writes": str(health.writes),
         "leader": UNKNOWN if health.leader is None else health.leader,
         "has_leader": UNKNOWN if health.has_leader is None else health.has_leader,
         "term": UNKNOWN if health.term is None else health.term,
@@ -120,21 +151,20 @@ class _Cluster(RaftCluster):
 
 
 class Run:
-    """A cluster with its gateways and monitors. The seed determines everything that happens."""
+    """A cluster with its gateways and monitors. The seed determines what the scenario leaves open."""
 
     def __init__(
-        self, seed: int, variant: str, kind: str = "", *, has_story: bool = False, assess: Assess = assess
+        self, scenario: Scenario, variant: str, seed: int = 0, *, has_story: bool = False, assess: Assess = assess
     ) -> None:
         rng = random.Random(f"{seed} truth")
-        # From a generator of its own, so that the rest of the plan stays the same if the kind is given.
-        self.kind = kind or random.Random(f"{seed} kind").choice(list(KINDS))
+        self.kind, is_leader = scenario.kind, scenario.is_leader
         self.queue = EventQueue()
         is_go = variant == "go"
         settings = _GO_SETTINGS if is_go else _DOCUMENTED_SETTINGS
         self.cluster = _Cluster(
             self.queue,
             random.Random(f"{seed} servers"),
-            nodes=rng.choice((3, 3, 3, 4, 5)),
+            nodes=scenario.members,
             settings=settings,
             network_profile=NetworkProfile(),
             raft_class=Raft,
@@ -156,13 +186,13 @@ class Run:
             ALL_GATEWAYS: Monitor(list(self.gateways.values()), self.queue, rng),
             LEADER_ONLY: Monitor([self.gateways[leader]], self.queue, rng),
         }
-        is_leader = rng.random() < 0.5
         self.node = leader if is_leader else rng.choice([node for node in members if node != leader])
         self.start_s = self.queue.now
         self.affected = {self.node}
         self._fault_s = self.start_s + rng.uniform(8.0, 18.0)
-        self._end_s = self._fault_s + rng.choice((rng.uniform(0.5, 8.0), rng.uniform(8.0, 35.0), RUN_S))
-        self._write_s = rng.choice((0.2, 0.3, 0.5, RUN_S))
+        self._end_s = self._fault_s + scenario.duration_s
+        self._write_s = scenario.write_s
+        self._lost_s: dict[tuple[str, str], float] = {}
         plan = (
             f"{self.kind} of {self.node}, {'leader' if is_leader else 'follower'} of {len(members)}, "
             f"from {self._fault_s - self.start_s:.1f} to {self._end_s - self.start_s:.1f} s"
@@ -183,8 +213,11 @@ class Run:
                 for name, monitor in self.monitors.items():
                     if monitor.tick() and step * STEP_S >= FIRST_JUDGED_S:
                         self._judge(self.results[name], monitor)
+                        self._judge_lanes(self.results[name], monitor)
+                        self._judge_good_news(self.results[name], monitor)
         for name, monitor in self.monitors.items():
             self._judge_leaderless(self.results[name], monitor)
+            self._judge_outages(self.results[name], monitor)
             self._judge_incidents(self.results[name], monitor)
         return list(self.results.values())
 
@@ -231,13 +264,15 @@ class Run:
         # A gateway whose node is not the leader cannot know much, so only what is false counts.
         is_counted = result.connections != LEADER_ONLY or self.truth.leader == self._first_leader
         said = statements(self._assess(monitor.state, monitor.now_ns))
+        # After a break, the monitor needs two statuses to see a write.
+        is_new = monitor.now_ns - monitor.state.writes.since_ns < BOUND_S * NS
         false: dict[str, str] = {}
-        for question in sorted(self.truth.now.keys() | said.keys()):
+        for question in sorted({*(one for one in self.truth.now if not one.startswith("led ")), *said}):
             answer = said.get(question, UNKNOWN)
             tally = result.tallies[question.partition(" ")[0]]
-            if self.truth.is_right(question, answer):
+            if self.truth.is_right(question, answer) or (answer == "critical" and self._reaches_no_leader(monitor)):
                 tally.right += is_counted
-            elif answer == UNKNOWN:
+            elif answer == UNKNOWN or (answer == "idle" and is_new and self.truth.is_right(question, "working")):
                 tally.unknown += is_counted
             else:
                 tally.false += 1
@@ -247,11 +282,70 @@ class Run:
         if self._has_story:
             result.story.append(f"{second:3.0f} s  {_story(said, self.truth.now, false.keys())}")
 
+    def _reaches_no_leader(self, monitor: Monitor) -> bool:
+        """Return whether the monitor reaches members, of which none has a working leader. That is critical."""
+        reached = [gateway.node for gateway in monitor.gateways if gateway.is_reporting]
+        return bool(reached) and all(self.truth.is_right(f"led {node}", answer=False) for node in reached)
+
+    def _count(self, result: Result, statement: str, text: str, *, is_right: bool) -> None:
+        result.tallies[statement].add(Tally(false=not is_right, right=is_right))
+        _add_false(result, self.queue.now - self.start_s, [] if is_right else [text])
+
+    def _judge_lanes(self, result: Result, monitor: Monitor) -> None:
+        """Compare the present span of each lane, and those that began and ended within the last second."""
+        for node, spans in monitor.state.role_spans.items():
+            for span in {*spans[-1:], *(one for one in spans if one.since_ns > monitor.now_ns - NS)}:
+                said = {"role": str(span.role), "reachability": str(span.reachability)} if span.role else {}
+                is_right = all(
+                    one == UNKNOWN or self.truth.is_right(f"{name} {node}", one) for name, one in said.items()
+                )
+                if span.role == "leader" and span.term is not None:
+                    is_right = is_right and node in self.truth.terms.get(span.term, ())
+                text = f"the lane of {node} is {span.role}, {span.reachability}, in term {span.term}"
+                self._count(result, "lanes", text, is_right=is_right)
+
+    def _judge_good_news(self, result: Result, monitor: Monitor) -> None:
+        """Check that a member is really back, and that nothing is resolved while the fault lasts."""
+        resolved = [alert.text for alert in monitor.alerts if alert.kind == "incident" and alert.until_ns is not None]
+        for event in monitor.events:
+            key = (result.connections, event.node)
+            if event.type == "node_unreachable":
+                self._lost_s[key] = simulated_s(event.at_ns)
+            elif event.type == "node_reachable":
+                is_right = self.truth.is_right(f"reachability {event.node}", "reachable", self._lost_s.get(key, 0.0))
+                self._count(result, "events", f"{event.node} is reachable again", is_right=is_right)
+            elif (
+                isinstance(event.body, Incident)
+                and event.body.until_ns is not None
+                and event.body.cause != "leader_change"
+            ):
+                resolved.append(event.body.sentence)
+        is_lasting = self.kind == "same_id" or (self.kind in LASTING_KINDS and self.queue.now < self._end_s)
+        for text in resolved:
+            self._count(result, "alerts", f"resolved while the fault lasts: {text}", is_right=not is_lasting)
+        monitor.events.clear()
+        monitor.alerts.clear()
+
+    def _judge_outages(self, result: Result, monitor: Monitor) -> None:
+        """Check that the range of each proved outage contains its true duration."""
+        stops_s = [*leaderless(self.truth.writable), (self.truth.writable[-1][1], self.queue.now)]
+        # While messages or disks are slow, a leader commits that much later.
+        error_s = OUTAGE_ERROR_S + (0.0 if self.kind == "late_reports" else self.truth.extra_bound_s)
+        for outage in (one for one in monitor.state.outages if one.is_proved):
+            since_s, until_s = simulated_s(outage.began_ns[0]), simulated_s(outage.ended_ns or monitor.now_ns)
+            true_s = [end_s - begin_s for begin_s, end_s in stops_s if begin_s < until_s and since_s < end_s]
+            longest_s = math.inf if outage.longest_ns is None else outage.longest_ns / NS
+            is_right = (
+                outage.shortest_ns / NS <= sum(true_s) + error_s and max(true_s, default=0) <= longest_s + error_s
+            )
+            text = f"outage of {outage.text} from {since_s - self.start_s:.1f} s, not {sum(true_s):.1f} s"
+            self._count(result, "outages", text, is_right=is_right)
+
     def _judge_leaderless(self, result: Result, monitor: Monitor) -> None:
         """Compare the periods without a leader that are over. Those that the monitor does not mention are unknown."""
         tally = result.tallies["leaderless"]
         stated = [
-            ((span.since_ns - wall_ns(0.0)) / NS, (span.until_ns - wall_ns(0.0)) / NS)
+            (simulated_s(span.since_ns), simulated_s(span.until_ns))
             for span in leadership_intervals(monitor.state)
             if span.leader is None and span.is_known and span.until_ns < monitor.state.now_ns
         ]
@@ -270,17 +364,19 @@ class Run:
     def _judge_incidents(self, result: Result, monitor: Monitor) -> None:
         causes = CAUSES.get(self.kind, frozenset())
         if result.connections == LEADER_ONLY and self._first_leader not in self.affected and causes & LOST_CAUSES:
-            causes |= {IncidentCause.UNREACHABLE}  # only the leader reports that
+            causes |= {"unreachable"}  # only the leader reports that
         if len(self.truth.led) > FLAPPING_ELECTIONS:
-            causes |= {IncidentCause.FLAPPING}
+            causes |= {"flapping"}
         until_s = min(self._end_s, self.start_s + RUN_S)
         is_due = self.kind in LASTING_KINDS and until_s - self._fault_s > NOTICED_S
         stops_s = [*leaderless(self.truth.led), (self.truth.led[-1][1], self.queue.now)]
         if sum(end_s - begin_s for begin_s, end_s in stops_s) > NO_LEADER_S:
-            causes |= {IncidentCause.NO_LEADER}
+            causes |= {"no_leader", "writes_stopped", "no_quorum_seen"}
+        if result.connections == LEADER_ONLY and self._first_leader in self.affected and causes & LOST_CAUSES:
+            causes |= {"no_quorum_seen"}
         if result.connections == LEADER_ONLY and (self._first_leader in self.affected or len(self.truth.led) > 1):
             is_due = False  # nothing reports the state of the others
-        final = [*monitor.incidents.final, *monitor.state.open_incidents.incidents]
+        final = list(monitor.incidents.final.values())
         result.incidents = judge_incidents(
             final,
             monitor.incidents.stated,
@@ -289,9 +385,11 @@ class Run:
             leaders=self.truth.leaders,
             is_due=is_due,
         )
-        result.found += [one.text() for one in final]
+        result.found += final
         if self._has_story:
-            result.story += [f"incident: {one}" for one in monitor.incidents.stated]
+            result.story += [
+                f"incident: {one.cause_text} {one.nodes}: {one.text()}" for one in monitor.incidents.stated
+            ]
 
 
 def _add_false(result: Result, second: float, false: Collection[str]) -> None:

@@ -5,8 +5,11 @@ from collections.abc import Callable
 from functools import partial
 from typing import Final
 
+from helios_desktop.core.cluster.alerts import Alerts, check_alerts, find_conditions
 from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.alert import Alert
+from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase, connection_observation, tick
 from helios_desktop.core.model.topics import ALL_TOPICS
 from helios_desktop.core.monitor.polling import messages_to_poll
@@ -47,12 +50,19 @@ _SERVER_ERROR: Final = 500
 
 
 class Monitor:
-    """Watches a cluster through these gateways. While it is suspended, everything that arrives waits."""
+    """Watches a cluster through these gateways. While it is suspended, everything that arrives waits.
+
+    events, alerts: those that were sent and are not judged yet
+    """
 
     def __init__(self, gateways: list[Gateway], queue: EventQueue, rng: random.Random) -> None:
         self.state = ClusterState()
         self.queue = queue
         self.incidents = FoundIncidents()
+        self.gateways = gateways
+        self.events: list[Event] = []
+        self.alerts: list[Alert] = []
+        self._alerts = Alerts()
         self._is_suspended = False
         self._backlog: list[Callable[[], None]] = []
         self._sessions = [VirtualSession(self, gateway, random.Random(rng.random())) for gateway in gateways]
@@ -67,8 +77,11 @@ class Monitor:
     def observe(self, observation: Observation) -> None:
         """Apply an observation to the state."""
         self.state, events = fold(self.state, observation)
+        self.events += events
         if observation.kind is Kind.TICK:
-            self.incidents.add(events, self.state.open_incidents.incidents)
+            self.incidents.add(events, self.state.open_incidents)
+            self._alerts, changed = check_alerts(self._alerts, find_conditions(self.state, events), self.now_ns)
+            self.alerts += changed
 
     def run(self, action: Callable[[], None]) -> None:
         """Run what happens to a session: now, or after the suspension."""

@@ -4,93 +4,87 @@ from typing import Final
 
 import pytest
 
-from helios_desktop.core.cluster.health import ClusterHealth, Health
+from helios_desktop.core.cluster.health import ClusterHealth, Health, Writes
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.model.event import Incident, IncidentCause
+from helios_desktop.core.model.incident import Incident
 from tests.tools.truth.incidents import judge_incidents
-from tests.tools.truth.run import VARIANTS, Run
+from tests.tools.truth.run import ALL_GATEWAYS, RUN_S, VARIANTS, Result, Run, Scenario, random_scenario
 
-REGRESSIONS: Final = (
-    (16, "partition"),
-    (31, "late_reports"),
-    (65, "transfer"),
-    (86, "empty_disk"),
-    (107, "same_id"),
-    (136, "restart"),
-    (139, "kill"),
-    (179, "drop_sent"),
-    (213, "freeze"),
-    (232, "loss"),
-    (244, "empty_disk"),
-    (329, "snapshot"),
-    (336, "drop_received"),
-    (516, "drop_received"),
-    (657, "partition"),
-    (343, "node_down"),
-    (428, "gateway_down"),
-    (6403, "delay"),
-    (1187, "remove"),
-    (1252, "freeze"),
-    (1321, "late_reports"),
-    (2259, "clock_skew"),
-    (20232, "empty_disk"),
-    (5, "split"),
-    (4202, "delay"),
-    (62113, "drop_sent"),
-    (63285, "never_started"),
-    (8032, ""),
-)
-"""Seed and kind of faults about which the monitor once said something false."""
-INCIDENTS: Final = (
-    (2, "empty_disk"),
-    (23, "kill"),
-    (27, "node_down"),
-    (40, "same_id"),
-    (57, "restart"),
-    (71, "remove"),
-    (83, "drop_received"),
-    (200, "partition"),
-    (603, "partition"),
-    (60011, "slow_disk"),
-    (60132, "delay"),
-    (60146, "drop_received"),
-    (60163, "drop_received"),
-    (60223, "drop_received"),
-    (5, "split"),
-)
-"""Seed and kind of faults whose incident once had a wrong node or cause."""
-RANDOM_SEEDS: Final = range(1, 11)
+LEADER: Final = True
+FOLLOWER: Final = False
+SCENARIOS: Final = {
+    "leader is killed": (Scenario("kill", LEADER), "stopped"),
+    "follower is killed and comes back": (Scenario("kill", FOLLOWER, 5, 20.0), "stopped"),
+    "leader of an idle cluster restarts": (Scenario("restart", LEADER, write_s=RUN_S), "stopped"),
+    "follower is in a crash loop": (Scenario("crash_loop", FOLLOWER), "crash_loop"),
+    "members restart one after the other": (Scenario("rolling_restart", LEADER), "rolling_restart"),
+    "new member is started late": (Scenario("never_started", LEADER, 3, 25.0), "membership_change"),
+    "node stops behind its gateway": (Scenario("node_down", FOLLOWER, 3, 25.0), "stopped"),
+    "gateway stops without its node": (Scenario("gateway_down", LEADER, 3, 25.0), ""),
+    "follower restarts with an empty disk": (Scenario("empty_disk", FOLLOWER), "stopped"),
+    "leader is frozen": (Scenario("freeze", LEADER, 3, 25.0), "frozen"),
+    "follower stays frozen": (Scenario("freeze", FOLLOWER, 4), "frozen"),
+    "leader stays partitioned": (Scenario("partition", LEADER), "partitioned"),
+    "follower is partitioned and comes back": (Scenario("partition", FOLLOWER, 5, 20.0), "partitioned"),
+    "leader and a follower are split off": (Scenario("split", LEADER, 5, 30.0), "partitioned"),
+    "follower cannot send": (Scenario("drop_sent", FOLLOWER, 3, 30.0), "partitioned"),
+    "leader receives nothing": (Scenario("drop_received", LEADER, 3, 30.0), "partitioned"),
+    "leadership is transferred": (Scenario("transfer", FOLLOWER), "leader_change"),
+    "follower is removed": (Scenario("remove", FOLLOWER, 5), "membership_change"),
+    "two nodes have one id": (Scenario("same_id", LEADER), "duplicate_id"),
+    "clock of the leader is wrong": (Scenario("clock_skew", LEADER), ""),
+    "reports of the leader arrive late": (Scenario("late_reports", LEADER, 3, 20.0), ""),
+    "reports arrive twice": (Scenario("repeated_reports", LEADER), ""),
+    "monitor is suspended": (Scenario("suspended_monitor", LEADER), ""),
+}
+"""Each with the cause of its only incident, for a monitor that is connected to all gateways; "" for no incident."""
+
+
+def assert_nothing_false(results: list[Result]) -> None:
+    assert not [line for result in results for line in result.false_statements]
+    assert not any(result.incidents.wrong for result in results), [result.found for result in results]
 
 
 @pytest.mark.parametrize("variant", VARIANTS)
-@pytest.mark.parametrize(("seed", "kind"), [*REGRESSIONS, *((seed, "") for seed in RANDOM_SEEDS)])
-def test_cluster_health_is_never_false_during_faults(seed: int, kind: str, variant: str) -> None:
-    results = Run(seed, variant, kind).run()
-    assert not sum(result.false for result in results), "\n".join(
-        line for result in results for line in result.false_statements
-    )
+@pytest.mark.parametrize("name", SCENARIOS)
+def test_fault_is_one_incident_and_nothing_false_is_said(name: str, variant: str) -> None:
+    scenario, cause = SCENARIOS[name]
+    results = Run(scenario, variant).run()
+    assert_nothing_false(results)
+    (result,) = (one for one in results if one.connections == ALL_GATEWAYS)
+    assert [incident.cause for incident in result.found] == ([cause] if cause else [])
+    assert result.incidents.is_right
 
 
 @pytest.mark.parametrize("variant", VARIANTS)
-@pytest.mark.parametrize(("seed", "kind"), INCIDENTS)
-def test_incident_has_the_right_node_and_cause(seed: int, kind: str, variant: str) -> None:
-    results = Run(seed, variant, kind).run()
-    assert all(result.incidents.is_right for result in results), [result.found for result in results]
+def test_cluster_that_is_split_in_half_has_one_incident_with_its_outage(variant: str) -> None:
+    results = Run(Scenario("split", LEADER, 4, 30.0), variant).run()
+    assert_nothing_false(results)
+    (incident,) = results[0].found
+    assert incident.cause in ("partitioned", "no_leader")  # neither side is the one that is cut off
+    assert incident.outage is not None
+    assert incident.outage.is_proved
+
+
+@pytest.mark.parametrize("variant", VARIANTS)
+@pytest.mark.parametrize("seed", range(5))
+def test_nothing_false_is_said_about_a_random_fault(seed: int, variant: str) -> None:
+    assert_nothing_false(Run(random_scenario(seed), variant, seed).run())
 
 
 def test_incident_with_a_wrong_node_or_cause_is_counted() -> None:
-    frozen = Incident(IncidentCause.FROZEN, "node1", 0)
-    for cause, node in ((IncidentCause.FROZEN, "node2"), (IncidentCause.STOPPED, "node1")):
+    frozen = Incident(subject="node1", cause="frozen", nodes=("node1",), since_ns=0, phrases=("", ""))
+    for cause, node in (("frozen", "node2"), ("stopped", "node1")):
         tally = judge_incidents([frozen], [frozen], causes={cause}, nodes={node}, is_due=True)
         assert not tally.is_right
     assert judge_incidents([frozen], [frozen], causes=(), nodes={"node1"}, is_due=False).wrong
-    assert judge_incidents([], [], causes={IncidentCause.FROZEN}, nodes={"node1"}, is_due=True).missed
+    assert judge_incidents([], [], causes={"frozen"}, nodes={"node1"}, is_due=True).missed
 
 
 def always_healthy(_state: ClusterState, _now_ns: int) -> ClusterHealth:
-    return ClusterHealth(Health.HEALTHY, "")
+    return ClusterHealth(Health.HEALTHY, writes=Writes.WORKING)
 
 
 def test_false_cluster_health_is_counted() -> None:
-    results = Run(0, "go", "partition", assess=always_healthy).run()
-    assert all(result.tallies["health"].false > 10 for result in results)
+    results = Run(Scenario("split", LEADER, 4), "go", assess=always_healthy).run()
+    assert all(result.tallies[name].false > 10 for result in results for name in ("health", "writes"))

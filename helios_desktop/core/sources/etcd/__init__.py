@@ -3,7 +3,7 @@
 from typing import Final
 
 from helios_desktop.core.sources.etcd.access import DEFAULT_PORT, local_access
-from helios_desktop.core.sources.etcd.reader import READERS
+from helios_desktop.core.sources.etcd.reader import READER
 from helios_desktop.core.sources.source import Endpoint, SessionOptions, Source, SourceSession
 
 
@@ -18,7 +18,7 @@ ETCD: Final = Source(
     "etcd",
     _open_session,
     DEFAULT_PORT,
-    readers=READERS,
+    reader=READER,
     needs_login=False,
     local_access=local_access,
     compares_data=True,

@@ -17,9 +17,9 @@ import msgspec
 from helios_desktop.core.model.formatting import size_text
 from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.sources.etcd.reader import DATA_HASH, MEMBER_LIST, METRICS, STATUS
+from helios_desktop.core.sources.etcd.responses import DATA_HASH, MEMBER_LIST, METRICS, STATUS
 from helios_desktop.core.sources.failures import CallError, Failure
-from helios_desktop.core.sources.http import HttpClient, proxy_of, read_body
+from helios_desktop.core.sources.http import HttpClient, failure_of_error, parse_date, proxy_of, read_body
 from helios_desktop.core.sources.redaction import Redactor
 from helios_desktop.core.sources.source import Endpoint
 
@@ -56,6 +56,8 @@ class EtcdClient:
     """Sends requests to one member. Create it on a running event loop, and `close` it.
 
     The member's connection stays open, since a TLS handshake costs it more than all requests of a second.
+
+    server_time_s: the member's clock at its last response, in whole seconds since the epoch; None if it sent none
     """
 
     def __init__(self, endpoint: Endpoint) -> None:
@@ -63,6 +65,7 @@ class EtcdClient:
         self._credentials = endpoint.credentials
         self._token = ""
         self._next_login_s = 0.0
+        self.server_time_s: int | None = None
         self._http = HttpClient(endpoint, reuses_connections=True)
         self._redactor = self._http.redactor
 
@@ -82,6 +85,23 @@ class EtcdClient:
         if status != 200:
             raise CallError(_failure(status, text, self._redactor))
         return self._redactor.data(text)
+
+    async def measure_connect(self, timeout_s: float) -> float | None:
+        """Return how many seconds a TCP handshake takes; None through a proxy. Raises `CallError`.
+
+        The system completes it without the member's process, so it shows the state of the network and the machine.
+        """
+        address = self._endpoint.address
+        if proxy_of(address) is not None:
+            return None
+        since_s = time.monotonic()
+        try:
+            async with asyncio.timeout(timeout_s):
+                _reader, writer = await asyncio.open_connection(address.host, address.port)
+        except (OSError, UnicodeError) as error:
+            raise CallError(failure_of_error(error, address)) from None
+        writer.transport.abort()
+        return time.monotonic() - since_s
 
     async def read_certificate_expiry(self) -> int | None:
         """Return when the member's certificate expires, in seconds since the epoch; None if it has none.
@@ -132,6 +152,7 @@ class EtcdClient:
             auto_decompress=False,  # a few kilobytes can expand to gigabytes
         ) as response:
             content = await read_body(response, limit + 1)
+        self.server_time_s = parse_date(response.headers)
         if len(content) > limit:
             raise CallError(Failure(Cause.SERVER_ERROR, f"the response has more than {size_text(limit)}"))
         return response.status, content.decode(errors="replace")

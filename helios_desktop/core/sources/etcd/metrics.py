@@ -1,14 +1,17 @@
 """The few metrics of a member that are used, out of the thousands in its response to `/metrics`. Pure.
 
-A recording contains what is new since the last response: 2 kB instead of 160 kB.
+A recording contains what is new since the last response: 1 kB instead of 200 kB.
 """
 
 import re
 from collections.abc import Mapping
 from itertools import pairwise
-from typing import Final, NamedTuple
+from typing import Annotated, Final, NamedTuple
 
-from helios_desktop.core.model.messages import MAX_INT64, DiskWrites, Stats, StorageReport
+from msgspec import Meta, Struct
+
+from helios_desktop.core.model.messages import MAX_INT64, Stats
+from helios_desktop.core.model.report import DiskWrites
 
 
 class _Histogram(NamedTuple):
@@ -29,88 +32,111 @@ _HISTOGRAMS: Final = (
     _Histogram("WAL fsync", "etcd_disk_wal_fsync_duration_seconds", 10, 128),
     _Histogram("backend commit", "etcd_disk_backend_commit_duration_seconds", 25, 256),
 )
-_LATE_HEARTBEATS: Final = "etcd_server_heartbeat_send_failures_total"
-_SIZE: Final = "etcd_mvcc_db_total_size_in_bytes"
-_USED: Final = "etcd_mvcc_db_total_size_in_use_in_bytes"
-_QUOTA: Final = "etcd_server_quota_backend_bytes"
-_DEFRAGMENTING: Final = "etcd_disk_defrag_inflight"
-_GAUGES: Final = frozenset({_SIZE, _USED, _QUOTA, _DEFRAGMENTING})
-_RECEIVED: Final = re.compile(r'etcd_network_peer_received_bytes_total\{From="([1-9a-f][0-9a-f]*)"\}')
-"""From another member, by its id. Followers respond to each heartbeat of the leader."""
+SYNCS: Final = "etcd_disk_wal_fsync_duration_seconds_count"
+SYNC_SECONDS: Final = "etcd_disk_wal_fsync_duration_seconds_sum"
+LATE_HEARTBEATS: Final = "etcd_server_heartbeat_send_failures_total"
+FAILED: Final = "etcd_server_proposals_failed_total"
+PENDING: Final = "etcd_server_proposals_pending"
+SIZE: Final = "etcd_mvcc_db_total_size_in_bytes"
+USED: Final = "etcd_mvcc_db_total_size_in_use_in_bytes"
+QUOTA: Final = "etcd_server_quota_backend_bytes"
+DEFRAGMENTING: Final = "etcd_disk_defrag_inflight"
+RECEIVED: Final = "etcd_network_peer_received_bytes_total"
+LINK_HEARTBEATS: Final = RECEIVED + '{From="0"}'
+SENT: Final = "etcd_network_peer_sent_bytes_total"
+RECEIVING_SNAPSHOT: Final = "etcd_network_snapshot_receive_inflights_total"
+_STARTED: Final = "process_start_time_seconds"
+_GAUGES: Final = (PENDING, SIZE, USED, QUOTA, DEFRAGMENTING, RECEIVING_SNAPSHOT, _STARTED)
+_NAMES: Final = (*_GAUGES, SYNCS, SYNC_SECONDS, LATE_HEARTBEATS, FAILED, RECEIVED, SENT)
 _LIMIT: Final = r"[0-9]{1,9}(?:\.[0-9]{1,20})?"
-_MAX_USED: Final = 1_000
-"""A member has about 40 of the metrics that are used, and one more for each peer that it ever had."""
-_USED_LINE: Final = re.compile(
-    rf"^((?:{'|'.join((*_GAUGES, _LATE_HEARTBEATS))})|{_RECEIVED.pattern.replace('(', '(?:')}"
-    rf'|(?:{"|".join(histogram.family for histogram in _HISTOGRAMS)})_bucket\{{le="(?:{_LIMIT}|\+Inf)"\}}) (\S+)$',
-    re.MULTILINE,
+_NAME: Final = (
+    rf'(?:{"|".join(_NAMES)})(?:\{{(?:From|To)="[0-9a-f]{{1,16}}"\}})?'
+    rf'|(?:{"|".join(histogram.family for histogram in _HISTOGRAMS)})_bucket\{{le="(?:{_LIMIT}|\+Inf)"\}}'
 )
+_USED_LINE: Final = re.compile(rf"\n({_NAME}) (\S+)(?=\n)")
+_MAX_USED: Final = 1_000
+"""A member has about 50 of the metrics that are used, and three more for each peer that it ever had."""
+_CLOCK_TOLERANCE_S: Final = 2.0
+_LAST_LIMIT_S: Final = 8.192
 
+Amount = Annotated[float, Meta(ge=0, lt=float(MAX_INT64))]
 Metrics = Mapping[str, float]
-"""The values by their names, with the limit of a bucket as in `/metrics`."""
+"""The values by their names, with their labels as in `/metrics`."""
+
+
+class Scrape(Struct, frozen=True, gc=False, omit_defaults=True):
+    """What is recorded of a response to `/metrics`.
+
+    values:      the gauges, and how much each counter rose since the last response. Zeros are left out
+    interval_ms: the time since the last response; None if there was none from this process
+    uptime_s:    how long the process has been running; None if that is unknown
+    """
+
+    took_ms: Amount
+    values: Annotated[dict[Annotated[str, Meta(pattern=rf"\A(?:{_NAME})\Z")], Amount], Meta(max_length=_MAX_USED)]
+    interval_ms: Amount | None = None
+    uptime_s: Amount | None = None
+    has_restarted: bool = False
+
+    def count(self, name: str) -> int:
+        """Return a value as a whole number."""
+        return round(self.values.get(name, 0))
+
+    def by_member(self, name: str) -> dict[str, int]:
+        """Return the values of a metric by the hexadecimal id in its label."""
+        return {key.split('"')[1]: round(value) for key, value in self.values.items() if key.startswith(name + "{")}
 
 
 def read_metrics(text: str) -> Metrics:
-    """Return the metrics that are used. Raises `ValueError` if a value is not a count or size, or if there are none."""
-    found = {name: float(value) for name, value in _USED_LINE.findall(text)}
-    are_counts = all(value.is_integer() and 0 <= value <= MAX_INT64 for value in found.values())
-    if not are_counts or not 0 < len(found) <= _MAX_USED:
+    """Return the metrics that are used. Raises `ValueError` if a value is not an amount, or if there are none."""
+    found = {name: float(value) for name, value in _USED_LINE.findall(f"\n{text}\n")}
+    if not all(0 <= value < MAX_INT64 for value in found.values()) or not 0 < len(found) <= _MAX_USED:
         raise ValueError("no metrics of etcd")
     return found
 
 
-def increase_since(before: Metrics | None, after: Metrics) -> Metrics:
-    """Return the metrics with only what was counted between two responses; nothing if there was none before."""
-    counted = after.keys() - _GAUGES
+def scrape_of(
+    before: Metrics | None, after: Metrics, *, took_ms: float, interval_ms: float, now_s: int | None
+) -> Scrape:
+    """Return what is new in `after`. `now_s` is the member's own clock, from which its uptime follows."""
+    gauges = {name: value for name, value in after.items() if name.startswith(_GAUGES) and value}
+    started_s = gauges.pop(_STARTED, None)
+    uptime_s = None if started_s is None or now_s is None else max(0, round(now_s - started_s))
     if before is None:
-        return {name: value for name, value in after.items() if name not in counted}
-    if any(after[name] < before.get(name, 0) for name in counted):
-        before = {}  # the member has restarted
-    return {name: value - before.get(name, 0) if name in counted else value for name, value in after.items()}
+        return Scrape(took_ms, gauges, None, uptime_s)
+    counted = {name: value - before.get(name, 0) for name, value in after.items() if not name.startswith(_GAUGES)}
+    # The start time also changes if the member's clock is set.
+    is_young = uptime_s is not None and uptime_s <= interval_ms / 1000 + _CLOCK_TOLERANCE_S
+    if any(value < 0 for value in counted.values()) or (is_young and started_s != before.get(_STARTED)):
+        return Scrape(took_ms, gauges, None, uptime_s, has_restarted=True)
+    increase = {name: round(value, 4) for name, value in counted.items() if value}
+    return Scrape(took_ms, gauges | increase, interval_ms, uptime_s)
 
 
-def format_metrics(metrics: Metrics) -> str:
-    """Return metrics in the format of `/metrics`."""
-    return "\n".join(f"{name} {value:.15g}" for name, value in metrics.items())
-
-
-def silent_members(metrics: Metrics) -> tuple[str, ...]:
-    """Return the ids, in hexadecimal, of the members from which nothing was received since the last response."""
-    matches = (_RECEIVED.fullmatch(name) for name, count in metrics.items() if not count)
-    return tuple(match[1] for match in matches if match)
-
-
-def storage_of(metrics: Metrics) -> StorageReport:
-    """Return what the metrics since the last response say about the disk and the database."""
+def disk_writes(scrape: Scrape) -> tuple[DiskWrites, ...]:
+    """Return how long each kind of write to the disk took since the last response."""
     writes = []
     for name, family, recommended_ms, slow_ms in _HISTOGRAMS:
         prefix = f'{family}_bucket{{le="'
-        buckets = {float(key[len(prefix) : -2]): count for key, count in metrics.items() if key.startswith(prefix)}
+        buckets = {float(key[len(prefix) : -2]): scrape.count(key) for key in scrape.values if key.startswith(prefix)}
+        if buckets and min(buckets) != float("inf"):
+            buckets[min(buckets) / 2] = 0  # empty buckets are left out, and each limit is twice the one before
+        elif buckets:
+            buckets[_LAST_LIMIT_S] = 0
         stats = _stats(buckets)
         if stats is not None:
             fast = max((count for limit, count in buckets.items() if limit * 1000 <= slow_ms), default=0)
-            writes.append(DiskWrites(name, stats, round(max(buckets.values()) - fast), recommended_ms))
-    return StorageReport(
-        tuple(writes),
-        round(metrics.get(_LATE_HEARTBEATS, 0)),
-        _integer(metrics, _SIZE),
-        _integer(metrics, _USED),
-        _integer(metrics, _QUOTA),
-        is_defragmenting=bool(metrics.get(_DEFRAGMENTING)),
-    )
+            slow = min(max(buckets.values()) - fast, MAX_INT64)
+            writes.append(DiskWrites(name, stats, slow, recommended_ms))
+    return tuple(writes)
 
 
-def _integer(metrics: Metrics, name: str) -> int | None:
-    value = metrics.get(name)
-    return None if value is None else round(value)
-
-
-def _stats(histogram: Mapping[float, float]) -> Stats | None:
+def _stats(histogram: Mapping[float, int]) -> Stats | None:
     """Return the statistics of a histogram in milliseconds: by limit, how many values were at most as large."""
     limits = sorted(histogram)
     counts = [histogram[limit] for limit in limits]
     total = counts[-1] if counts else 0
-    if total <= 0:
+    if total < 1:
         return None
     # The last limit is infinite: a value beyond the one before it counts as that.
     edges = [0.0, *limits[:-1], limits[-2] if len(limits) > 1 else 0.0]
@@ -127,7 +153,7 @@ def _stats(histogram: Mapping[float, float]) -> Stats | None:
 
     average = sum((low + high) / 2 * (up_to - below) for low, high, below, up_to in buckets) / total
     return Stats(
-        count=round(total),
+        count=total,
         avg_value_ms=1000 * average,
         min_value_ms=1000 * buckets[0][0],
         max_value_ms=1000 * buckets[-1][1],

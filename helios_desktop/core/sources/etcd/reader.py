@@ -1,279 +1,306 @@
-"""Reads etcd's responses. Pure.
+"""Turns the observations of an etcd member into its report. Pure."""
 
-etcd reports members by number. Their names are in the member list, which is the context of the later responses. Numbers
-arrive as strings, and fields that are 0, false or empty are missing.
-"""
+from collections.abc import Mapping, Sequence
+from types import MappingProxyType
+from typing import Final
 
-import re
-from collections import Counter
-from collections.abc import Iterator, Mapping
-from typing import Annotated, Final, TypeVar
-
-import msgspec
-from msgspec import Meta, Struct
+from msgspec import Struct
 from msgspec.structs import replace
 
-from helios_desktop.core.model.json_codec import DECODE_ERRORS
-from helios_desktop.core.model.messages import (
-    LAST_TIME_S,
-    MAX_INT64,
-    MAX_MEMBERS,
-    MAX_TEXT,
-    Alarm,
-    BoundedInt,
+from helios_desktop.core.model.messages import LAST_TIME_S, MAX_INT64, Uptime
+from helios_desktop.core.model.observation import Kind, Observation
+from helios_desktop.core.model.report import (
+    KEPT_MEASUREMENTS,
+    Capabilities,
     Certificate,
+    Contact,
     DataHash,
-    Malformed,
-    PolledBody,
-    Status,
-    StatusIndices,
-    StatusPeer,
-    Text,
+    ListedMember,
+    Measurement,
+    MemberReport,
+    MemberStatus,
+    Restart,
+    Sourced,
+    with_status,
 )
-from helios_desktop.core.sources.etcd.metrics import read_metrics, silent_members, storage_of
-from helios_desktop.core.sources.reader import Reader
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.sources.etcd import metrics
+from helios_desktop.core.sources.etcd.links import LinkBytes, count_links, raft_bytes, with_interval
+from helios_desktop.core.sources.etcd.metrics import Scrape
+from helios_desktop.core.sources.etcd.responses import (
+    CERTIFICATE,
+    DATA_HASH,
+    MEMBER_LIST,
+    METRICS,
+    STATUS,
+    STATUS_PERIOD_NS,
+    DataHashResponse,
+    MemberList,
+    ResponseHeader,
+    TimedStatus,
+    hexadecimal,
+    is_count,
+    parse,
+)
+from helios_desktop.core.sources.reader import Reader, Reading
 
-STATUS: Final = "POST /v3/maintenance/status"
-MEMBER_LIST: Final = "POST /v3/cluster/member/list"
-METRICS: Final = "GET /metrics"
-DATA_HASH: Final = "POST /v3/maintenance/hashkv"
-CERTIFICATE: Final = "TLS certificate"
-"""Not a request: a handshake shows until when the certificate is valid, in seconds since the epoch."""
-_ALARM: Final = re.compile(r"(?:memberID:\s*(\d{1,20})\s+)?alarm:\s*(\w{1,100})", re.ASCII)
-_URL: Final = re.compile(r"(\w+)://(?:[^/?#]*@)?([^/?#]*)")
-_BRACKETED_IPV4: Final = re.compile(r"\A\[([0-9.]+)\]")
-_COUNT: Final = re.compile("[0-9]{1,19}")
-_ALARMS: Final = {"NOSPACE": "no_space", "CORRUPT": "corrupt"}
-
-T = TypeVar("T")
-
-
-class ResponseHeader(Struct, frozen=True, gc=False):
-    """The header of each response: which member of which cluster sent it."""
-
-    member_id: Text = "0"
-    cluster_id: Text = "0"
-    revision: str = "0"
+CAPABILITIES: Final = Capabilities(
+    server="member",
+    is_own_process=True,
+    status_period_ns=STATUS_PERIOD_NS,
+    contact_timeout_ns=18 * NS // 10,  # one interval between two scrapes, which can be a little short
+    has_topics=False,
+    pushes_changes=False,
+    reports_latency=False,
+    programs={"etcdctl": "etcdctl", "etcdutl": "etcdutl", "unit": "etcd"},
+)
+GROWTH_PERIOD_NS: Final = 60 * NS
+_MAX_GROWTH_SAMPLES: Final = 60
+_KEPT_DATA_HASHES: Final = 16
+"""A confirmed difference must outlast later comparisons that have no result."""
+_UPTIME_TOLERANCE_NS: Final = 3 * NS
+"""The uptime follows from a clock with whole seconds."""
 
 
-class Member(Struct, frozen=True, gc=False):
-    """A member in the member list. It has no name and no client URL before it has started for the first time.
+class EtcdMemory(Struct, frozen=True, gc=False):
+    """What is needed to read the later responses of a member. All ids are etcd's decimal ones.
 
-    node_id: what this program calls it; "" as etcd sends the list, and set by `MemberList.identified`
+    listed:     the member list that has the names. A learner refuses that request, and has the list of another member
+    listed_ns:  when that list arrived
+    leader_id:  the leader that it names, "0" for none; leader_ns: since when it has done so in this term
+    connect_ms: how long a TCP handshake takes
+    contacts:   with all peers by id, also those from which it expects no messages
+    link_bytes: the last intervals between two scrapes, without a break
     """
 
-    id: Text = msgspec.field(name="ID", default="0")
-    name: str = ""
-    client_urls: tuple[str, ...] = msgspec.field(name="clientURLs", default=())
-    peer_urls: tuple[str, ...] = msgspec.field(name="peerURLs", default=())
-    is_learner: bool = msgspec.field(name="isLearner", default=False)
-    node_id: Text = ""
-
-    @property
-    def is_started(self) -> bool:
-        """Whether it has ever been started. With `--name ""`, it has no name even then."""
-        return bool(self.name or self.client_urls)
+    member_id: str = "0"
+    listed: MemberList = MemberList()
+    listed_ns: int = 0
+    leader_id: str = "0"
+    leader_ns: int = 0
+    connect_ms: float = 0.0
+    contacts: Mapping[str, Contact] = MappingProxyType({})
+    link_bytes: tuple[LinkBytes, ...] = ()
 
 
-class MemberList(Struct, frozen=True, gc=False):
-    """The response to `MEMBER_LIST`."""
-
-    header: ResponseHeader = ResponseHeader()
-    members: Annotated[tuple[Member, ...], Meta(max_length=MAX_MEMBERS)] = ()
-
-    def names(self) -> Mapping[str, str]:
-        """Return the name of each member by its id; without a unique name, the id as `etcdctl` prints it."""
-        count = Counter(member.name for member in self.members)
-        usable = {name for name, times in count.items() if times == 1 and 0 < len(name) <= MAX_TEXT}
-        return {
-            member.id: member.node_id or (member.name if member.name in usable else _hexadecimal(member.id))
-            for member in self.members
-        }
-
-    def identified(self, before: "MemberList") -> "MemberList":
-        """Return the list with the `node_id` of each member, which stays the same while its name does.
-
-        Otherwise, a leader would become another node as soon as a member with the same name is added or removed.
-        """
-        kept = {
-            member.id: known.node_id
-            for member in self.members
-            for known in before.members
-            if known.node_id and (known.id, known.name) == (member.id, member.name)
-        }
-        names, taken = self.names(), set(kept.values())
-        return replace(
-            self,
-            members=tuple(
-                replace(
-                    member,
-                    node_id=kept.get(member.id)
-                    or (_hexadecimal(member.id) if names[member.id] in taken else names[member.id]),
-                )
-                for member in self.members
-            ),
-        )
+_Read = tuple[EtcdMemory, MemberReport] | None
+"""None if the text is malformed."""
 
 
-class MemberStatus(Struct, frozen=True, gc=False, rename="camel"):
-    """The response to `STATUS`. `leader` is "0" if the member knows no leader, and `errors` also has the alarms."""
-
-    header: ResponseHeader = ResponseHeader()
-    leader: Text = "0"
-    raft_term: str = "0"
-    raft_index: str = "0"
-    raft_applied_index: str = "0"
-    is_learner: bool = False
-    errors: tuple[str, ...] = ()
-    db_size: str = "0"
-
-    def __post_init__(self) -> None:
-        counts = (self.raft_term, self.raft_index, self.raft_applied_index, self.db_size, self.header.revision)
-        if not all(map(_is_count, counts)):
-            raise ValueError("not a count")  # msgspec turns it into a `ValidationError`
-
-    @property
-    def claims_leadership(self) -> bool:
-        """Whether the member reports that it is the leader."""
-        return self.leader == self.header.member_id != "0"
-
-    @property
-    def state(self) -> str:
-        """The role of the member. etcd does not report candidates, but a voter without a leader starts elections."""
-        if self.is_learner:
-            return "learner"
-        if self.leader == "0":
-            return "candidate"
-        return "leader" if self.claims_leadership else "follower"
+def read(
+    memory: EtcdMemory, report: MemberReport, observation: Observation, others: Sequence[EtcdMemory]
+) -> Reading[EtcdMemory]:
+    """Return the memory and the report after an observation. No text raises an exception."""
+    found: _Read = memory, report
+    if observation.kind is Kind.CONNECTION:
+        found = replace(memory, link_bytes=()), replace(report, timed_out=None) if report.timed_out else report
+    elif observation.source == STATUS:
+        found = _read_status(memory, report, observation, others)
+    elif observation.source == MEMBER_LIST:
+        found = _read_member_list(memory, report, observation, others)
+    elif observation.source == METRICS:
+        found = _read_metrics(memory, report, observation)
+    elif observation.source == CERTIFICATE:
+        found = _read_certificate(memory, report, observation)
+    elif observation.source == DATA_HASH:
+        found = _read_data_hash(memory, report, observation)
+    return Reading(memory, report, is_malformed=True) if found is None else Reading(*found)
 
 
-class DataHashResult(Struct, frozen=True, gc=False):
-    """The response to `DATA_HASH`."""
-
-    hash: BoundedInt
-    compact_revision: Text = "0"
-    header: ResponseHeader = ResponseHeader()
-
-
-class DataHashResponse(Struct, frozen=True, gc=False):
-    """The response with the revision that was asked for, which it does not repeat; 0 for the one in its header."""
-
-    revision: BoundedInt
-    response: DataHashResult
-    comparison: BoundedInt = 0
-
-
-def parse(kind: type[T], text: str) -> T | None:
-    """Return the response, or None if the text is something else."""
-    try:
-        return msgspec.json.decode(text, type=kind)
-    except DECODE_ERRORS:
+def _read_member_list(
+    memory: EtcdMemory, report: MemberReport, observation: Observation, others: Sequence[EtcdMemory]
+) -> _Read:
+    listed = parse(MemberList, observation.text)
+    if listed is None or not listed.members or not listed.header.member_id.strip("0"):
         return None
+    known = memory if memory.listed.members else _with_latest_list(others, listed.header) or memory
+    listed = listed.identified(known.listed)
+    memory = replace(memory, listed=listed, listed_ns=observation.received_ns)
+    if not _is_before_start(listed, listed.header.member_id):
+        memory, report = _identified(memory, report, listed.header)
+    members = tuple(
+        ListedMember(one.node_id, one.address, hexadecimal(one.id), one.is_learner, one.is_started)
+        for one in sorted(listed.members, key=lambda one: one.node_id)
+    )
+    last = report.members
+    is_known = last is not None and last.value == members and last.observation.epoch == observation.epoch
+    return memory, report if is_known else replace(report, members=Sourced(members, observation))
 
 
-def split_url(url: str) -> tuple[str, str]:
-    """Return the scheme of a member's URL, and its `host:port`; both are "" if it is not a URL.
-
-    `urlsplit` rejects URLs that etcd accepts, such as `http://[127.0.0.1]:2379`.
-    """
-    match = _URL.match(url)
-    return ("", "") if match is None else (match[1].lower(), _BRACKETED_IPV4.sub(r"\1", match[2])[:MAX_TEXT])
+def _with_latest_list(memories: Sequence[EtcdMemory], header: ResponseHeader) -> EtcdMemory | None:
+    """Return the one with the latest member list of the cluster that sent `header`."""
+    found = [one for one in memories if one.listed.members and one.listed.header.cluster_id == header.cluster_id]
+    return max(found, key=lambda one: one.listed_ns, default=None)
 
 
-def _is_count(text: str) -> bool:
-    return _COUNT.fullmatch(text) is not None and int(text) <= MAX_INT64
+def _is_before_start(listed: MemberList, member_id: str) -> bool:
+    """Return whether a list does not have the name of a member yet."""
+    member = listed.find(member_id)
+    return member is not None and not member.is_started
 
 
-def _hexadecimal(member_id: str) -> str:
-    return f"{int(member_id):x}" if member_id.isdecimal() and len(member_id) <= 20 else member_id
+def _identified(memory: EtcdMemory, report: MemberReport, header: ResponseHeader) -> tuple[EtcdMemory, MemberReport]:
+    """Return both with the member that sent `header`. The report of another node is dropped."""
+    member = memory.listed.find(header.member_id)
+    # A member keeps its name after it was removed.
+    known = report.node if memory.member_id == header.member_id else None
+    node = member.node_id if member is not None else known or hexadecimal(header.member_id)
+    if memory.member_id != header.member_id:
+        memory = EtcdMemory(header.member_id, memory.listed, memory.listed_ns, connect_ms=memory.connect_ms)
+    if report.node not in (None, node):
+        report = MemberReport(certificate=report.certificate)
+    cluster_id = hexadecimal(header.cluster_id)
+    is_same = (report.node, report.cluster_id) == (node, cluster_id)
+    return memory, report if is_same else replace(report, node=node, cluster_id=cluster_id)
 
 
-def _read_member_list(text: str, context: str) -> tuple[PolledBody | None, str]:
-    listed = parse(MemberList, text)
-    if listed is None:
-        return None, context
-    before = parse(MemberList, context) or MemberList()
-    return None, msgspec.json.encode(listed.identified(before)).decode()
+def _read_status(
+    memory: EtcdMemory, report: MemberReport, observation: Observation, others: Sequence[EtcdMemory]
+) -> _Read:
+    timed, at_ns = parse(TimedStatus, observation.text), observation.received_ns
+    if timed is None:
+        return None
+    response = timed.response
+    if response is None:
+        return memory, replace(report, timed_out=observation)
+    own_id = response.header.member_id
+    if not own_id.strip("0"):
+        return None
+    if response.is_learner and (latest := _with_latest_list((memory, *others), response.header)):
+        if latest.listed.find(own_id) is None and memory.member_id != own_id:
+            return memory, report  # the list is from before it was added
+        memory = replace(memory, listed=latest.listed, listed_ns=latest.listed_ns)
+    if _is_before_start(memory.listed, own_id):
+        return memory, report
+    memory, report = _identified(memory, report, response.header)
+    names, term = memory.listed.names(), int(response.raft_term)
+    if (response.leader, term) != (memory.leader_id, report.present_term):
+        memory = replace(memory, leader_id=response.leader, leader_ns=at_ns)
+        report = replace(report, contacts=None, statuses=() if term < (report.present_term or 0) else report.statuses)
+    has_leader = response.leader != "0"
+    status = MemberStatus(
+        after_ns=_before(at_ns, timed.took_ms),
+        at_ns=at_ns,
+        role=response.role,
+        term=term,
+        leader=(names.get(response.leader) or hexadecimal(response.leader)) if has_leader else None,
+        has_leader=has_leader,
+        commit_index=int(response.raft_index),
+        applied_index=int(response.raft_applied_index),
+        revision=int(response.header.revision),
+        alarms=tuple(response.alarms(names)),
+        delay_ms=_delay_ms(timed.took_ms, timed.connect_ms),
+        version=response.version,
+    )
+    return replace(memory, connect_ms=timed.connect_ms), with_status(report, status, observation)
 
 
-def _read_certificate(text: str, context: str) -> tuple[PolledBody | None, str]:
-    is_time = _is_count(text) and int(text) <= LAST_TIME_S
-    return Certificate(int(text)) if is_time else Malformed("not the time of a certificate", text), context
+def _before(at_ns: int, duration_ms: float) -> int:
+    return max(0, at_ns - round(duration_ms * 1e6))
 
 
-def _read_data_hash(text: str, context: str) -> tuple[PolledBody | None, str]:
-    found = parse(DataHashResponse, text)
+def _delay_ms(took_ms: float, connect_ms: float) -> float:
+    return max(0.0, took_ms - 2 * connect_ms)
+
+
+def _read_metrics(memory: EtcdMemory, report: MemberReport, observation: Observation) -> _Read:
+    scrape, at_ns = parse(Scrape, observation.text), observation.received_ns
+    if scrape is None:
+        return None
+    report = _with_uptime(report, scrape, observation)
+    version = "" if report.status is None else report.status.value.version
+    since_ns = links = links_since_ns = None
+    if scrape.interval_ms is None:
+        memory, report = replace(memory, contacts={}, link_bytes=()), replace(report, contacts=None)
+    else:
+        since_ns = _before(at_ns, scrape.interval_ms)
+        memory = _with_contacts(memory, scrape, since_ns, at_ns)
+        report = replace(report, contacts=Sourced(_expected_contacts(memory), observation))
+        if report.measured is not None and report.measured.epoch == observation.epoch:
+            interval = LinkBytes(since_ns, _before(at_ns, scrape.took_ms), scrape.count(metrics.LINK_HEARTBEATS))
+            memory = replace(memory, link_bytes=with_interval(memory.link_bytes, interval))
+            links, links_since_ns = count_links(memory.link_bytes, version, len(memory.contacts))
+    syncs = scrape.count(metrics.SYNCS)
+    measurement = Measurement(
+        at_ns=at_ns,
+        since_ns=since_ns,
+        delay_ms=_delay_ms(scrape.took_ms, memory.connect_ms),
+        pending=scrape.count(metrics.PENDING),
+        failed=scrape.count(metrics.FAILED),
+        syncs=syncs,
+        sync_ms=1000 * scrape.values.get(metrics.SYNC_SECONDS, 0) / syncs if syncs else None,
+        writes=metrics.disk_writes(scrape),
+        late_heartbeats=scrape.count(metrics.LATE_HEARTBEATS),
+        sent_bytes=min(raft_bytes(scrape, version), MAX_INT64),
+        links=links,
+        links_since_ns=links_since_ns,
+        size_bytes=scrape.count(metrics.SIZE) or None,
+        used_bytes=scrape.count(metrics.USED) or None,
+        quota_bytes=scrape.count(metrics.QUOTA) or None,
+        is_defragmenting=scrape.count(metrics.DEFRAGMENTING) > 0,
+        is_receiving_snapshot=any(scrape.by_member(metrics.RECEIVING_SNAPSHOT).values()),
+    )
+    growth = report.growth
+    if measurement.used_bytes is not None and (not growth or at_ns - growth[-1][0] >= GROWTH_PERIOD_NS):
+        growth = (*growth[1 - _MAX_GROWTH_SAMPLES :], (at_ns, measurement.used_bytes))
+    measurements = (*report.measurements[1 - KEPT_MEASUREMENTS :], measurement)
+    return memory, replace(report, measurements=measurements, measured=observation, growth=growth)
+
+
+def _with_uptime(report: MemberReport, scrape: Scrape, observation: Observation) -> MemberReport:
+    """Return the report with the start of the process, and without what an earlier process has reported."""
+    at_ns, known = observation.received_ns, report.started_ns
+    started_ns = None if scrape.uptime_s is None else _before(at_ns, 1000 * scrape.uptime_s)
+    if scrape.has_restarted:
+        restart = Restart(
+            after_ns=at_ns if report.measured is None else report.measured.received_ns,
+            old_uptime_ns=None if known is None else known.at_ns - known.value,
+            new_uptime_ns=None if started_ns is None else at_ns - started_ns,
+        )
+        report = replace(report, statuses=(), measurements=(), data_hashes=(), started_ns=None, uptime=None)
+        report = replace(report, restart=Sourced(restart, observation))
+    elif known is not None and started_ns is not None and abs(known.value - started_ns) <= _UPTIME_TOLERANCE_NS:
+        started_ns = min(known.value, at_ns)
+    if started_ns is None:
+        return report
+    uptime = Uptime(f"{(at_ns - started_ns) // NS}s")
+    return replace(report, started_ns=Sourced(started_ns, observation), uptime=Sourced(uptime, observation))
+
+
+def _with_contacts(memory: EtcdMemory, scrape: Scrape, since_ns: int, at_ns: int) -> EtcdMemory:
+    received = scrape.by_member(metrics.RECEIVED)
+    no_contact = Contact(quiet_ns=max(since_ns, memory.listed_ns))
+    peers = [one.id for one in memory.listed.members if one.id != memory.member_id]
+    contacts = {peer: memory.contacts.get(peer, no_contact) for peer in peers}
+    contacts |= {peer: Contact(since_ns, at_ns) for peer in peers if received.get(hexadecimal(peer))}
+    return replace(memory, contacts=contacts)
+
+
+def _expected_contacts(memory: EtcdMemory) -> Mapping[str, Contact]:
+    """Return the contacts between the leader and the others, by name. Followers send each other nothing."""
+    names = memory.listed.names()
+    return {
+        names[peer_id]: replace(contact, quiet_ns=max(contact.quiet_ns or 0, memory.leader_ns))
+        for peer_id, contact in memory.contacts.items()
+        if memory.leader_id in (memory.member_id, peer_id)
+    }
+
+
+def _read_certificate(memory: EtcdMemory, report: MemberReport, observation: Observation) -> _Read:
+    text = observation.text
+    if not is_count(text) or int(text) > LAST_TIME_S:
+        return None
+    return memory, replace(report, certificate=Sourced(Certificate(int(text)), observation))
+
+
+def _read_data_hash(memory: EtcdMemory, report: MemberReport, observation: Observation) -> _Read:
+    found = parse(DataHashResponse, observation.text)
     revision = None if found is None else found.revision or parse(int, found.response.header.revision)
-    if found is None or revision is None or not 0 < revision < 2**63:
-        return Malformed("not a hash of etcd", text), context
-    return DataHash(str(found.response.hash), revision, found.response.compact_revision, found.comparison), context
+    if found is None or revision is None or not 0 < revision <= MAX_INT64:
+        return None
+    data_hash = DataHash(str(found.response.hash), revision, found.response.compact_revision, found.comparison)
+    data_hashes = (*report.data_hashes[1 - _KEPT_DATA_HASHES :], Sourced(data_hash, observation))
+    return memory, replace(report, data_hashes=data_hashes)
 
 
-def _read_metrics(text: str, context: str) -> tuple[PolledBody | None, str]:
-    try:
-        metrics = read_metrics(text)
-    except ValueError:
-        return Malformed("not the metrics of etcd", text), context
-    silent, listed = silent_members(metrics), parse(MemberList, context) if context else None
-    names = {} if listed is None or not silent else listed.names()
-    peers = tuple(name for member_id, name in names.items() if _hexadecimal(member_id) in silent)
-    return replace(storage_of(metrics), silent_peers=peers), context
-
-
-def _read_status(text: str, context: str) -> tuple[PolledBody | None, str]:
-    status = parse(MemberStatus, text)
-    if status is None or not status.header.member_id.strip("0"):
-        return Malformed("not a status of etcd", text), context
-    listed = parse(MemberList, context) if context else None
-    members = () if listed is None else listed.members
-    names = {} if listed is None else listed.names()
-    own, leader = status.header.member_id, status.leader
-    if listed is not None and not any(member.id == own and member.is_started for member in members):
-        return None, ""  # a member that responds was started, so this list is older
-    index = int(status.raft_index)
-    body = Status(
-        node_id=names.get(own) or _hexadecimal(own),
-        state=status.state,
-        term=int(status.raft_term),
-        commit_index=index,
-        last_applied=int(status.raft_applied_index),
-        leader="" if leader == "0" else names.get(leader) or _hexadecimal(leader),
-        peers=None if listed is None else tuple(_peer(one, names) for one in members if one.id != own),
-        # The end of the log is unknown. Otherwise, an idle cluster would look stalled.
-        indices=StatusIndices(last_log=index),
-        alarms=tuple(_alarms(status.errors, names)),
-        cluster_id=_hexadecimal(status.header.cluster_id),
-        revision=int(status.header.revision),
-    )
-    return body, context
-
-
-def _alarms(errors: tuple[str, ...], names: Mapping[str, str]) -> Iterator[Alarm]:
-    for error in errors:
-        if match := _ALARM.search(error):
-            member_id = match[1] or ""
-            yield Alarm(_ALARMS.get(match[2], match[2].lower()), names.get(member_id) or _hexadecimal(member_id))
-
-
-def _peer(member: Member, names: Mapping[str, str]) -> StatusPeer:
-    return StatusPeer(
-        names[member.id],
-        _address(member),
-        is_learner=member.is_learner,
-        member_id=_hexadecimal(member.id),
-        is_started=member.is_started,
-    )
-
-
-def _address(member: Member) -> str:
-    """Return the host and port of a member for the user: where it serves clients, otherwise its peers."""
-    return next((split_url(url)[1] for url in (*member.client_urls, *member.peer_urls)), "")
-
-
-READERS: Final[Mapping[str, Reader]] = {
-    STATUS: _read_status,
-    MEMBER_LIST: _read_member_list,
-    METRICS: _read_metrics,
-    CERTIFICATE: _read_certificate,
-    DATA_HASH: _read_data_hash,
-}
+READER: Final = Reader(memory=EtcdMemory, capabilities=CAPABILITIES, read=read)

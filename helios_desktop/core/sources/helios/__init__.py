@@ -7,10 +7,8 @@ from contextlib import AbstractAsyncContextManager
 from typing import Final
 
 from helios_desktop.core.sources.check_results import CheckOptions, Steps
-from helios_desktop.core.sources.helios.codec import decode
-from helios_desktop.core.sources.helios.reader import read_response, read_sent
+from helios_desktop.core.sources.helios.reader import READER
 from helios_desktop.core.sources.helios.rest import LOGIN_PATHS, SOCKET_PATH, RestCall
-from helios_desktop.core.sources.reader import StreamReader
 from helios_desktop.core.sources.source import Download, Endpoint, SessionOptions, Source, SourceSession
 
 
@@ -35,8 +33,8 @@ def _open_download(endpoint: Endpoint) -> AbstractAsyncContextManager[Download]:
 HELIOS: Final = Source(
     "",
     _open_session,
+    reader=READER,
     api_paths=(SOCKET_PATH, *LOGIN_PATHS, *RestCall),
-    stream=StreamReader(decode, read_sent, read_response),
     check_steps=_check_steps,
     open_download=_open_download,
 )

@@ -18,9 +18,9 @@ from helios_desktop.core.model.timestamps import NS, parse_timestamp
 from helios_desktop.core.sources.check_results import (
     CheckOptions,
     CheckStep,
-    Finding,
     Outcome,
     Steps,
+    Verdict,
     failed,
     note,
     ok,
@@ -229,7 +229,7 @@ class RestChecks:
         self._responses = 0
         self._is_limited = False
 
-    async def try_http(self) -> Finding:
+    async def try_http(self) -> Verdict:
         """Request the status without a token, which must be refused."""
         try:
             response = await self._read_status("")
@@ -248,7 +248,7 @@ class RestChecks:
         advice = f"If this is {other}, use {other}://{self._address.host_and_port}."
         return note(f"Unexpected response instead of 401: {failure.detail}.", advice if other else "")
 
-    async def try_login(self) -> Finding:
+    async def try_login(self) -> Verdict:
         """Find the login path, and log in. A rejected login is reported by the next step."""
         if not self._endpoint.may_send_secrets:
             return failed(Failure(Cause.PLAIN_TEXT, self._address.host_and_port))
@@ -270,7 +270,7 @@ class RestChecks:
             return ok(f"{path} responds to logins.")
         return failed(failure, f"Check the address: the gateway has none of the paths {' '.join(LOGIN_PATHS)}.")
 
-    async def try_credentials(self) -> Finding:
+    async def try_credentials(self) -> Verdict:
         """Return the result of the login, or what is known about the given token."""
         if self._rejected_login is not None:
             return failed(self._rejected_login)
@@ -279,7 +279,7 @@ class RestChecks:
             return ok(self._describe_login(self._login))
         if not self.token:
             advice = "Enter a username or a token."
-            return Finding(Outcome.FAILED, "No username or token given.", advice, Cause.BAD_CREDENTIALS)
+            return Verdict(Outcome.FAILED, "No username or token given.", advice, Cause.BAD_CREDENTIALS)
         expires_s = token_expiry_s(self.token)
         if expires_s is None:
             return ok("Using the given token; when it expires is unknown.")
@@ -291,7 +291,7 @@ class RestChecks:
             )
         return ok(f"Using the given token (JWT), valid for {age_text(left_s * NS)}.")
 
-    async def try_admin(self) -> Finding:
+    async def try_admin(self) -> Verdict:
         """Request the status with the token, which only administrators may read."""
         try:
             response = await self._read_status(self.token)
@@ -319,7 +319,7 @@ class RestChecks:
             case _:
                 return _as_warning(failure)
 
-    async def try_limit(self) -> Finding:
+    async def try_limit(self) -> Verdict:
         """Return whether the gateway limited any request so far. No request is sent for this."""
         if not self._responses:
             return skipped("Skipped: there was no response.")
@@ -364,10 +364,10 @@ class RestChecks:
         return f"Signed in; token lifetime unknown, assuming {left}."
 
 
-def _as_warning(failure: Failure, advice: str = "") -> Finding:
+def _as_warning(failure: Failure, advice: str = "") -> Verdict:
     """Return a failure as a warning: it is unknown whether the user has access, and the WebSocket is tried anyway."""
     found = failed(failure, advice)
-    return Finding(Outcome.NOTE, found.text, found.advice, found.cause)
+    return Verdict(Outcome.NOTE, found.text, found.advice, found.cause)
 
 
 class SocketChecks:
@@ -380,7 +380,7 @@ class SocketChecks:
         self._watch_s = watch_s
         self._status_s = status_s
 
-    async def try_socket(self) -> Finding:
+    async def try_socket(self) -> Verdict:
         """Open the WebSocket."""
         try:
             await self._socket.open(self._rest.token)
@@ -388,7 +388,7 @@ class SocketChecks:
             return self._explain_blocked_socket(error.failure)
         return ok("WebSocket open.")
 
-    async def try_status(self) -> Finding:
+    async def try_status(self) -> Verdict:
         """Wait for the first status. If there is none, find out why from pings and REST."""
         socket, rest = self._socket, self._rest
         # Without Raft there is no status, and a pong proves that the hub is running: then there is no need to wait.
@@ -408,7 +408,7 @@ class SocketChecks:
             return failed(Failure(Cause.RAFT_NOT_ENABLED))
         return failed(Failure(Cause.STATUS_BY_REST if rest.status else Cause.NO_STATUS))
 
-    async def try_protocol(self) -> Finding:
+    async def try_protocol(self) -> Verdict:
         """Recognise the protocol by the structure of a status, from the WebSocket or from REST."""
         message = self._socket.status
         status = message.body if message is not None else decode_body("status", self._rest.status or "null")
@@ -420,7 +420,7 @@ class SocketChecks:
             return ok("Gateway of Helios Desktop (helios-gateway).")
         return ok("Documented API; all message types are pushed.")
 
-    async def try_clock(self) -> Finding:
+    async def try_clock(self) -> Verdict:
         """Compare the clocks, with a new ping: an older pong may have been buffered."""
         trip = await self._socket.measure(PONG_TIMEOUT_S) if self._socket.counts else None
         if trip is None:
@@ -434,7 +434,7 @@ class SocketChecks:
             return ok(text)
         return note(text, "Synchronise both clocks with NTP, or expect times to differ.")
 
-    async def try_message_types(self) -> Finding:
+    async def try_message_types(self) -> Verdict:
         """Count the messages by type."""
         socket = self._socket
         if self._watch_s <= 0:
@@ -447,10 +447,10 @@ class SocketChecks:
         text = f"Received in {plural(seconds, 'second')}: {kinds}."
         if socket.close_message is not None:
             closed = explain(Cause.SERVER_CLOSED, self._rest.redacted(socket.close_message))
-            return Finding(Outcome.NOTE, f"{text} {closed.sentence}", closed.next_step, Cause.SERVER_CLOSED)
+            return Verdict(Outcome.NOTE, f"{text} {closed.sentence}", closed.next_step, Cause.SERVER_CLOSED)
         return ok(text)
 
-    def _explain_blocked_socket(self, failure: Failure) -> Finding:
+    def _explain_blocked_socket(self, failure: Failure) -> Verdict:
         if failure.cause in _ACCESS_DENIED or not self._rest.is_admin:
             return failed(failure)
         # REST works with the same token, so only the WebSocket upgrade is blocked.
@@ -460,7 +460,7 @@ class SocketChecks:
             advice = "Add /ws/cluster to the skip_paths of the gateway's plugin http_access."
         else:
             text = f"REST works, but a proxy or firewall blocks WebSockets ({failure.detail})."
-        return Finding(Outcome.FAILED, text, advice, Cause.SOCKET_BLOCKED)
+        return Verdict(Outcome.FAILED, text, advice, Cause.SOCKET_BLOCKED)
 
     def _describe_status(self, status: Status) -> str:
         node, role = self._rest.redacted(status.node_id), self._rest.redacted(status.state or "")

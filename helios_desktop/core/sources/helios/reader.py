@@ -1,37 +1,435 @@
-"""Translates the frames and REST responses of a Helios gateway for the fold."""
+"""Reads the frames and REST responses of a Helios gateway. Pure.
 
+One connection keeps the order of its frames, but a gateway writes to it from several goroutines (wire.md §2,
+"Ordering"), so one status can overtake another. Only the demo gateway numbers its messages. For others the server's
+clock and the uptime of the node show the order.
+"""
+
+from collections.abc import Sequence
 from typing import Final
 
-from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.sources.helios.codec import decode_body
+from msgspec import Struct
+from msgspec.structs import replace
+
+from helios_desktop.core.model.json_codec import DECODE_ERRORS
+from helios_desktop.core.model.messages import (
+    PUSHED,
+    Body,
+    CustomMetrics,
+    DecodedFrame,
+    Latency,
+    Malformed,
+    Pong,
+    ServerError,
+    Snapshot,
+    StateChange,
+    Status,
+    Uptime,
+    UptimeHistory,
+)
+from helios_desktop.core.model.observation import (
+    CONNECTED,
+    STATUS_PERIOD_NS,
+    Kind,
+    Observation,
+    Phase,
+    connection_change,
+)
+from helios_desktop.core.model.report import RESTART_TOLERANCE_NS, Capabilities, MemberReport, Restart, Sourced
+from helios_desktop.core.model.timestamps import NS, parse_duration, parse_timestamp
+from helios_desktop.core.model.topics import Topic
+from helios_desktop.core.sources.helios.apply_message import (
+    apply_contacts,
+    apply_metrics,
+    apply_state_change,
+    apply_status,
+    latency_by_peer,
+)
+from helios_desktop.core.sources.helios.codec import decode, decode_body
 from helios_desktop.core.sources.helios.dialects import PartialDecoder
 from helios_desktop.core.sources.helios.rest import BODY_TYPES, RAFT_NOT_ENABLED
 from helios_desktop.core.sources.helios.subscription import Ping, Subscribe, Unsubscribe, decode_request
-from helios_desktop.core.sources.reader import DecodedResponse, SentFrame
+from helios_desktop.core.sources.reader import Reader, Reading
 
+_ORDERED: Final[frozenset[type]] = frozenset({Status, StateChange})
+"""Bodies that a gateway sends in the order in which things happened."""
+MAX_REMEMBERED_PUSHES: Final = 32
+MAX_DELAY_NS: Final = 30 * NS
+"""If a server's clock went back by more than this, it was corrected: no message is delayed that long."""
+NODE_IS_DOWN: Final = "failed to retrieve cluster status"
+"""The `error` message that a gateway sends instead of a status while its node is stopped (guide, "Error")."""
 _FIRST_ERROR_STATUS: Final = 400
+_DOCUMENTED: Final = Capabilities(dialect="documented")
+_NUMBERED: Final = Capabilities(numbers_messages=True, dialect="documented")
+_GO: Final = Capabilities(pushes_changes=False, names_leader=False, dialect="go_gateway")
+"""The Go gateway pushes only two kinds of changes (wire.md §3)."""
 
 
-def read_sent(text: str) -> SentFrame:
-    """Decode a frame that was sent."""
-    match decode_request(text):
-        case Ping():
-            return SentFrame(is_ping=True)
-        case Subscribe(topics):
-            return SentFrame(topics=topics)
-        case Unsubscribe():
-            return SentFrame(topics=frozenset())
-        case _:
-            return SentFrame()
+class Memory(Struct, frozen=True, gc=False):
+    """What is needed to read the next message of one gateway.
+
+    status:           the last one as it arrived; status_timestamp: the gateway's own, "" if it had none
+    has_ended:        the process that sent that status has ended
+    wants_status:     statuses are subscribed to; is_status_due: they have been since the last one
+    boot, seq:        from the envelope of the demo gateway's last message on this connection
+    previous_seq:     `seq` of the last connection, until the first message shows whether the gateway continues there
+    ended_boot:       `boot` of the last simulation that ended
+    recent_pushes:    texts of the last pushed changes, to recognise one that arrives twice
+    ping_ns:          when the JSON ping was sent that has no pong yet; rtt_ns: how long the last one took
+    clock_offset_ns:  the gateway's clock minus ours, from that ping. It may be `offset_error_ns` more
+    """
+
+    is_live: bool = False
+    status: Status | None = None
+    status_timestamp: str = ""
+    has_ended: bool = False
+    wants_status: bool = True
+    is_status_due: bool = False
+    boot: str | None = None
+    seq: int | None = None
+    previous_seq: int | None = None
+    ended_boot: str | None = None
+    recent_pushes: tuple[str, ...] = ()
+    ping_ns: int | None = None
+    rtt_ns: int = 0
+    clock_offset_ns: int | None = None
+    offset_error_ns: int = 0
+
+    @property
+    def is_go_gateway(self) -> bool:
+        """Whether its status has the Go gateway's form."""
+        return self.status is not None and self.status.node is not None
 
 
-def read_response(observation: Observation) -> DecodedResponse | None:
-    """Decode a REST response; None if the request was not one to a gateway."""
+def read(memory: Memory, report: MemberReport, observation: Observation, others: Sequence[Memory]) -> Reading[Memory]:
+    """Read one observation; see `Reader`."""
+    if observation.kind is Kind.FRAME:
+        return _read_frame(memory, report, observation, others)
+    if observation.kind is Kind.REST:
+        return _read_response(memory, report, observation)
+    if observation.kind is Kind.SENT:
+        return _read_sent(memory, report, observation)
+    try:
+        phase = connection_change(observation).phase
+    except DECODE_ERRORS:
+        return Reading(memory, report)
+    if phase not in CONNECTED:
+        previous_seq = memory.previous_seq if memory.seq is None else memory.seq
+        memory = replace(memory, ping_ns=None, seq=None, previous_seq=previous_seq)
+    return Reading(replace(memory, is_live=phase is Phase.LIVE), report, may_resume=memory.previous_seq is not None)
+
+
+def _read_sent(memory: Memory, report: MemberReport, observation: Observation) -> Reading[Memory]:
+    request = decode_request(observation.text)
+    if isinstance(request, Ping):
+        return Reading(replace(memory, ping_ns=observation.received_ns), report)
+    if not isinstance(request, Subscribe | Unsubscribe):
+        return Reading(memory, report)
+    topics = request.topics if isinstance(request, Subscribe) else frozenset()
+    is_wanted = Topic.STATUS in topics
+    memory = replace(memory, wants_status=is_wanted, is_status_due=memory.is_status_due and is_wanted)
+    return Reading(memory, report, topics=topics)
+
+
+def _read_response(memory: Memory, report: MemberReport, observation: Observation) -> Reading[Memory]:
     body_type = BODY_TYPES.get(observation.source.partition("?")[0])
     if body_type is None:
-        return None
+        return Reading(memory, report)
     if observation.status >= _FIRST_ERROR_STATUS:
-        return DecodedResponse(None, is_raft_disabled=RAFT_NOT_ENABLED in observation.text.lower())
+        return Reading(memory, report, is_error=True, is_raft_disabled=RAFT_NOT_ENABLED in observation.text.lower())
     decoder = PartialDecoder()
     body = decode_body(body_type, observation.text, decoder)
-    return DecodedResponse(body, is_partly_parsed=bool(decoder.unread))
+    is_old = _is_stale_response(memory, report, body, observation)
+    if not is_old:
+        memory, report = _apply(memory, report, body, observation, "")
+    return Reading(memory, report, _capabilities(memory), is_partly_parsed=bool(decoder.unread), is_out_of_order=is_old)
+
+
+def _read_frame(
+    memory: Memory, report: MemberReport, observation: Observation, others: Sequence[Memory]
+) -> Reading[Memory]:
+    message = decode(observation.text)
+    body, is_resumed, has_simulation_ended = message.body, None, False
+    if memory.previous_seq is not None:
+        is_resumed = message.prev == memory.previous_seq and message.boot == memory.boot
+        memory = replace(memory, previous_seq=None)
+    if message.boot is not None and memory.boot not in {None, message.boot}:
+        # The gateway restarted. Its old measurements must not be mixed with the new ones.
+        report = replace(report, latency=None, uptime=None, snapshot=None, metrics=None, contacts=None)
+        if message.simulated and is_resumed is not None:
+            has_simulation_ended = all(other.ended_boot != memory.boot for other in others)
+            memory, report = replace(memory, ended_boot=memory.boot), MemberReport(report.node)
+    is_repeated = type(body) in PUSHED and observation.text in memory.recent_pushes
+    is_old = is_repeated or _is_stale(memory, report, message, observation)
+    lost, missed = _lost_before(memory, message), _missed_statuses(memory, report, body, observation)
+    rtt_ns = offset_ns = None
+    if type(body) is Pong and memory.ping_ns is not None:
+        memory, offset_ns = _apply_pong(memory, memory.ping_ns, observation.received_ns, message.timestamp)
+        rtt_ns = memory.rtt_ns
+    memory = _remember_envelope(memory, message, observation)
+    if not is_old:
+        memory, report = _apply(memory, report, body, observation, message.timestamp)
+    return Reading(
+        memory,
+        report,
+        _capabilities(memory),
+        is_malformed=type(body) is Malformed,
+        is_partly_parsed=bool(message.unread),
+        is_out_of_order=is_old,
+        rtt_ns=rtt_ns,
+        clock_offset_ns=offset_ns,
+        frame=message,
+        is_repeated=is_repeated,
+        lost=lost,
+        missed_statuses=missed,
+        is_resumed=is_resumed,
+        ended_simulation=has_simulation_ended,
+    )
+
+
+def _capabilities(memory: Memory) -> Capabilities | None:
+    if memory.is_go_gateway:
+        return _GO
+    if memory.boot is not None:
+        return _NUMBERED
+    return None if memory.status is None else _DOCUMENTED
+
+
+def _remember_envelope(memory: Memory, message: DecodedFrame, observation: Observation) -> Memory:
+    # Without a fraction of a second, two different changes can have the same text.
+    if type(message.body) in PUSHED and message.seq is None and "." in message.timestamp:
+        memory = replace(memory, recent_pushes=(*memory.recent_pushes[-MAX_REMEMBERED_PUSHES + 1 :], observation.text))
+    if message.boot is None and message.seq is None:
+        return memory
+    return replace(
+        memory,
+        boot=memory.boot if message.boot is None else message.boot,
+        seq=memory.seq if message.seq is None else message.seq,
+    )
+
+
+# --- Messages that are missing or stale -------------------------------------------------------------------------------
+
+
+def _lost_before(memory: Memory, message: DecodedFrame) -> int | None:
+    """Return `Reading.lost`.
+
+    The demo gateway names the previous message in `prev`, and sends an `error` after it has dropped messages. Only that
+    says how many, because `seq` also counts the messages to other clients.
+    """
+    if message.prev is None:
+        return None
+    if type(message.body) is ServerError and (message.body.lost or 0) > 0:
+        return message.body.lost
+    return 0 if memory.seq not in {None, message.prev} and message.boot == memory.boot else None
+
+
+def _missed_statuses(memory: Memory, report: MemberReport, body: Body, observation: Observation) -> int:
+    """Estimate how many are missing. The Go gateway does not number its messages, but sends a status in each period."""
+    last = report.status
+    if type(body) is not Status or not (memory.is_go_gateway and memory.is_live and memory.is_status_due):
+        return 0
+    if last is None or last.observation.epoch != observation.epoch:
+        return 0
+    return max(0, round((observation.received_ns - last.at_ns) / STATUS_PERIOD_NS) - 1)
+
+
+def _is_stale(memory: Memory, report: MemberReport, message: DecodedFrame, observation: Observation) -> bool:
+    """Return whether a status or a role change is older than the last status on the same connection.
+
+    After a reconnect nothing is stale: another process may answer there, with another clock.
+    """
+    body, last = message.body, report.status
+    if type(body) not in _ORDERED or last is None or last.observation.epoch != observation.epoch:
+        return False
+    if message.seq is not None and memory.seq is not None and message.boot == memory.boot:
+        return message.seq < memory.seq
+    before, after = memory.status_timestamp, message.timestamp
+    # Up to the second, timestamps in UTC sort like the times.
+    if after == before or (after[:19] > before[:19] and after[-1:] == before[-1:] == "Z"):
+        return False
+    sent_before_ns, sent_ns = parse_timestamp(before), parse_timestamp(after)
+    if sent_before_ns is None or sent_ns is None or sent_ns >= sent_before_ns:
+        return False
+    if isinstance(body, Status):
+        # If the server's clock was set back, the uptime still rose.
+        uptime_before_ns, uptime_after_ns = _uptime_ns(memory.status), _uptime_ns(body)
+        if uptime_before_ns is not None and uptime_after_ns is not None:
+            return uptime_after_ns <= uptime_before_ns
+    # A message that was overtaken arrives right behind the other one.
+    is_right_behind = observation.received_ns - last.at_ns <= STATUS_PERIOD_NS // 2
+    return sent_before_ns - sent_ns <= MAX_DELAY_NS and is_right_behind
+
+
+def _is_stale_response(memory: Memory, report: MemberReport, body: Body, observation: Observation) -> bool:
+    """Return whether a status from REST is older than the last one on the connection that is still open.
+
+    Without a connection a lower uptime means a restart, because responses arrive one at a time.
+    """
+    last = report.status
+    if not isinstance(body, Status) or last is None or not memory.is_live:
+        return False
+    if last.observation.epoch != observation.epoch:
+        return False
+    before_ns, after_ns = _uptime_ns(memory.status), _uptime_ns(body)
+    return before_ns is not None and after_ns is not None and after_ns < before_ns
+
+
+def _uptime_ns(status: Status | None) -> int | None:
+    """Return how long the node's process has been running; None if the status does not contain it."""
+    if status is None:
+        return None
+    if status.uptime_stats is not None:
+        return status.uptime_stats.current_uptime_ms * 1_000_000
+    return parse_duration(status.uptime) if status.uptime else None
+
+
+# --- The gateway's clock ----------------------------------------------------------------------------------------------
+
+
+def _apply_pong(memory: Memory, ping_ns: int, now_ns: int, timestamp: str) -> tuple[Memory, int | None]:
+    """Measure the round trip. Also return the part of the clock offset that it cannot explain, if there is a time."""
+    rtt_ns, server_ns = max(0, now_ns - ping_ns), parse_timestamp(timestamp)
+    if server_ns is None:
+        return replace(memory, ping_ns=None, rtt_ns=rtt_ns, clock_offset_ns=None), None
+    lowest_ns = server_ns - now_ns
+    highest_ns = lowest_ns + rtt_ns + (0 if "." in timestamp else NS)
+    offset_ns = lowest_ns + rtt_ns // 2
+    memory = replace(
+        memory, ping_ns=None, rtt_ns=rtt_ns, clock_offset_ns=offset_ns, offset_error_ns=highest_ns - offset_ns
+    )
+    return memory, min(max(lowest_ns, 0), highest_ns)
+
+
+def _earliest_ns(memory: Memory, sent_ns: int | None, now_ns: int) -> int:
+    """Return the earliest time by our clock at which a message was made. On a slow link it arrives seconds later."""
+    if sent_ns is None or memory.clock_offset_ns is None:
+        earliest_ns = now_ns - memory.rtt_ns
+    else:
+        earliest_ns = sent_ns - memory.clock_offset_ns - memory.offset_error_ns
+    return min(max(earliest_ns, now_ns - MAX_DELAY_NS), now_ns)
+
+
+def _offset_ns(memory: Memory, sent_ns: int | None, now_ns: int) -> int:
+    """Return the gateway's clock minus ours. A delay counts as part of it, so that it does not look like silence."""
+    return memory.clock_offset_ns or 0 if sent_ns is None else sent_ns - now_ns
+
+
+# --- Apply ------------------------------------------------------------------------------------------------------------
+
+
+def _apply(
+    memory: Memory, report: MemberReport, body: Body, observation: Observation, timestamp: str
+) -> tuple[Memory, MemberReport]:
+    """Apply what `body` reports about the node. `timestamp` is the gateway's own, "" for a REST response."""
+    match body:
+        case Status():
+            return _apply_status(memory, report, body, observation, timestamp)
+        case Uptime():
+            return _apply_uptime(memory, report, body, observation)
+        case Latency():
+            report = replace(report, latency=Sourced(body, observation))
+            # The status of a Go gateway has them too, with the role and the time that they belong to.
+            if body.peers is not None and (memory.status is None or not latency_by_peer(memory.status)):
+                offset_ns = _offset_ns(memory, parse_timestamp(timestamp), observation.received_ns)
+                report = apply_contacts(report, body.peers, observation, offset_ns)
+        case StateChange():
+            report = apply_state_change(report, body, observation)
+        case UptimeHistory():
+            report = replace(report, uptime_history=Sourced(body, observation))
+        case Snapshot():
+            report = replace(report, snapshot=Sourced(body, observation))
+        case CustomMetrics():
+            report = apply_metrics(report, body, observation)
+        case ServerError() if report.stopped is None and body.error.strip().lower() == NODE_IS_DOWN:
+            return replace(memory, has_ended=True), replace(report, stopped=observation)
+    return memory, report
+
+
+def _apply_status(
+    memory: Memory, before: MemberReport, status: Status, observation: Observation, timestamp: str
+) -> tuple[Memory, MemberReport]:
+    if before.node not in {None, status.node_id}:
+        before = MemberReport()
+    now_ns, sent_ns = observation.received_ns, parse_timestamp(timestamp)
+    after_ns, offset_ns = _earliest_ns(memory, sent_ns, now_ns), _offset_ns(memory, sent_ns, now_ns)
+    report = apply_status(before, status, observation, after_ns, offset_ns)
+    uptime_ns = _uptime_ns(status)
+    if uptime_ns is not None:
+        last, restart = memory.status, None
+        # The process and the gateway's uptime tracker have different clocks, so both values must come from one.
+        if (
+            last is not None
+            and before.status is not None
+            and (last.uptime_stats is None) is (status.uptime_stats is None)
+        ):
+            restart = _restart_by_uptime(_uptime_ns(last), uptime_ns, before.status.observation, observation)
+        report = _with_start(report, uptime_ns, restart or _restart_by_sessions(before, report), observation)
+    if memory.has_ended or report.restart is not before.restart:
+        report = replace(report, statuses=report.statuses[-1:])
+    memory = replace(
+        memory,
+        status=status,
+        status_timestamp=timestamp or memory.status_timestamp,
+        has_ended=False,
+        is_status_due=memory.wants_status,
+    )
+    return memory, report
+
+
+def _apply_uptime(
+    memory: Memory, before: MemberReport, uptime: Uptime, observation: Observation
+) -> tuple[Memory, MemberReport]:
+    report, old, uptime_ns = replace(before, uptime=Sourced(uptime, observation)), before.uptime, uptime.current_ns
+    restart = _restart_by_sessions(before, report)
+    # The responses of a Go gateway come from another clock than its statuses, and may arrive late.
+    if uptime_ns is None or (memory.is_go_gateway and restart is None):
+        return memory, report
+    if restart is None and old is not None and (old.value.statistics is None) is (uptime.statistics is None):
+        restart = _restart_by_uptime(old.value.current_ns, uptime_ns, old.observation, observation)
+    report = _with_start(report, uptime_ns, restart, observation)
+    if report.restart is before.restart:
+        return memory, report
+    statuses = tuple(status for status in report.statuses if status.at_ns >= observation.received_ns - uptime_ns)
+    return replace(memory, has_ended=not statuses), replace(report, statuses=statuses or report.statuses[-1:])
+
+
+def _restart_by_uptime(old_ns: int | None, new_ns: int, last: Observation, observation: Observation) -> Restart | None:
+    """Return the restart that two uptimes show. `last` reported the old one."""
+    if old_ns is None:
+        return None
+    elapsed_ns = observation.received_ns - last.received_ns
+    if elapsed_ns + RESTART_TOLERANCE_NS < new_ns > old_ns - 10 * NS:
+        return None  # it already ran at the last report, which has overtaken this one
+    # After a long break, the new process may have been running longer than the old one had.
+    break_ns = 0 if last.epoch == observation.epoch else elapsed_ns
+    return Restart(last.received_ns, old_ns, new_ns) if new_ns < max(old_ns, break_ns) - RESTART_TOLERANCE_NS else None
+
+
+def _restart_by_sessions(before: MemberReport, after: MemberReport) -> Restart | None:
+    old, new = before.uptime, after.uptime
+    if old is None or new is None or old.value.total_sessions is None:
+        return None
+    if (new.value.total_sessions or 0) <= old.value.total_sessions:
+        return None
+    return Restart(old.at_ns, old.value.current_ns, new.value.current_ns)
+
+
+def _with_start(
+    report: MemberReport, uptime_ns: int, restart: Restart | None, observation: Observation
+) -> MemberReport:
+    known, old = report.restart, report.started_ns
+    started_ns = max(0, observation.received_ns - max(0, uptime_ns))
+    # It started after the last connection had reported its uptime, in whichever kind of message.
+    has_reconnected = old is not None and old.observation.epoch != observation.epoch
+    if restart is None and old is not None and has_reconnected and started_ns > old.at_ns:
+        restart = Restart(old.at_ns, old.at_ns - old.value, uptime_ns)
+    # A response can show a restart before the next status does.
+    if restart is not None and (known is None or known.at_ns <= restart.after_ns):
+        earlier = report.statuses if has_reconnected else ()
+        ran_ns = [one.after_ns for one in earlier if one.at_ns < started_ns - RESTART_TOLERANCE_NS]
+        known = Sourced(replace(restart, after_ns=max([restart.after_ns, *ran_ns])), observation)
+    return replace(report, started_ns=Sourced(started_ns, observation), restart=known)
+
+
+READER: Final = Reader(Memory, Capabilities(), read)

@@ -15,9 +15,9 @@ from msgspec import Struct
 
 from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.model.messages import (
+    Body,
     CustomMetrics,
     Latency,
-    PolledBody,
     Snapshot,
     Status,
     Uptime,
@@ -125,7 +125,7 @@ def login_paths(first: str) -> tuple[str, ...]:
     return tuple(dict.fromkeys(path for path in (first, *LOGIN_PATHS) if path))
 
 
-_CALLS: Final[dict[type[PolledBody], RestCall]] = {
+_CALLS: Final[dict[type[Body], RestCall]] = {
     Status: RestCall.STATUS,
     Latency: RestCall.LATENCY,
     Uptime: RestCall.UPTIME,
@@ -135,6 +135,6 @@ _CALLS: Final[dict[type[PolledBody], RestCall]] = {
 }
 
 
-def calls_for(messages: Iterable[type[PolledBody]]) -> frozenset[RestCall]:
+def calls_for(messages: Iterable[type[Body]]) -> frozenset[RestCall]:
     """Return the requests whose responses contain these types of messages."""
     return frozenset(_CALLS[message] for message in messages)

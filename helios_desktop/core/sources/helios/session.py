@@ -12,7 +12,7 @@ from typing import Final
 
 import aiohttp
 
-from helios_desktop.core.model.messages import PolledBody
+from helios_desktop.core.model.messages import Body
 from helios_desktop.core.model.observation import (
     Cause,
     ConnectionChange,
@@ -198,7 +198,7 @@ class HeliosSession:
         """Subscribe to exactly these topics, now and after each reconnect."""
         self._add_input(SetSubscription(topics))
 
-    def poll(self, messages: frozenset[type[PolledBody]]) -> None:
+    def poll(self, messages: frozenset[type[Body]]) -> None:
         """Poll exactly these types of messages over REST while connected. Cheap to repeat.
 
         Each response is passed on, errors too. If the WebSocket is blocked, the status is polled in any case.

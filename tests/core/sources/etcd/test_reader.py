@@ -1,150 +1,131 @@
-"""Responses of a real etcd cluster lead to the right state. What was done to it, and when, is in the captures."""
-
-import json
-from collections.abc import Mapping, Sequence
+"""The report that follows from the observations of an etcd member."""
 
 import pytest
 
-from helios_desktop.core.cluster.fold import fold
-from helios_desktop.core.cluster.health import Health, Reachability, assess
-from helios_desktop.core.cluster.series import SeriesStore
-from helios_desktop.core.cluster.state import ClusterState, Role
-from helios_desktop.core.model.event import LeaderChange
-from helios_desktop.core.model.messages import DiskWrites, PeerChange, StorageReport
-from helios_desktop.core.model.observation import Kind, Observation
+from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.model.report import Alarm, Contact, Restart, Role
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.etcd.metrics import format_metrics, increase_since, read_metrics, storage_of
-from helios_desktop.core.sources.etcd.reader import MEMBER_LIST, READERS, STATUS
-from tests.core.sources.etcd.captures import START_NS, observations, played, state_at
+from helios_desktop.core.sources.etcd.metrics import RECEIVED, SYNC_SECONDS, SYNCS, USED, Scrape
+from helios_desktop.core.sources.etcd.responses import CERTIFICATE, DATA_HASH, MEMBER_LIST, METRICS, STATUS
+from tests.core.sources.etcd.captures import START_NS
+from tests.core.sources.etcd.polled import PolledCluster
+
+HEADER = {"member_id": "1", "cluster_id": "7"}
 
 
-def test_members_have_their_names_and_one_is_leader() -> None:
-    state = state_at("leader_killed", 7)
-    assert {node.id: (node.role, node.address) for node in state.nodes.values()} == {
-        "n1": (Role.FOLLOWER, "127.0.0.1:12379"),
-        "n2": (Role.LEADER, "127.0.0.1:22379"),
-        "n3": (Role.FOLLOWER, "127.0.0.1:32379"),
-    }
-    assert assess(state).text == "Healthy. n2 is leader. Writes work, and the cluster tolerates 1 failure."
+def contacts_of(cluster: PolledCluster, address: str) -> dict[str, Contact]:
+    contacts = cluster.report(address).contacts
+    return {} if contacts is None else dict(contacts.value)
 
 
-def test_killed_leader_is_replaced_and_known_to_be_stopped() -> None:
-    changes = [
-        (round(t), event.body.new_leader, event.body.term)
-        for t, _state, events in played("leader_killed")
-        for event in events
-        if isinstance(event.body, LeaderChange)
-    ]
-    assert [change[1:] for change in changes] == [("n2", 2), ("n3", 3)]
-    assert changes[1][0] == 10
-    health = assess(state_at("leader_killed", 18))
-    assert health.members["n2"].reachability is Reachability.UNREACHABLE
-    assert (health.level, health.leader, health.tolerance) == (Health.DEGRADED, "n3", 0)
-    assert assess(state_at("leader_killed", 25)).level is Health.HEALTHY
+def at(seconds: int) -> int:
+    return START_NS + seconds * NS
 
 
-def test_cluster_without_quorum_is_critical() -> None:
-    assert assess(state_at("no_quorum", 7)).level is Health.DEGRADED
-    health = assess(state_at("no_quorum", 20))
-    assert (health.level, health.has_leader, health.is_quorum_lost) == (Health.CRITICAL, False, True)
-    assert assess(state_at("no_quorum", 40)).has_leader
+def test_status_has_its_request_time_and_the_delay_beyond_the_network() -> None:
+    cluster = PolledCluster()
+    cluster.run(2)
+    response = {"header": HEADER, "leader": "2", "raftTerm": "3", "errors": ["memberID:2 alarm:NOSPACE ", "no leader"]}
+    cluster.respond("a:1", STATUS, {"took_ms": 300, "connect_ms": 100, "response": response})
+    status = cluster.report("a:1").statuses[-1]
+    assert (status.after_ns, status.at_ns, status.delay_ms) == (at(2) - 300_000_000, at(2), 100)
+    assert (status.role, status.leader, status.alarms) == (Role.FOLLOWER, "b", (Alarm("no_space", "b"),))
 
 
-def test_member_without_a_leader_is_partitioned_while_the_others_have_one() -> None:
-    health = assess(state_at("follower_partitioned", 16))
-    assert health.members["n2"].reachability is Reachability.PARTITIONED
-    assert (health.level, health.leader, health.tolerance) == (Health.DEGRADED, "n1", 0)
-    assert assess(state_at("follower_partitioned", 23)).level is Health.HEALTHY
+def test_member_whose_status_times_out_is_known_from_its_member_list() -> None:
+    cluster = PolledCluster()
+    cluster.respond("a:1", MEMBER_LIST, {"header": HEADER, "members": cluster.members})
+    cluster.respond("a:1", STATUS, {"took_ms": 3000})
+    report = cluster.report("a:1")
+    assert (report.node, report.status, set(cluster.state.members)) == ("a", None, {"a", "b"})
+    assert report.timed_out is not None
+    cluster.fail("a:1", Cause.TIMEOUT)
+    assert cluster.report("a:1").timed_out is None
 
 
-def test_learner_does_not_vote_even_before_it_has_started() -> None:
-    added = state_at("learner_and_members", 9)
-    assert len(added.members) == 4
-    assert len(added.voters) == 3
-    assert len(state_at("learner_and_members", 16).voters) == 3
-    assert len(state_at("learner_and_members", 22).voters) == 4
-    assert state_at("learner_and_members", 30).members == {"n1", "n2", "n3"}
+def test_measurement_has_the_counts_of_its_interval() -> None:
+    cluster = PolledCluster(3)
+    cluster.metrics["a:1"] = {SYNCS: 4, SYNC_SECONDS: 1, USED: 500}
+    cluster.run(126)
+    report = cluster.report("a:1")
+    last = report.measurements[-1]
+    assert (last.since_ns, last.at_ns, last.syncs, last.sync_ms, last.size_bytes) == (at(123), at(125), 4, 250, None)
+    assert (last.links, last.links_since_ns) == (2, at(121))
+    assert report.growth == ((at(1), 500), (at(61), 500), (at(121), 500))
+
+
+def test_contacts_are_only_between_the_leader_and_the_others() -> None:
+    cluster = PolledCluster(3)
+    cluster.run(2)
+    assert contacts_of(cluster, "a:1") == {}
+    cluster.run(2)
+    cluster.metrics["a:1"] = {f'{RECEIVED}{{From="2"}}': 0}
+    cluster.run(4)
+    assert contacts_of(cluster, "a:1") == {"b": Contact(at(1), at(3)), "c": Contact(at(5), at(7))}
+    assert contacts_of(cluster, "b:1") == {"a": Contact(at(5), at(7))}
+
+
+def test_silence_of_a_new_leader_begins_with_its_election() -> None:
+    cluster = PolledCluster(3)
+    cluster.metrics["c:1"] = {f'{RECEIVED}{{From="2"}}': 0}
+    cluster.run(10)
+    cluster.run(1, leader="2", raftTerm="3")
+    assert contacts_of(cluster, "c:1") == {}
+    cluster.run(1, leader="2", raftTerm="3")
+    assert contacts_of(cluster, "c:1") == {"b": Contact(None, at(10))}
+
+
+def test_restart_drops_what_the_old_process_reported_but_a_lost_connection_does_not() -> None:
+    cluster = PolledCluster()
+    cluster.run(3)
+    cluster.respond("b:1", METRICS, Scrape(5, {}, 2000, uptime_s=100))
+    cluster.respond("b:1", DATA_HASH, {"revision": 9, "response": {"hash": 1}})
+    cluster.fail("b:1")
+    cluster.connect("b:1")
+    cluster.run(1)
+    assert len(cluster.report("b:1").data_hashes) == 1
+    cluster.respond("b:1", METRICS, Scrape(5, {}, uptime_s=1, has_restarted=True))
+    report = cluster.report("b:1")
+    assert (report.data_hashes, report.statuses, len(report.measurements)) == ((), (), 1)
+    assert report.restart is not None
+    assert report.restart.value == Restart(at(3), 100 * NS, NS)
+
+
+def test_statuses_of_a_higher_term_are_dropped_when_the_term_falls() -> None:
+    cluster = PolledCluster()
+    cluster.run(3, raftTerm="5")
+    cluster.run(1)
+    assert [status.term for status in cluster.report("a:1").statuses] == [2]
+
+
+def test_learner_waits_for_its_name_in_the_list_of_another_member() -> None:
+    cluster = PolledCluster()
+    cluster.members[1] = {"ID": "2", "isLearner": True}
+    cluster.run(2)
+    assert cluster.report("b:1").status is None
+    cluster.members[1]["name"] = "b"
+    cluster.run(1)
+    assert (cluster.report("b:1").node, cluster.report("b:1").statuses[-1].leader) == ("b", "a")
 
 
 def test_promoted_learner_votes_although_an_older_member_list_was_read_later() -> None:
-    def read(state: ClusterState, address: str, source: str, response: Mapping[str, object]) -> ClusterState:
-        text = json.dumps({"header": {"member_id": "1" if address == "n1" else "2"}, **response})
-        return fold(state, Observation(address, 1, state.now_ns + NS, Kind.REST, text, source, 200))[0]
-
-    old = {"members": [{"ID": "1", "name": "n1"}, {"ID": "2", "name": "n2", "isLearner": True}]}
-    new = {"members": [{"ID": "1", "name": "n1"}, {"ID": "2", "name": "n2"}]}
-    status = {"leader": "1", "raftTerm": "2", "raftIndex": "5", "raftAppliedIndex": "5"}
-    state = ClusterState(now_ns=START_NS)
-    for address, members in (("n2", new), ("n1", old), ("n1", new)):
-        state = read(read(state, address, MEMBER_LIST, members), address, STATUS, status)
-    assert state.voters == {"n1", "n2"}
-
-
-def test_status_is_ignored_while_the_member_list_lacks_the_name() -> None:
-    status = '{"header": {"member_id": "2"}, "isLearner": true}'
-    before_start = '{"members": [{"ID": "2", "isLearner": true}]}'
-    assert READERS[STATUS](status, before_start) == (None, "")
-
-
-def test_member_that_gets_its_name_at_its_first_start_was_added_once() -> None:
-    changes = [
-        (event.body.event_type, event.body.peer_id)
-        for _t, _state, events in played("learner_and_members")
-        for event in events
-        if isinstance(event.body, PeerChange)
-    ]
-    assert [kind for kind, _peer in changes] == ["added", "removed"]
-    assert changes[1] == ("removed", "n4")
+    cluster = PolledCluster()
+    old = [cluster.members[0], cluster.members[1] | {"isLearner": True}]
+    for number, members in ((2, cluster.members), (1, old), (1, cluster.members)):
+        header, address = HEADER | {"member_id": str(number)}, cluster.responding[number - 1]
+        cluster.respond(address, MEMBER_LIST, {"header": header, "members": members})
+        cluster.respond(address, STATUS, {"took_ms": 1, "response": {"header": header, "leader": "1", "raftTerm": "2"}})
+    assert [member.is_learner for member in cluster.state.members.values()] == [False, False]
 
 
 @pytest.mark.parametrize(
-    "text", ["", "null", "[]", "{}", '{"header":{"member_id":"x"}}', '{"header":{"member_id":"1"}']
+    "text", ["", "null", "[]", "{}", '{"took_ms":-1,"response":{}}', '{"header":{"member_id":"1"}']
 )
-def test_invalid_responses_change_nothing(text: str) -> None:
-    state = state_at("leader_killed", 7)
-    for source in ("POST /v3/maintenance/status", "POST /v3/cluster/member/list", "GET /metrics"):
-        after, events = fold(state, Observation("127.0.0.1:12379", 1, state.now_ns, Kind.REST, text, source, 200))
-        assert (after.leader, after.members, events) == (state.leader, state.members, ())
-
-
-def written_between(before: tuple[int, ...], after: tuple[int, ...]) -> Sequence[DiskWrites]:
-    """Return the writes between two responses with these numbers of values up to 1, 2, 256 ms and in total."""
-    name = "etcd_disk_wal_fsync_duration_seconds_bucket"
-    limits = ("0.001", "0.002", "0.256", "+Inf")
-    first, second = (
-        read_metrics("\n".join(f'{name}{{le="{limit}"}} {count}' for limit, count in zip(limits, one, strict=True)))
-        for one in (before, after)
-    )
-    return storage_of(read_metrics(format_metrics(increase_since(first, second)))).writes
-
-
-def test_wal_fsync_latency_is_that_since_the_last_metrics() -> None:
-    (writes,) = written_between((50, 50, 50, 50), (50, 150, 152, 153))
-    stats = writes.stats
-    assert (writes.name, writes.recommended_ms, writes.slow) == ("WAL fsync", 10, 3)
-    assert (stats.count, stats.max_value_ms) == (103, 256.0)
-    assert stats.p50_value_ms == pytest.approx(1.515)
-    assert written_between((5, 5, 5, 5), (5, 5, 5, 5)) == ()
-
-
-def test_wal_fsync_latency_after_a_restart_begins_again() -> None:
-    (writes,) = written_between((50, 50, 50, 50), (0, 10, 10, 10))
-    assert (writes.stats.count, writes.stats.min_value_ms, writes.stats.max_value_ms) == (10, 1.0, 2.0)
-
-
-def test_first_metrics_have_the_quota_but_nothing_that_was_counted_before() -> None:
-    metrics = {"etcd_server_quota_backend_bytes": 2e9, "etcd_server_heartbeat_send_failures_total": 5.0}
-    assert storage_of(increase_since(None, metrics)) == StorageReport(quota_bytes=2_000_000_000)
-
-
-def test_each_member_has_its_own_disk_latency() -> None:
-    book = SeriesStore()
-    before = ClusterState(now_ns=START_NS)
-    for observation in observations("slow_disk_of_leader"):
-        after, _events = fold(before, observation)
-        book.add(before, after, observation)
-        before = after
-    keys = [key for key in book.keys() if (key.name, key.stat) == ("WAL fsync", "p99")]  # noqa: SIM118 - no mapping
-    assert {key.observer for key in keys} == {f"127.0.0.1:{port}" for port in (12379, 22379, 32379)}
-    worst_ms = [float(series.values.max()) for key in keys if (series := book.get(key))]
-    assert worst_ms[0] > 256 > 32 > max(worst_ms[1:])
+@pytest.mark.parametrize("source", [STATUS, MEMBER_LIST, METRICS, CERTIFICATE, DATA_HASH])
+def test_invalid_responses_change_nothing(source: str, text: str) -> None:
+    cluster = PolledCluster()
+    cluster.run(4)
+    before = cluster.report("a:1")
+    cluster.respond("a:1", source, text)
+    assert cluster.report("a:1") is before
+    assert cluster.state.observers["a:1"].malformed == 1

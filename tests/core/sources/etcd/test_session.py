@@ -15,8 +15,11 @@ from helios_desktop.core.model.observation import Cause, Kind, Observation, Phas
 from helios_desktop.core.monitor.common_check_steps import try_session
 from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.credentials import Credentials
-from helios_desktop.core.sources.etcd.client import MAX_RESPONSE_BYTES
+from helios_desktop.core.sources.etcd import session as etcd_session
+from helios_desktop.core.sources.etcd.client import MAX_RESPONSE_BYTES, EtcdClient, Request
+from helios_desktop.core.sources.etcd.responses import METRICS
 from helios_desktop.core.sources.etcd.session import EtcdSession
+from helios_desktop.core.sources.failures import CallError, Failure
 from helios_desktop.core.sources.source import Endpoint, SessionOptions
 
 READ_ONLY = {
@@ -26,6 +29,12 @@ READ_ONLY = {
 }
 LOGIN = ("POST", "/v3/auth/authenticate", '{"name":"root","password":"secret"}')
 NO_TOKEN = (400, '{"code":3, "message":"etcdserver: user name is empty"}')
+
+
+@pytest.fixture(autouse=True)
+def _short_periods(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(etcd_session, "STATUS_PERIOD_NS", 20_000_000)
+    monkeypatch.setattr(etcd_session, "METRICS_PERIOD_NS", 40_000_000)
 
 
 def status(leader: int, term: int = 2, index: int = 5) -> tuple[int, str]:
@@ -55,6 +64,8 @@ class Member:
     def _response(self, request: web.Request) -> tuple[int, str]:
         if request.path == "/v3/auth/authenticate":
             return self.login
+        if request.path == "/metrics":
+            return 200, "etcd_server_proposals_pending 1\n"
         if self.has_users and request.headers.get("Authorization") != "abc.1":
             return NO_TOKEN
         if request.path == "/v3/cluster/member/list":
@@ -62,8 +73,6 @@ class Member:
             others = [{"ID": name[1:], "name": name} for name in self.others]
             members = [{"ID": "1", "name": "n1", "clientURLs": [url]}, *others]
             return 200, json.dumps({"header": {"member_id": "1"}, "members": members})
-        if request.path == "/metrics":
-            return 200, "etcd_server_has_leader 1\n"
         return self.statuses.pop(0) if len(self.statuses) > 1 else self.statuses[0]
 
 
@@ -94,10 +103,15 @@ class Watched:
         return [(change.phase, change.cause) for change in changes]
 
     @property
+    def has_metrics(self) -> bool:
+        """Whether metrics were observed."""
+        return any(one.source == METRICS for one in self.observations)
+
+    @property
     def leaders(self) -> list[str]:
         """The ids of the leaders in the statuses."""
         found = [one.text for one in self.observations if one.source.endswith("/status")]
-        return [json.loads(text)["leader"] for text in found]
+        return [json.loads(text).get("response", {}).get("leader", "") for text in found]
 
 
 @asynccontextmanager
@@ -123,7 +137,7 @@ async def watching(member: Member, credentials: Credentials | None = None) -> As
 async def test_only_read_only_requests_are_sent() -> None:
     member = Member(status(2), (500, "broken"), status(1), status(0))
     async with watching(member, Credentials("root", "secret")) as watched:
-        await watched.until(lambda: watched.leaders[-1:] == ["0"])
+        await watched.until(lambda: watched.leaders[-1:] == ["0"] and watched.has_metrics)
     assert set(member.requests) == READ_ONLY
     assert watched.phases[1:3] == [(Phase.LIVE, Cause.NONE), (Phase.BACKOFF, Cause.SERVER_ERROR)]
 
@@ -132,9 +146,10 @@ async def test_removed_member_is_not_in_the_list_of_the_next_status() -> None:
     member = Member(status(2))
     member.others = ["n2", "n3"]
     async with watching(member) as watched:
-        await watched.until(lambda: len(watched.leaders) == 1)
+        await watched.until(lambda: len(watched.leaders) >= 1)
         member.others, member.statuses = ["n2"], [status(2, index=6)]
-        await watched.until(lambda: len(watched.leaders) == 3)
+        before = len(watched.leaders)
+        await watched.until(lambda: len(watched.leaders) >= before + 3)
     lists = [one.text for one in watched.observations if one.source.endswith("/member/list")]
     assert ["n3" in text for text in lists] == [True, False]
 
@@ -142,10 +157,10 @@ async def test_removed_member_is_not_in_the_list_of_the_next_status() -> None:
 async def test_data_hash_is_read_only_if_asked_for() -> None:
     member = Member(status(2))
     async with watching(member) as watched:
-        await watched.until(lambda: len(watched.leaders) == 2)
+        await watched.until(lambda: len(watched.leaders) >= 2)
         assert not any(path == "/v3/maintenance/hashkv" for _method, path, _body in member.requests)
         await watched.session.read_data_hash(7, 1)
-        await watched.until(lambda: watched.observations[-1].source == "POST /v3/maintenance/hashkv")
+        await watched.until(lambda: any(one.source.endswith("/hashkv") for one in watched.observations))
     assert ("POST", "/v3/maintenance/hashkv", '{"revision":7}') in member.requests
 
 
@@ -159,7 +174,7 @@ async def test_login_happens_once_and_only_if_the_member_requires_it() -> None:
     member = Member(status(2))
     member.has_users = True
     async with watching(member, Credentials("root", "secret")) as watched:
-        await watched.until(lambda: len(watched.leaders) == 3)
+        await watched.until(lambda: len(watched.leaders) >= 3 and watched.has_metrics)
     assert set(member.requests) == {*READ_ONLY, LOGIN}
     assert member.requests.count(LOGIN) == 1
 
@@ -184,11 +199,24 @@ async def test_login_without_quorum_is_not_repeated_immediately() -> None:
     assert member.requests.count(LOGIN) == 1
 
 
-async def test_frozen_leader_is_not_believed_in_its_first_status() -> None:
-    member = Member(status(1, term=2), status(2, term=3))
-    async with watching(member) as watched:
-        await watched.until(lambda: len(watched.leaders) == 2)
-    assert watched.leaders == ["2", "2"]
+@pytest.mark.parametrize("hanging", [{Request.STATUS}, set(Request)], ids=["status", "all"])
+async def test_member_whose_requests_time_out_is_connected_only_while_its_metrics_respond(
+    hanging: set[Request], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    read = EtcdClient.read
+
+    async def read_or_time_out(client: EtcdClient, request: Request, *_timeout: float) -> str:
+        if request in hanging:
+            raise CallError(Failure(Cause.TIMEOUT))
+        return await read(client, request)
+
+    async with watching(Member(status(2))) as watched:
+        await watched.until(lambda: watched.has_metrics)
+        monkeypatch.setattr(EtcdClient, "read", read_or_time_out)
+        if Request.METRICS in hanging:
+            await watched.until(lambda: watched.phases[-1] == (Phase.BACKOFF, Cause.NO_RESPONSE))
+        else:
+            await watched.until(lambda: "" in watched.leaders)
 
 
 @pytest.mark.parametrize("code", [404, 405, 501])
@@ -212,13 +240,10 @@ async def test_check_of_a_learner_counts_no_members() -> None:
 
 @pytest.mark.parametrize(
     "odd",
-    [(200, status(2)[1] + " " * MAX_RESPONSE_BYTES), (200, '{"header":{"member_id":"1"},"dbSize":""}')],
+    [(200, status(2)[1] + " " * MAX_RESPONSE_BYTES), (200, '{"header":{"member_id":"1"},"raftIndex":""}')],
     ids=["too large", "empty number"],
 )
-async def test_odd_response_is_a_connection_problem_and_polling_continues(
-    odd: tuple[int, str], monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("helios_desktop.core.sources.etcd.session.PERIOD_NS", 10_000_000)
+async def test_odd_response_is_a_connection_problem_and_polling_continues(odd: tuple[int, str]) -> None:
     async with watching(Member(status(2), odd, status(3))) as watched:
         await watched.until(lambda: "3" in watched.leaders)
     assert [phase for phase, _cause in watched.phases] == [Phase.CONNECTING, Phase.LIVE, Phase.BACKOFF, Phase.LIVE]

@@ -222,7 +222,7 @@ async def watched(
     session = HeliosSession(
         Endpoint(address, credentials or Credentials("admin", PASSWORD), tls, tls_server_name, login_path=login_path),
         SessionOptions(
-            "node1", watcher.see, watcher.now_ns, random.Random(1), node, refused=refused or RefusedPasswords()
+            "node1", watcher.see, watcher.now_ns, random.Random(1), node=node, refused=refused or RefusedPasswords()
         ),
     )
     task = asyncio.create_task(session.run())

@@ -10,9 +10,9 @@ from typing import Final
 import pytest
 
 from helios_desktop.core.model.messages import (
+    Body,
     CustomMetrics,
     Latency,
-    PolledBody,
     Snapshot,
     Status,
     Uptime,
@@ -40,9 +40,7 @@ from tests.core.sources.helios.small_gateway import (
 STATUS_PATH: Final = RestCall.STATUS.value
 BODY: Final = '{"node":{"id":"node-1","state":"Leader","term":3}}\n'
 LATENCY: Final = frozenset({Latency})
-EVERYTHING: Final[frozenset[type[PolledBody]]] = frozenset(
-    {Status, Latency, Uptime, UptimeHistory, Snapshot, CustomMetrics}
-)
+EVERYTHING: Final[frozenset[type[Body]]] = frozenset({Status, Latency, Uptime, UptimeHistory, Snapshot, CustomMetrics})
 
 
 def gateway_with(*calls_there: RestCall, status: int = 200, text: str = BODY) -> SmallGateway:

@@ -1,0 +1,95 @@
+"""Sums up the findings: the level of the cluster, its headline, and what that means for writes."""
+
+from collections.abc import Sequence
+from typing import Final
+
+from helios_desktop.core.cluster.facts import Facts
+from helios_desktop.core.cluster.health import Finding, Health, Reachability, Writes
+from helios_desktop.core.cluster.rule import Scope
+from helios_desktop.core.cluster.rules import RULES
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.sentences import members_text, plural
+from helios_desktop.core.model.timestamps import NS
+
+_JOINING_NS: Final = 2 * NS
+"""For this long after a member was added, no report about it is expected."""
+_MAX_CAUSES: Final = 2
+
+
+def sum_up(facts: Facts, findings: Sequence[Finding], tolerance: int | None) -> tuple[Health, str, str]:
+    """Return the level, the headline and the detail. `findings` are sorted, most important first."""
+    problems = [one for one in findings if one.level is not Health.HEALTHY]
+    if not problems:
+        return _without_problem(facts, tolerance)
+    first, *others = problems
+    causes = [f"{one.headline}." for one in others if RULES[one.cause].scope is not Scope.EFFECT][:_MAX_CAUSES]
+    if first.level is Health.CRITICAL:
+        is_said = RULES[first.cause].scope is Scope.EFFECT or "writes" in first.headline.lower()
+        is_said = is_said or facts.writes.writes in (Writes.WORKING, Writes.IDLE)
+        return first.level, first.headline, " ".join([*causes, first.text, *[facts.writes.text] * (not is_said)])
+    writes = first.text if RULES[first.cause].scope is Scope.EFFECT else _writes_text(facts, tolerance)
+    return first.level, first.headline, " ".join([*causes, writes])
+
+
+def _writes_text(facts: Facts, tolerance: int | None) -> str:
+    text = facts.writes.text
+    if facts.writes.writes is Writes.UNKNOWN:
+        return "An election is in progress." if facts.leadership.exists is False else text
+    if any(one.reachability is Reachability.PARTITIONED for one in facts.members.values()):
+        side = [node for node, one in facts.members.items() if one.reachability is Reachability.REACHABLE]
+        if (
+            facts.writes.writes is Writes.WORKING
+            and len(facts.evidence.voters.intersection(side)) >= facts.evidence.quorum
+        ):
+            text = f"Writes work on {members_text(side)}."
+    if tolerance is None:
+        return text
+    if facts.writes.writes is Writes.IDLE:
+        return f"{text} The cluster tolerates {plural(tolerance, 'failure') if tolerance else 'no failure'}."
+    if tolerance:
+        return f"{text.removesuffix('.')}, and the cluster tolerates {plural(tolerance, 'failure')}."
+    if any(one.is_lost for one in facts.members.values()):
+        return f"{text} One more failure stops them."
+    return f"{text.removesuffix('.')}, but any failure stops them."
+
+
+def _may_go_on(incident: Incident, facts: Facts) -> bool:
+    """Return whether an incident has no finding only because the reports that showed it are missing."""
+    rule = RULES.get(incident.cause)
+    if rule is None or incident.back_ns is not None or incident.severity <= Severity.NOTICE:
+        return False
+    return not all(rule.can_see(facts, node) for node in incident.nodes if node in facts.members)
+
+
+def _without_problem(facts: Facts, tolerance: int | None) -> tuple[Health, str, str]:
+    """The cluster is only healthy if that is proved."""
+    state, evidence, leadership = facts.state, facts.evidence, facts.leadership
+    if any(not known.value.node and not known.value.is_confirmed for known in state.data_losses):
+        text = "The cluster reports less data than before. The next reports show whether it is lost."
+        return Health.UNKNOWN, "Data may be lost", text
+    if not evidence.valid:
+        return Health.UNKNOWN, "Unknown", f"No {state.server} is reporting. {facts.writes.text}"
+    if not leadership.exists:
+        is_election = leadership.exists is False
+        text = "An election is in progress." if is_election else "No member is known to lead."
+        return Health.UNKNOWN, "Unknown", f"{text} {facts.writes.text}"
+    leader = "There is a leader." if leadership.leader is None else f"{leadership.leader} is leader."
+    unknown = [
+        one
+        for node, one in facts.members.items()
+        if one.reachability is not Reachability.REACHABLE and not evidence.has_joined(node, _JOINING_NS)
+    ]
+    unseen = next((one for one in state.open_incidents if _may_go_on(one, facts)), None)
+    if not unknown and unseen is not None:
+        return Health.UNKNOWN, "Unknown", f"{leader} Whether this is over is unknown: {unseen.sentence}"
+    if not unknown and facts.writes.writes is not Writes.UNKNOWN:
+        return Health.HEALTHY, "Healthy", f"{leader} {_writes_text(facts, tolerance)}"
+    sentences = [leader]
+    if len(unknown) == 1 and unknown[0].reason is not None:
+        sentences.append(unknown[0].reason.text)
+    elif unknown:
+        sentences.append(f"Whether {members_text([one.id for one in unknown])} take part is unknown.")
+    if facts.writes.writes is Writes.WORKING:
+        return Health.UNKNOWN, "Writes work", " ".join(sentences)
+    return Health.UNKNOWN, "Unknown", " ".join([*sentences, facts.writes.text])

@@ -1,0 +1,70 @@
+"""What the rules about lost and restarted members have in common."""
+
+from collections.abc import Iterator
+from typing import Final
+
+from helios_desktop.core.cluster.facts import Facts
+from helios_desktop.core.cluster.health import Finding, MemberHealth, Reachability
+from helios_desktop.core.cluster.state import MemberChange, ObserverState
+from helios_desktop.core.model.observation import RECEIVING, Cause, Phase
+from helios_desktop.core.model.timestamps import NS
+
+JUST_NOW_NS: Final = 3 * NS
+"""For this long, a restart is a finding."""
+SETTLED_NS: Final = 7 * NS
+"""After this time without a report, none is merely late."""
+PLANNED_NS: Final = 60 * NS
+"""In maintenance, a member is started within this time."""
+CRASH_LOOP_NS: Final = 300 * NS
+CRASH_LOOP_RESTARTS: Final = 3
+"""So many restarts of one member within `CRASH_LOOP_NS` are no maintenance."""
+
+
+def changes(facts: Facts, kind: str, within_ns: int, node: str = "") -> list[MemberChange]:
+    """Return the changes of one kind that were seen within that time, oldest first; by default of all members."""
+    since_ns = facts.now_ns - within_ns
+    return [one for one in facts.state.changes if one.kind == kind and one.at_ns > since_ns and node in ("", one.node)]
+
+
+def is_awaited(facts: Facts, node: str) -> bool:
+    """Return whether a member has never run: its cluster says so, or it was added and has never responded."""
+    if node not in facts.members:
+        return False
+    added = [one.at_ns for one in facts.state.changes if one.kind == "added" and one.node == node]
+    if not added or facts.members[node].reachability is not Reachability.UNREACHABLE or node in facts.evidence.valid:
+        return not facts.state.members[node].is_started
+    spans = (span for span in facts.state.role_spans.get(node, ()) if span.since_ns >= added[-1])
+    return all(span.reachability is not Reachability.REACHABLE for span in spans)
+
+
+def lost_members(facts: Facts, reachability: Reachability = Reachability.UNREACHABLE) -> Iterator[MemberHealth]:
+    """Yield the members that were started and are lost in this way."""
+    if facts.evidence.duplicates:
+        return  # each report can be about the wrong member
+    for node, member in facts.members.items():
+        if member.reachability is reachability and not is_awaited(facts, node):
+            yield member
+
+
+def loss(member: MemberHealth, text: str, *, is_probable: bool = False) -> Finding:
+    """Return a finding about a lost member."""
+    evidence = None if member.reason is None else member.reason.evidence
+    return Finding(nodes=(member.id,), text=text, evidence=evidence, since_ns=member.since_ns, is_probable=is_probable)
+
+
+def is_closed(observer: ObserverState) -> bool:
+    """Return whether the server has closed the connection, or refuses it. The system does so if a process ends."""
+    return observer.is_refused or (observer.phase not in RECEIVING and observer.cause is Cause.SERVER_CLOSED)
+
+
+def is_silent(observer: ObserverState, now_ns: int) -> bool:
+    """Return whether a connection to the server is open, on which nothing arrives."""
+    if observer.cause is Cause.NO_RESPONSE:
+        return True
+    if observer.capabilities.is_own_process:
+        return False  # its source tests whether the machine accepts connections
+    if observer.cause in (Cause.SILENT, Cause.TIMEOUT):
+        return True
+    waited_ns = now_ns - (observer.since_ns or 0)
+    is_waiting = observer.phase is not Phase.BACKOFF and waited_ns > observer.capabilities.contact_timeout_ns
+    return is_waiting and now_ns - (observer.last_ns or 0) > SETTLED_NS

@@ -1,0 +1,91 @@
+"""A member misses links to peers that run and take part. A cut and heavy packet loss look the same."""
+
+from collections.abc import Iterator
+from typing import Final
+
+from helios_desktop.core.cluster.facts import Facts
+from helios_desktop.core.cluster.health import LOST, Finding
+from helios_desktop.core.cluster.measured import measured_members
+from helios_desktop.core.cluster.rule import Graph, Rule, Step, is_measured
+from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.model.timestamps import NS
+
+_RECONNECT_NS: Final = 30 * NS
+"""After a member is back, its peers can take this long to give up their old connections to it. 17 s were measured."""
+_FIRST_LINK_NS: Final = 6 * NS
+"""Even if they had all links since, it may take this long: the count is only an upper limit."""
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    for node, report in measured_members(facts):
+        missing, since_ns = facts.evidence.missing_links(node), report.measurements[-1].links_since_ns
+        if not missing or since_ns is None or len(report.measurements) < 2:
+            continue
+        # The link to a member that fails is missing before anything else shows that, so the first count is not enough.
+        before, peers = report.measurements[-2], sum(one.is_started for one in facts.state.members.values()) - 1
+        if facts.incident(node, "broken_link") is None and (before.links is None or before.links >= peers):
+            continue
+        complete = (one.at_ns for one in report.measurements if (one.links or 0) >= peers)
+        settled_ns = min(since_ns - _FIRST_LINK_NS, max([facts.now_ns - _RECONNECT_NS, *complete]))
+        absent = {one for one in facts.members if not _took_part(facts, one, since_ns, settled_ns)}
+        absent |= {one for one, observer in facts.evidence.valid.items() if observer.report.reported_ns <= before.at_ns}
+        if node not in absent and missing > len(absent):
+            text = f"{node} misses {plural(missing - len(absent), 'link')} to members that run."
+            yield Finding(nodes=(node,), text=text, evidence=report.measured, since_ns=since_ns)
+
+
+def _took_part(facts: Facts, node: str, since_ns: int, settled_ns: int) -> bool:
+    """Return whether a member has responded since `since_ns`, and was neither lost nor started after `settled_ns`."""
+    if facts.members[node].is_lost or not facts.evidence.is_running(node, since_ns):
+        return False
+    if facts.leadership.exists and facts.evidence.has_no_leader(node):
+        return False  # it is about to count as partitioned
+    started = facts.evidence.observers[node].report.started_ns
+    if started is not None and started.value > settled_ns:
+        return False
+    for span in reversed(facts.state.role_spans.get(node, ())):
+        if span.role is None or span.reachability in LOST:
+            return False
+        if span.since_ns <= settled_ns:
+            break
+    return True
+
+
+def _counts_links(facts: Facts, node: str) -> bool:
+    """Return whether the member has all links that it can have."""
+    if not is_measured(facts, node) or facts.evidence.measurements(node)[-1].links is None:
+        return False
+    return facts.evidence.missing_links(node) <= sum(member.is_lost for member in facts.members.values())
+
+
+RULE = Rule(
+    name="broken_link",
+    condition=_find,
+    rank=32,
+    label="Links fail",
+    active="links of {nodes} fail",
+    resolved="links of {nodes} failed{duration}",
+    question="What interrupted the network between these members?",
+    advice=(
+        Step(
+            "Check the peer connections of {nodes} for packet loss and firewall rules,",
+            "in both directions. An election can need these links.",
+            "ping -c 50 -i 0.2 {host}",
+        ),
+        Step(
+            "Look for rejected connections in the log of {node}.", command="journalctl -u {unit} | grep -i peer | tail"
+        ),
+        Step("Do not restart the leader meanwhile.", "The others may be unable to elect a new one."),
+    ),
+    graphs=(
+        Graph(
+            "links",
+            "Links",
+            "",
+            "How many links to its peers each member has at most, by their heartbeats.",
+            lambda report: report.measurements[-1].links,
+        ),
+    ),
+    can_see=_counts_links,
+    disturbs=True,
+)

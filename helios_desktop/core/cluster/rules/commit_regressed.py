@@ -1,0 +1,46 @@
+"""The commit index of a running process went down, which Raft rules out (Raft paper §5.4)."""
+
+from collections.abc import Iterator
+
+from helios_desktop.core.cluster.facts import Facts
+from helios_desktop.core.cluster.health import Finding, Health
+from helios_desktop.core.cluster.rule import Rule, Step
+from helios_desktop.core.model.formatting import count_text
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    for node, observer in facts.evidence.valid.items():
+        report = observer.report
+        # Before this connection, it may have been another process.
+        statuses = [one for one in report.statuses if one.at_ns >= (observer.opened_ns or 0)]
+        indices = [one.commit_index for one in statuses if one.commit_index is not None]
+        incident = facts.incident(node, "commit_regressed")
+        highest = max(0, 0 if incident is None else int(incident.value or 0), *indices)
+        # One status can be late, and only a later uptime shows that there was no restart.
+        if len(indices) < 2 or max(indices[-2:]) >= highest or report.status is None:
+            continue
+        if incident is not None or report.started_ns is None or report.started_ns.at_ns >= statuses[-2].at_ns:
+            yield Finding(
+                nodes=(node,),
+                text=f"{node} reports the commit index {count_text(indices[-1])}, without a restart.",
+                level=Health.CRITICAL,
+                evidence=report.status.observation,
+                since_ns=statuses[-2].at_ns,
+                detail=count_text(highest),
+                value=highest,
+            )
+
+
+RULE = Rule(
+    name="commit_regressed",
+    condition=_find,
+    rank=7,
+    label="Commit index fell",
+    active="the commit index of {nodes} fell below {detail}",
+    resolved="the commit index of {nodes} was below {detail}{duration}",
+    question="Did another process respond under that name, or was its data replaced while it ran?",
+    advice=(
+        Step("Back up the data of all members", "before you change anything.", "{etcdctl} snapshot save backup.db"),
+        Step("Find out which process responds for {node},", "and save its log from {at} on."),
+    ),
+)

@@ -1,0 +1,47 @@
+"""A member is restarted again and again."""
+
+from collections.abc import Iterator
+from typing import Final
+
+from helios_desktop.core.cluster.facts import Facts
+from helios_desktop.core.cluster.health import Finding
+from helios_desktop.core.cluster.losses import CRASH_LOOP_NS, CRASH_LOOP_RESTARTS, changes
+from helios_desktop.core.cluster.rule import Rule, Step
+from helios_desktop.core.model.timestamps import NS
+
+_STEADY_NS: Final = 20 * NS
+"""The loop is over when the member has run for this long, and for twice the time between its restarts."""
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    for node, member in facts.members.items():
+        restarts = changes(facts, "restarted", CRASH_LOOP_NS, node)
+        if len(restarts) < CRASH_LOOP_RESTARTS:
+            continue
+        first, last = restarts[0], restarts[-1]
+        interval_ns = (last.at_ns - first.at_ns) // (len(restarts) - 1)
+        if member.is_lost or facts.now_ns - last.at_ns < max(_STEADY_NS, 2 * interval_ns):
+            count = len(restarts)
+            text = f"{node} was restarted {count} times within {CRASH_LOOP_NS // NS // 60} minutes."
+            detail = f"{count} restarts"
+            yield Finding(nodes=(node,), text=text, since_ns=first.after_ns, detail=detail, value=count)
+
+
+RULE = Rule(
+    name="crash_loop",
+    condition=_find,
+    rank=10,
+    label="Crash loop",
+    active="{nodes} {is} in a crash loop ({detail})",
+    resolved="{nodes} {was} in a crash loop{duration} ({detail})",
+    question="Why did the process end again and again?",
+    advice=(
+        Step(
+            "Read the log of {nodes} before each restart, from {at} on.",
+            "Look for `panic` and `fatal`.",
+            "journalctl -u {unit} -n 500",
+        ),
+        Step("Check the system log of {host} for out-of-memory kills.", command="journalctl -k -g 'Out of memory'"),
+        Step("Check whether its disk is full, or a liveness probe restarts it.", command="df -h"),
+    ),
+)

@@ -1,0 +1,39 @@
+"""A member, or the whole cluster, came back with less than it had on disk."""
+
+from collections.abc import Iterator
+
+from helios_desktop.core.cluster.facts import Facts
+from helios_desktop.core.cluster.health import Finding, Health
+from helios_desktop.core.cluster.rule import Rule, Step
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    confirmed = [one for one in facts.state.data_losses if one.value.is_confirmed]
+    of_cluster = [one for one in confirmed if not one.value.node]
+    for found in of_cluster[-1:] or [one for one in confirmed if one.value.node in facts.members]:
+        node = found.value.node
+        yield Finding(
+            nodes=(node,) if node else (),
+            text=f"{node or 'The cluster'} came back with older data or none: {found.value.detail}.",
+            level=Health.DEGRADED if node else Health.CRITICAL,
+            evidence=found.observation,
+            since_ns=found.at_ns,
+            detail=found.value.detail,
+        )
+
+
+RULE = Rule(
+    name="data_lost",
+    condition=_find,
+    rank=1,
+    label="Data lost",
+    active="{nodes} lost data",
+    resolved="{nodes} lost data ({detail})",
+    question="Was a disk replaced, a folder deleted, or an older copy restored?",
+    advice=(
+        Step("Back up the data of all members", "before you change anything.", "{etcdctl} snapshot save backup.db"),
+        Step("If it is the whole cluster, stop writes and look for the old disks.", "New writes cannot be merged."),
+        Step("If it is one member, remove it from the cluster and add it again.", "It may have forgotten a vote."),
+    ),
+    is_permanent=True,
+)

@@ -1,0 +1,80 @@
+"""A member has work, but for 4 s it has neither synced its log nor sent anything. Mostly, its disk is the cause."""
+
+from collections.abc import Iterator, Sequence
+
+from helios_desktop.core.cluster.facts import Facts
+from helios_desktop.core.cluster.health import Finding
+from helios_desktop.core.cluster.measured import (
+    STANDS_NS,
+    covers,
+    measured_members,
+    per_second,
+    standstill,
+    start_ns,
+    unchanged,
+)
+from helios_desktop.core.cluster.rule import Graph, Rule, Step, takes_part
+from helios_desktop.core.model.report import Measurement, MemberReport, Role
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    if facts.incident(cause="lost_packets") is not None:
+        return  # a member whose connections are blocked sends and syncs nothing either
+    for node, report in measured_members(facts):
+        still = standstill(facts, report)
+        if covers(still) and _has_work(facts, node, report, still) and not facts.evidence.is_cut_off(node):
+            yield Finding(
+                nodes=(node,),
+                text=f"{node} runs and has work, but writes nothing to its disk.",
+                evidence=report.measured,
+                since_ns=start_ns(still),
+                is_probable=True,
+            )
+
+
+def _has_work(facts: Facts, node: str, report: MemberReport, still: Sequence[Measurement]) -> bool:
+    if not report.statuses or report.statuses[-1].has_leader is False:
+        return False
+    if len(facts.members) == 1:
+        return unchanged(report, lambda one: one.applied_index)[0].at_ns <= still[-1].at_ns - STANDS_NS
+    contacts = facts.evidence.contacts(node).values() if node in facts.evidence.valid else ()
+    receives = any((contact.contact_ns or 0) >= start_ns(still) for contact in contacts)
+    return report.has_role(Role.LEADER) or receives or any(one.pending or one.failed for one in still)
+
+
+def _works(facts: Facts, node: str) -> bool:
+    """Return whether the member syncs or sends again. A hanging disk is quiet once the clients have given up."""
+    return takes_part(facts, node) and any(
+        one.syncs or one.sent_bytes for one in facts.evidence.measurements(node)[-2:]
+    )
+
+
+RULE = Rule(
+    name="disk_hangs",
+    condition=_find,
+    rank=22,
+    label="Disk hangs",
+    active="the disk of {nodes} {probably}hangs",
+    resolved="the disk of {nodes} {probably}hung{duration}",
+    question="Why did the disk not complete any write?",
+    advice=(
+        Step(
+            "Check whether the disk of {nodes} completes writes.",
+            "A disk that hangs is busy without any.",
+            "iostat -x 1 5",
+        ),
+        Step("Look for errors of the disk or its storage since {at}.", command="dmesg -T | tail -n 50"),
+        Step("Do not delete the data of {nodes}.", "A member continues by itself when its disk works again."),
+    ),
+    graphs=(
+        Graph(
+            "syncs",
+            "Log syncs",
+            "/s",
+            "How often each member syncs its log to the disk. Each write needs a sync on a majority.",
+            lambda report: per_second(report, lambda one: one.syncs),
+        ),
+    ),
+    can_see=_works,
+    disturbs=True,
+)

@@ -1,0 +1,36 @@
+"""Two processes claim one member id: one configuration error, not a stream of role changes."""
+
+from collections import Counter
+from collections.abc import Iterator
+
+from helios_desktop.core.cluster.facts import Facts
+from helios_desktop.core.cluster.health import Finding
+from helios_desktop.core.cluster.rule import Rule, Scope, Step
+from helios_desktop.core.cluster.state import NOT_CONNECTED
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    nodes = set(facts.evidence.duplicates)
+    if (incident := facts.incident(cause="duplicate_id")) is not None:
+        # Both can be followers for a while, which looks like one member with two addresses.
+        claims = Counter(one.node for one in facts.state.observers.values() if one.phase not in NOT_CONNECTED)
+        nodes.update(node for node in incident.nodes if claims[node] > 1)
+    if nodes:
+        text = "This is a configuration error. Until it is fixed, the health of the cluster is uncertain."
+        yield Finding(nodes=tuple(sorted(nodes)), text=text)
+
+
+RULE = Rule(
+    name="duplicate_id",
+    condition=_find,
+    scope=Scope.CONDITION,
+    rank=4,
+    label="Duplicate id",
+    active="two members claim the id {nodes}",
+    resolved="two members claimed the id {nodes}{duration}",
+    question="Why did two processes have the same id?",
+    advice=(
+        Step("Find out which processes use the id {node}.", command="{etcdctl} member list -w table"),
+        Step("Give one of them another id.", "Until then, reports about {node} are uncertain."),
+    ),
+)

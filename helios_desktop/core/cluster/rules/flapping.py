@@ -1,0 +1,71 @@
+"""Leadership changes again and again, although no leader has stopped."""
+
+from collections.abc import Iterator
+from itertools import pairwise
+from typing import Final
+
+from helios_desktop.core.cluster.facts import Facts
+from helios_desktop.core.cluster.health import Finding
+from helios_desktop.core.cluster.leadership import find_elections
+from helios_desktop.core.cluster.losses import SETTLED_NS, changes, is_closed
+from helios_desktop.core.cluster.rule import Rule, Scope, Step
+from helios_desktop.core.cluster.state import LeadershipSpan
+from helios_desktop.core.model.timestamps import NS
+
+_WINDOW_NS: Final = 60 * NS
+_ELECTIONS: Final = 3
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    incident = facts.incident(cause="flapping")
+    window_ns = facts.now_ns - _WINDOW_NS
+    elections = find_elections(facts.state, window_ns if incident is None else min(window_ns, incident.since_ns - 1))
+    if len(elections) < _ELECTIONS or facts.evidence.duplicates:
+        return
+    before = {span: old for old, span in pairwise(facts.state.leaderships)}
+    times_ns = [one.since_ns for one in elections if one in before and not _has_stopped(facts, before[one], one)]
+    times_ns = [at_ns for at_ns in times_ns if incident is not None or not _is_partitioned(facts, at_ns)]
+    if sum(at_ns > window_ns for at_ns in times_ns) >= _ELECTIONS:
+        detail = f"{len(times_ns)} elections"
+        text = f"There were {detail}, although no leader had stopped."
+        yield Finding(text=text, since_ns=times_ns[0], detail=detail, value=len(times_ns))
+
+
+def _is_partitioned(facts: Facts, at_ns: int) -> bool:
+    """Return whether a partition explains an election: a member without a leader keeps raising the term."""
+    incidents = (*facts.state.open_incidents, *facts.state.recent_incidents)
+    return any(
+        one.cause == "partitioned"
+        and not one.is_probable
+        and one.since_ns <= at_ns <= (one.until_ns or at_ns) + SETTLED_NS
+        for one in incidents
+    )
+
+
+def _has_stopped(facts: Facts, old: LeadershipSpan, new: LeadershipSpan) -> bool:
+    """Return whether the old leader was stopped around that election. It can hand over just before it ends."""
+    observer = facts.evidence.observers.get(old.leader)
+    if old.leader not in facts.members:
+        return True
+    if observer is not None and (observer.report.stopped is not None or is_closed(observer)):
+        return observer.report.reported_ns < new.since_ns + SETTLED_NS
+    restarts = changes(facts, "restarted", facts.now_ns - old.since_ns, old.leader)
+    return any(one.after_ns < new.since_ns + SETTLED_NS for one in restarts)
+
+
+RULE = Rule(
+    name="flapping",
+    condition=_find,
+    scope=Scope.CONDITION,
+    rank=50,
+    label="Unstable leadership",
+    active="leadership is unstable ({detail})",
+    resolved="leadership was unstable{duration} ({detail})",
+    question="Why did the leaders lose their followers?",
+    advice=(
+        Step("Compare the round trips with the election timeout.", "Heartbeats must be much faster."),
+        Step("Check the load and the disk of each member that was leader.", command="vmstat 1 5; iostat -x 1 5"),
+    ),
+    graphs=("term",),
+    disturbs=True,
+)

@@ -1,0 +1,32 @@
+"""Members were dropped from the list without the consent of a quorum, as by `--force-new-cluster`."""
+
+from collections.abc import Iterator
+
+from helios_desktop.core.cluster.facts import Facts
+from helios_desktop.core.cluster.health import Finding
+from helios_desktop.core.cluster.rule import Rule, Step
+from helios_desktop.core.model.event_types import Severity
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    text = "No quorum agreed to the new member list. Writes that only the dropped members had are lost."
+    for change in facts.state.changes:
+        if change.kind == "dropped" and change.node in facts.members:
+            yield Finding(nodes=(change.node,), text=text, since_ns=change.at_ns, severity=Severity.CRITICAL)
+
+
+RULE = Rule(
+    name="forced_cluster",
+    condition=_find,
+    rank=6,
+    label="Dropped",
+    active="a new cluster was forced, without {nodes}",
+    resolved="a new cluster was forced, without {nodes}",
+    question="Who forced a new cluster, and which writes did the dropped members have?",
+    advice=(
+        Step("Do not start the dropped members with their old data.", "They could form a second cluster."),
+        Step("Back up the data of all members, also of the dropped ones.", command="{etcdctl} snapshot save backup.db"),
+        Step("Remove the option that forced the cluster,", "or the next restart drops all members again."),
+        Step("Then add the other members again, one after the other."),
+    ),
+)

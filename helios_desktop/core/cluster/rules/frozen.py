@@ -1,0 +1,43 @@
+"""The process of a member exists, but does nothing. A machine that is cut off from everyone can look the same."""
+
+from collections.abc import Iterator
+
+from helios_desktop.core.cluster.facts import Facts
+from helios_desktop.core.cluster.health import Finding
+from helios_desktop.core.cluster.hindsight import in_hindsight
+from helios_desktop.core.cluster.losses import is_silent, loss, lost_members
+from helios_desktop.core.cluster.rule import Rule, Step
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    for member in lost_members(facts):
+        observer = facts.evidence.observers.get(member.id)
+        # A process that is starting does not respond either.
+        if observer is not None and is_silent(observer, facts.now_ns) and not _was_refused(facts, member.id):
+            yield loss(member, f"{member.id} does not refuse connections, but does not respond.", is_probable=True)
+    yield from in_hindsight(facts, "frozen")
+
+
+def _was_refused(facts: Facts, node: str) -> bool:
+    incident = facts.incident(node, "stopped") or facts.incident(node, "crash_loop")
+    return incident is not None and incident.back_ns is None and facts.evidence.capabilities.is_own_process
+
+
+RULE = Rule(
+    name="frozen",
+    condition=_find,
+    rank=24,
+    label="Frozen",
+    active="{nodes} {is} {probably}frozen",
+    resolved="{nodes} {was} {probably}frozen{duration}",
+    question="Why did the process not respond?",
+    advice=(
+        Step("Check whether {host} responds,", "and whether it swaps or its disk hangs.", "vmstat 1 5"),
+        Step(
+            "Check whether the process of {nodes} is paused.",
+            "Its state is T if it is, and D while it waits for a disk.",
+            "ps -eo pid,stat,comm | awk '$2 ~ /^[TD]/'",
+        ),
+        Step("If only the process hangs, restart it.", "Its data is on disk."),
+    ),
+)

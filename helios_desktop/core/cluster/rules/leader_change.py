@@ -1,0 +1,36 @@
+"""Another leader was elected.
+
+A transfer and an election after a short pause or a few lost packets look the same, so this names no cause.
+"""
+
+from collections.abc import Iterator
+
+from helios_desktop.core.cluster.facts import Facts
+from helios_desktop.core.cluster.health import Finding, Health
+from helios_desktop.core.cluster.leadership import find_elections
+from helios_desktop.core.cluster.rule import Rule, Scope, Step
+from helios_desktop.core.model.sentences import as_sentence
+from helios_desktop.core.model.timestamps import NS
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    elected = find_elections(facts.state, facts.now_ns - 7 * NS)
+    earlier = [span for span in facts.state.leaderships[-20:] if elected and span.since_ns < elected[-1].since_ns]
+    if earlier:
+        old, new = earlier[-1].leader, elected[-1].leader
+        detail = f"leadership moved from {old} to {new}" if old != new else f"{new} was elected again"
+        yield Finding(text=as_sentence(detail, new), level=Health.HEALTHY, since_ns=elected[-1].since_ns, detail=detail)
+
+
+RULE = Rule(
+    name="leader_change",
+    condition=_find,
+    scope=Scope.EFFECT,
+    rank=99,
+    label="New leader",
+    active="{detail}",
+    resolved="{detail}",
+    question="Was the change of the leader planned?",
+    advice=(Step("If it was not planned, check the log of the old leader before {at}", "for pauses and timeouts."),),
+    graphs=("term",),
+)

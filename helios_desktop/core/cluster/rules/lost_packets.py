@@ -1,0 +1,63 @@
+"""A follower responds to heartbeats, but gets none of the leader's entries. Mostly, large packets are dropped (MTU)."""
+
+from collections.abc import Iterator
+
+from helios_desktop.core.cluster.facts import Facts
+from helios_desktop.core.cluster.health import Finding
+from helios_desktop.core.cluster.measured import covers, measured_members, start_ns, streak
+from helios_desktop.core.cluster.rule import Rule, Step, takes_part
+from helios_desktop.core.model.timestamps import NS
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    leader = facts.leadership.leader
+    led = None if leader is None else facts.evidence.status(leader)
+    if leader is None or led is None:
+        return
+    reports = dict(measured_members(facts))
+    do_writes_wait = any(report.measurements[-1].pending for report in reports.values())
+    for node, report in reports.items():
+        status = facts.evidence.status(node)
+        if node == leader or status is None or (status.leader, status.term) != (leader, led.term):
+            continue
+        empty = streak(report, lambda one: one.sent_bytes and not one.syncs and not one.is_receiving_snapshot)
+        if not covers(empty) or not (do_writes_wait or (led.commit_index or 0) > (status.commit_index or 0)):
+            continue
+        # The entry must have had time to arrive.
+        within = (one for one in facts.evidence.measurements(leader) if one.at_ns <= empty[-1].at_ns - NS)
+        if synced := [one for one in within if one.syncs and (one.since_ns or 0) >= start_ns(empty) - NS // 2]:
+            yield Finding(
+                nodes=(node,),
+                text=f"{node} responds to {leader}, but gets none of its entries.",
+                evidence=report.measured,
+                since_ns=start_ns(synced),
+                is_probable=True,
+            )
+
+
+def _gets_entries(facts: Facts, node: str) -> bool:
+    """Return whether entries arrive again, and the loss has not just moved to another member."""
+    is_whole = all(takes_part(facts, one) for one in (node, *facts.evidence.valid))
+    return is_whole and any(one.syncs for one in facts.evidence.measurements(node)[-2:])
+
+
+RULE = Rule(
+    name="lost_packets",
+    condition=_find,
+    rank=31,
+    label="Losing packets",
+    active="packets to {nodes} are {probably}lost",
+    resolved="packets to {nodes} were {probably}lost{duration}",
+    question="Where on the way are large packets dropped?",
+    advice=(
+        Step(
+            "Send a large packet from the leader's machine to {host}.",
+            "If only small ones arrive, the MTU is too high for a tunnel or a switch on the way.",
+            "ping -c 3 -M do -s 1472 {host}",
+        ),
+        Step("Compare the MTU of the members with that of the path,", "and let ICMP through.", "tracepath {host}"),
+    ),
+    graphs=("syncs",),
+    can_see=_gets_entries,
+    disturbs=True,
+)

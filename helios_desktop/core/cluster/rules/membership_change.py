@@ -1,0 +1,53 @@
+"""Members are added or removed."""
+
+from collections.abc import Iterator
+from typing import Final
+
+from helios_desktop.core.cluster.facts import Facts
+from helios_desktop.core.cluster.health import Finding, Health
+from helios_desktop.core.cluster.losses import PLANNED_NS, changes, is_awaited
+from helios_desktop.core.cluster.rule import Rule, Scope, Step
+from helios_desktop.core.model.sentences import members_text
+from helios_desktop.core.model.timestamps import NS
+
+_PAUSE_NS: Final = 20 * NS
+"""Changes that follow each other within this time belong together."""
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    waiting = [one for one in changes(facts, "added", PLANNED_NS) if is_awaited(facts, one.node)]
+    recent = [*waiting, *changes(facts, "added", _PAUSE_NS), *changes(facts, "removed", _PAUSE_NS)]
+    if not recent:
+        return
+    incident = facts.incident(cause="membership_change")
+    since_ns = min(one.at_ns for one in recent) if incident is None else incident.since_ns
+    phrases = []
+    for kind in ("removed", "added"):
+        found = changes(facts, kind, facts.now_ns - since_ns + NS)
+        if names := sorted({one.node for one in found}):
+            phrases.append(f"{members_text(names)} {kind}")
+    text = "The member list was changed."
+    if waiting:
+        text = f"{waiting[0].node} takes no part yet."
+    level = Health.DEGRADED if waiting else Health.HEALTHY
+    yield Finding(text=text, level=level, since_ns=since_ns, detail=", ".join(phrases))
+
+
+RULE = Rule(
+    name="membership_change",
+    condition=_find,
+    scope=Scope.CONDITION,
+    rank=12,
+    label="Membership change",
+    active="the members are being changed ({detail})",
+    resolved="the members were changed ({detail})",
+    question="Was the change of the members planned?",
+    advice=(
+        Step(
+            "Start each new member before the next change.",
+            "Unless it is a learner, the quorum counts its vote already.",
+            "{etcdctl} member list -w table",
+        ),
+    ),
+    is_planned=True,
+)

@@ -1,0 +1,35 @@
+"""So many members have no leader that the others cannot have one (Raft paper §5.2)."""
+
+from collections.abc import Iterator
+
+from helios_desktop.core.cluster.facts import Facts
+from helios_desktop.core.cluster.health import Finding, Health, Writes
+from helios_desktop.core.cluster.rule import Rule, Scope, Step
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    if facts.writes.writes is Writes.STOPPED and facts.leadership.exists is False:
+        evidence = facts.evidence
+        left = sum(not facts.members[node].is_lost for node in evidence.voters)
+        text = "No candidate gets the votes of a majority."
+        if left < evidence.quorum:
+            text = f"{left} of {len(evidence.voters)} members can be reached; a leader needs {evidence.quorum}."
+        yield Finding(text=text, level=Health.CRITICAL, since_ns=facts.outage_since_ns)
+
+
+RULE = Rule(
+    name="no_leader",
+    condition=_find,
+    scope=Scope.EFFECT,
+    rank=90,
+    label="No leader",
+    active="no leader, writes are stopped",
+    resolved="there was no leader",
+    question="Why was no leader elected?",
+    advice=(
+        Step("Check that the members run and reach each other.", "A leader needs the votes of a majority."),
+        Step("Compare the status of all members.", "", "{etcdctl} endpoint status --cluster -w table"),
+        Step("Look for election timeouts in the log of each member from {at} on."),
+    ),
+    graphs=("term",),
+)

@@ -1,0 +1,55 @@
+"""The cluster refuses writes because a database reached its quota. The alarm stays when there is space again."""
+
+from collections.abc import Iterator
+
+from helios_desktop.core.cluster.facts import Facts
+from helios_desktop.core.cluster.health import Finding, Health
+from helios_desktop.core.cluster.measured import FREE_SPACE, NEARLY_FULL, find_alarm, measured_members, quota_share
+from helios_desktop.core.cluster.rule import Rule, Step
+from helios_desktop.core.model.formatting import with_unit
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    alarm = find_alarm(facts, "no_space")
+    if alarm is None:
+        return
+    shares = {node: share for node, report in measured_members(facts) if (share := quota_share(report)) is not None}
+    fullest = max(shares, key=shares.__getitem__, default=None)
+    detail, text = "space alarm", f"{alarm.value.node or 'A member'} has raised an alarm for lack of space."
+    if fullest is not None and shares[fullest] >= NEARLY_FULL:
+        detail, text = "full database", f"The database of {fullest} is full: it has reached its quota."
+    elif alarm.value.node in shares:
+        text += f" Its database uses only {with_unit(round(100 * shares[alarm.value.node]), '%')} of its quota now."
+    yield Finding(
+        text=f"{text} Reading and deleting still work. Writes are refused until the alarm is disarmed.",
+        level=Health.CRITICAL,
+        evidence=alarm.observation,
+        since_ns=alarm.at_ns,
+        detail=detail,
+    )
+
+
+RULE = Rule(
+    name="no_space",
+    condition=_find,
+    rank=5,
+    label="No space",
+    active="writes are refused ({detail})",
+    resolved="writes were refused ({detail})",
+    question="How does the database get space again?",
+    advice=(
+        Step(
+            "Compare the size of each database with its quota.",
+            "If all have space, only disarm the alarm.",
+            "{etcdctl} endpoint status --cluster -w table",
+        ),
+        *FREE_SPACE,
+        Step(
+            "Finally, disarm the alarm.",
+            "Writes are refused until then, even if there is space again.",
+            "{etcdctl} alarm disarm",
+        ),
+    ),
+    graphs=("quota",),
+    disturbs=True,
+)

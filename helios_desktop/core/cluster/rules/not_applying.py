@@ -1,0 +1,60 @@
+"""A member has committed entries, but has applied none of them for 5 s."""
+
+from collections.abc import Iterator
+from typing import Final
+
+from helios_desktop.core.cluster.facts import Facts
+from helios_desktop.core.cluster.health import Finding
+from helios_desktop.core.cluster.measured import covers, standstill, unchanged
+from helios_desktop.core.cluster.rule import Rule, Step, takes_part
+from helios_desktop.core.model.formatting import count_text
+from helios_desktop.core.model.timestamps import NS
+
+_STUCK_NS: Final = 9 * NS // 2
+"""Five periods of one second, which can be a little short."""
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    for node, observer in facts.evidence.valid.items():
+        report, status = observer.report, facts.evidence.status(node)
+        if status is None or not status.unapplied or not report.statuses or covers(standstill(facts, report)):
+            continue
+        if any(one.is_defragmenting or one.is_receiving_snapshot for one in facts.evidence.measurements(node)[-2:]):
+            continue
+        stuck = unchanged(report, lambda one: (one.applied_index, one.unapplied > 0))
+        if len(stuck) > 2 and status.after_ns - stuck[0].at_ns >= _STUCK_NS:
+            yield Finding(
+                nodes=(node,),
+                text=f"{node} has applied none of the committed entries after {status.applied_index}.",
+                evidence=report.last_report,
+                since_ns=stuck[0].after_ns,
+                detail=f"{count_text(status.unapplied)} behind",
+                value=status.unapplied,
+            )
+
+
+def _reports_status(facts: Facts, node: str) -> bool:
+    return takes_part(facts, node) and facts.evidence.status(node) is not None
+
+
+RULE = Rule(
+    name="not_applying",
+    condition=_find,
+    rank=36,
+    label="Applies nothing",
+    active="{nodes} {is} not applying entries",
+    resolved="{nodes} {was} not applying entries{duration}",
+    question="Which request, or which disk, kept the member from applying entries?",
+    advice=(
+        Step(
+            "Read the log of {node} since {at}.",
+            "A very expensive request or a compaction can block all later ones.",
+            "journalctl -u {unit} -n 100",
+        ),
+        Step("Check the disk that has its database.", command="iostat -x 1 5"),
+        Step("Send clients to {peers} meanwhile.", "A member that applies nothing has old data."),
+    ),
+    graphs=("lag",),
+    can_see=_reports_status,
+    disturbs=True,
+)

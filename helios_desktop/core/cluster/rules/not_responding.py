@@ -1,0 +1,33 @@
+"""A member reports to the monitor, but does not respond to the leader, and nothing shows why yet."""
+
+from collections.abc import Iterator
+
+from helios_desktop.core.cluster.facts import Facts
+from helios_desktop.core.cluster.health import Finding
+from helios_desktop.core.cluster.losses import loss, lost_members
+from helios_desktop.core.cluster.rule import Rule, Step
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    for member in lost_members(facts):
+        if (
+            facts.evidence.capabilities.is_own_process
+            and member.id in facts.evidence.valid
+            and member.reason is not None
+        ):
+            yield loss(member, member.reason.text)
+
+
+RULE = Rule(
+    name="not_responding",
+    condition=_find,
+    rank=45,
+    label="Takes no part",
+    active="{nodes} run{s}, but take{s} no part",
+    resolved="{nodes} ran, but took no part{duration}",
+    question="What kept the member from responding?",
+    advice=(
+        Step("Check the disk of {nodes}.", "A member that waits for it responds to no peer.", "iostat -x 1 5"),
+        Step("Check its network to {peers},", "in both directions, and also with large packets."),
+    ),
+)

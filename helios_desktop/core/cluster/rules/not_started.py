@@ -1,0 +1,32 @@
+"""A member was added a while ago, and has never run."""
+
+from collections.abc import Iterator
+
+from helios_desktop.core.cluster.facts import Facts
+from helios_desktop.core.cluster.health import Finding
+from helios_desktop.core.cluster.losses import PLANNED_NS, changes, is_awaited
+from helios_desktop.core.cluster.rule import Rule, Step
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    for node, listed in facts.state.members.items():
+        if is_awaited(facts, node) and not changes(facts, "added", PLANNED_NS, node):
+            text = f"{node} is in the member list, but has never responded."
+            yield Finding(
+                nodes=(node,), text=text, since_ns=facts.members[node].since_ns, is_probable=listed.is_started
+            )
+
+
+RULE = Rule(
+    name="not_started",
+    condition=_find,
+    rank=14,
+    label="Not started",
+    active="{nodes} {was} added, but {has} {probably}not been started",
+    resolved="{nodes} {was} added, but {probably}not started{duration}",
+    question="Why was the new member not started?",
+    advice=(
+        Step("Start the new member.", "Unless it is a learner, the quorum counts its vote already."),
+        Step("If it was added by mistake, remove it again.", command="{etcdctl} member remove {member_id}"),
+    ),
+)

@@ -1,0 +1,63 @@
+"""A member applies entries more slowly than they are committed, although its disk is fast."""
+
+from collections.abc import Iterator
+from typing import Final
+
+from helios_desktop.core.cluster.facts import Facts
+from helios_desktop.core.cluster.health import Finding
+from helios_desktop.core.cluster.measured import measured_members, unchanged
+from helios_desktop.core.cluster.rule import Graph, Rule, Step, is_measured
+from helios_desktop.core.cluster.writes import is_behind
+from helios_desktop.core.model.formatting import count_text
+
+_FAST_SYNC_MS: Final = 50
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    for node, report in measured_members(facts):
+        synced = [one for one in report.measurements[-3:] if one.sync_ms is not None]
+        if not synced or synced[-1].is_receiving_snapshot or min(one.sync_ms or 0 for one in synced) >= _FAST_SYNC_MS:
+            continue
+        behind = unchanged(report, lambda one: one.unapplied > 0)
+        # A member that applies nothing at all has another problem.
+        if is_behind(facts.evidence, node) and behind[0].applied_index != behind[-1].applied_index:
+            waiting = max(one.unapplied for one in behind)
+            yield Finding(
+                nodes=(node,),
+                text=f"{node} applies entries too slowly, although its disk is fast: up to {count_text(waiting)} wait.",
+                evidence=report.last_report,
+                since_ns=behind[0].after_ns,
+                detail=f"{count_text(waiting)} behind",
+                value=waiting,
+            )
+
+
+RULE = Rule(
+    name="overload",
+    condition=_find,
+    rank=38,
+    label="Overloaded",
+    active="{nodes} {is} overloaded",
+    resolved="{nodes} {was} overloaded{duration}",
+    question="Which client sent too many or too expensive requests?",
+    advice=(
+        Step(
+            "Look for slow requests in the log of {node} since {at}.",
+            "It names their keys and clients.",
+            "journalctl -u {unit} | grep -E 'took too long|request stats' | tail",
+        ),
+        Step("Slow down or stop the client that sends them.", "More members do not help: each applies every write."),
+    ),
+    graphs=(
+        Graph(
+            "pending",
+            "Waiting writes",
+            "",
+            "The writes that clients sent to each member, and that it has not applied yet.",
+            lambda report: report.measurements[-1].pending,
+        ),
+        "lag",
+    ),
+    can_see=is_measured,
+    disturbs=True,
+)

@@ -1,0 +1,69 @@
+"""Members are restarted one after the other, as in an upgrade."""
+
+from collections import Counter
+from collections.abc import Iterator
+from typing import Final
+
+from helios_desktop.core.cluster.facts import Facts
+from helios_desktop.core.cluster.health import Finding, Health, Reachability
+from helios_desktop.core.cluster.losses import CRASH_LOOP_NS, CRASH_LOOP_RESTARTS, JUST_NOW_NS, PLANNED_NS, changes
+from helios_desktop.core.cluster.rule import Rule, Step
+from helios_desktop.core.cluster.state import MemberChange
+from helios_desktop.core.model.timestamps import NS
+
+_PAUSE_NS: Final = 120 * NS
+"""The longest time between two restarts of one series."""
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    restarts = [one for one in changes(facts, "restarted", CRASH_LOOP_NS) if one.node in facts.members]
+    lost = [member for member in facts.members.values() if member.is_lost]
+    counts = Counter(one.node for one in restarts)
+    if not restarts or len(lost) > 1 or max(counts.values()) >= CRASH_LOOP_RESTARTS:
+        return
+    is_just_restarted = facts.now_ns - restarts[-1].at_ns < JUST_NOW_NS
+    if lost and not (is_just_restarted and lost[0].id == restarts[-1].node):
+        down_ns = lost[0].since_ns or facts.now_ns
+        if lost[0].reachability is Reachability.PARTITIONED or facts.now_ns - down_ns > PLANNED_NS:
+            return
+        restarts.append(MemberChange("restarted", lost[0].id, down_ns, facts.now_ns))
+    elif not is_just_restarted:
+        return
+    series = restarts[-1:]
+    for earlier in reversed(restarts[:-1]):
+        if series[-1].after_ns - earlier.at_ns > _PAUSE_NS:
+            break
+        if earlier.node != series[-1].node and _started_ns(facts, earlier) > series[-1].after_ns + NS:
+            return  # both were down at the same time
+        series.append(earlier)
+    nodes = tuple(sorted({one.node for one in series}))
+    if len(nodes) > 1:
+        text = "One member after the other is restarted, which looks like maintenance."
+        level = Health.DEGRADED if lost else Health.HEALTHY
+        yield Finding(nodes=nodes, text=text, level=level, since_ns=series[-1].after_ns)
+
+
+def _started_ns(facts: Facts, restart: MemberChange) -> int:
+    """Return when the new process started. That can be much earlier than it was seen."""
+    observer = facts.evidence.observers.get(restart.node)
+    started = None if observer is None else observer.report.started_ns
+    return restart.at_ns if started is None else min(restart.at_ns, started.value)
+
+
+RULE = Rule(
+    name="rolling_restart",
+    condition=_find,
+    rank=11,
+    label="Rolling restart",
+    active="rolling restart of {nodes}",
+    resolved="{nodes} {was} restarted one after the other",
+    question="Were the restarts planned?",
+    advice=(
+        Step(
+            "Restart the next member only when all are back.",
+            "Each member that is down costs a vote.",
+            "{etcdctl} endpoint status --cluster -w table",
+        ),
+    ),
+    is_planned=True,
+)

@@ -1,0 +1,108 @@
+"""At least three of the recent writes to a member's disk were slow, and at least 1 % of them."""
+
+from collections.abc import Iterator
+from typing import Final
+
+from helios_desktop.core.cluster.facts import Facts
+from helios_desktop.core.cluster.health import Finding
+from helios_desktop.core.cluster.measured import measured_members, per_second
+from helios_desktop.core.cluster.rule import Graph, Rule, Step, takes_part
+from helios_desktop.core.cluster.writes import STARVED_MS, has_slow_syncs, is_starved
+from helios_desktop.core.model.formatting import latency_text, two_digits
+from helios_desktop.core.model.report import DiskWrites, MemberReport
+from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.model.timestamps import NS
+
+MIN_SLOW_WRITES: Final = 3
+"""A single slow write can also come from a process that was frozen."""
+_LASTS_NS: Final = 8 * NS
+"""It is over when the writes have been fast for this time."""
+_HIGH_MS: Final = 100.0
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    for node, report in measured_members(facts):
+        if not is_starved(facts.evidence, node):
+            names = dict.fromkeys(writes.name for one in report.measurements for writes in one.writes if writes.slow)
+            yield from list(filter(None, (_slow_writes(facts, node, report, name) for name in names)))[:1]
+
+
+def _slow_writes(facts: Facts, node: str, report: MemberReport, name: str) -> Finding | None:
+    found = [(one, writes) for one in report.measurements for writes in one.writes if writes.name == name]
+    slow = [(one, writes) for one, writes in found if writes.slow]
+    count = sum(writes.slow for _one, writes in slow)
+    # If each sync takes seconds, the third one would come too late.
+    needed = 2 if len(slow) > 1 and has_slow_syncs(facts.evidence, node) else MIN_SLOW_WRITES
+    # At least 1 % must be slow, because etcd's documentation recommends watching the 99th percentile.
+    if count < needed or 100 * count < sum(writes.stats.count for _one, writes in found):
+        return None
+    if found[-1][0].at_ns - slow[-1][0].at_ns > (_LASTS_NS if facts.incident(node, "slow_disk") else 0):
+        return None
+    p99_ms = max(_p99_ms(writes) for _one, writes in slow)
+    p99, recommended = latency_text(two_digits(p99_ms)), latency_text(slow[0][1].recommended_ms)
+    text = f"The disk of {node} is slow: p99 {name} {p99}, recommended is less than {recommended}."
+    if late := sum(one.late_heartbeats for one in report.measurements):
+        text += f" It sent {plural(late, 'heartbeat')} late."
+    return Finding(
+        nodes=(node,),
+        text=text,
+        evidence=report.measured,
+        since_ns=slow[0][0].since_ns,
+        # A process that responds late also notices late that a write is finished.
+        is_probable=2 * sum(one.delay_ms >= STARVED_MS for one, _writes in slow) > len(slow),
+        detail=f"p99 {name} {p99}",
+        value=p99_ms,
+    )
+
+
+def _p99_ms(writes: DiskWrites) -> float:
+    return writes.stats.max_value_ms if writes.stats.p99_value_ms is None else writes.stats.p99_value_ms
+
+
+def _has_written(facts: Facts, node: str) -> bool:
+    return takes_part(facts, node) and any(one.writes for one in facts.evidence.measurements(node))
+
+
+def _graph(key: str, name: str, what: str) -> Graph:
+    def value(report: MemberReport) -> float | None:
+        return next((_p99_ms(writes) for writes in report.measurements[-1].writes if writes.name == name), None)
+
+    explanation = f"How long the disk of each member takes to write {what}, 99th percentile."
+    return Graph(key, name[:1].upper() + name[1:], "ms", explanation, value, _HIGH_MS)
+
+
+RULE = Rule(
+    name="slow_disk",
+    condition=_find,
+    rank=28,
+    label="Slow disk",
+    active="{nodes} {probably}{has} a slow disk",
+    resolved="{nodes} {probably}had a slow disk{duration} ({detail})",
+    question="Why was the disk slow?",
+    advice=(
+        Step(
+            "Find out what else writes to the disk of {nodes}.",
+            "It needs a fast disk that it does not share, if possible an SSD.",
+            "pidstat -d 1 5",
+        ),
+        Step("If it has to share the disk, give its process a higher disk priority.", command="ionice -c2 -n0 -p PID"),
+        Step(
+            "If {node} is leader, transfer leadership until its disk is fast again.",
+            "Each write waits for the disk of the leader, and so do its heartbeats.",
+            "{etcdctl} --endpoints={endpoint} move-leader OTHER_MEMBER_ID",
+        ),
+    ),
+    graphs=(
+        _graph("wal_fsync", "WAL fsync", "its log"),
+        _graph("backend_commit", "backend commit", "its database"),
+        Graph(
+            "late_heartbeats",
+            "Late heartbeats",
+            "/s",
+            "Heartbeats that a leader sent late, mostly because its disk is slow.",
+            lambda report: per_second(report, lambda one: one.late_heartbeats),
+        ),
+    ),
+    can_see=_has_written,
+    disturbs=True,
+)

@@ -1,0 +1,44 @@
+"""The messages of a member arrive, but so late that writes wait, or that the others act as if it were lost."""
+
+from collections.abc import Iterator
+from typing import Final
+
+from helios_desktop.core.cluster.facts import Facts
+from helios_desktop.core.cluster.health import Finding
+from helios_desktop.core.cluster.hindsight import in_hindsight
+from helios_desktop.core.cluster.rule import Rule, Step
+from helios_desktop.core.cluster.writes import SLOW_WAIT_S, is_behind, is_starved, waiting_s
+from helios_desktop.core.model.formatting import latency_text, two_digits
+
+_FAST_SYNC_MS: Final = 50.0
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    yield from in_hindsight(facts, "slow_network")
+    evidence, nodes = facts.evidence, facts.writes.troubled
+    if len(nodes) < max(2, evidence.quorum) or (wait_s := waiting_s(evidence, nodes)) < SLOW_WAIT_S:
+        return
+    # A write waits for the disks, for its turn to be applied, and for a round trip.
+    syncs_ms = [one.sync_ms or 0 for node in nodes for one in evidence.measurements(node)[-3:]]
+    if max(syncs_ms) < _FAST_SYNC_MS and not any(
+        is_behind(evidence, one) or is_starved(evidence, one) for one in nodes
+    ):
+        wait = latency_text(two_digits(1000 * wait_s))
+        text = f"Writes wait for about {wait}, although the disks are fast and nothing waits to be applied."
+        yield Finding(nodes=nodes, text=text, is_probable=True)
+
+
+RULE = Rule(
+    name="slow_network",
+    condition=_find,
+    rank=40,
+    label="Slow",
+    active="{nodes} {is} {probably}slow to respond",
+    resolved="{nodes} {was} {probably}slow to respond{duration}",
+    question="Why did the heartbeats come too late?",
+    advice=(
+        Step("Check the network between {host} and {peers}.", "Heartbeats came too late.", "ping -c 20 {host}"),
+        Step("Check the disk of {nodes}.", "A slow disk delays responses as well.", "iostat -x 1 5"),
+    ),
+    disturbs=True,
+)

@@ -1,0 +1,31 @@
+"""Writes are applied, but they wait or partly fail."""
+
+from collections.abc import Iterator
+
+from helios_desktop.core.cluster.facts import Facts
+from helios_desktop.core.cluster.health import Finding, Writes
+from helios_desktop.core.cluster.rule import Rule, Scope, Step
+from helios_desktop.core.model.sentences import members_text
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    if facts.writes.writes is Writes.SLOW:
+        nodes = tuple(sorted(facts.writes.troubled))
+        yield Finding(nodes=nodes, text=f"The writes of clients wait or fail on {members_text(nodes)}.")
+
+
+RULE = Rule(
+    name="slow_writes",
+    condition=_find,
+    scope=Scope.EFFECT,
+    rank=93,
+    label="Writes wait",
+    active="writes are slow{duration}",
+    resolved="writes were slow{duration}",
+    question="What slowed the writes down?",
+    advice=(
+        Step("Check the load and the disk of {nodes}.", "", "iostat -x 1"),
+        Step("Look for slow requests in the log from {at} on."),
+    ),
+    graphs=("commit_rate",),
+)

@@ -1,0 +1,63 @@
+"""A member responds late even to requests that need no disk, so its process probably gets too little processor time."""
+
+from collections.abc import Iterator
+
+from helios_desktop.core.cluster.facts import Facts
+from helios_desktop.core.cluster.health import Finding
+from helios_desktop.core.cluster.measured import measured_members, start_ns
+from helios_desktop.core.cluster.rule import Graph, Rule, Step, is_measured
+from helios_desktop.core.cluster.writes import is_starved
+from helios_desktop.core.model.formatting import latency_text, two_digits
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    for node, report in measured_members(facts):
+        # A lack of processor time does not explain lost links.
+        if is_starved(facts.evidence, node) and not (facts.members[node].is_lost and facts.evidence.is_cut_off(node)):
+            recent = report.measurements[-3:]
+            delay_ms = two_digits(max(one.delay_ms for one in recent))
+            yield Finding(
+                nodes=(node,),
+                text=f"{node} responds up to {latency_text(delay_ms)} later than the network explains.",
+                evidence=report.measured,
+                since_ns=start_ns(recent),
+                is_probable=True,
+                detail=f"responses {latency_text(delay_ms)} late",
+                value=delay_ms,
+            )
+
+
+RULE = Rule(
+    name="starved",
+    condition=_find,
+    rank=26,
+    label="Starved",
+    active="{nodes} {is} {probably}starved of CPU",
+    resolved="{nodes} {was} {probably}starved of CPU{duration}",
+    question="What took the processor away from the member?",
+    advice=(
+        Step("Check the load of {host},", "and whether it swaps, or its hypervisor takes time away.", "vmstat 1 5"),
+        Step(
+            "Check whether a CPU limit throttles {nodes}.",
+            "In a container, look at nr_throttled.",
+            "cat /sys/fs/cgroup/cpu.stat",
+        ),
+        Step(
+            "If {node} is leader, transfer leadership meanwhile.",
+            "Each write waits for the leader.",
+            "{etcdctl} --endpoints={endpoint} move-leader OTHER_MEMBER_ID",
+        ),
+    ),
+    graphs=(
+        Graph(
+            "response_delay",
+            "Response delay",
+            "ms",
+            "How much longer each member takes to send its metrics than the network explains.",
+            lambda report: report.measurements[-1].delay_ms,
+            high=125.0,
+        ),
+    ),
+    can_see=is_measured,
+    disturbs=True,
+)

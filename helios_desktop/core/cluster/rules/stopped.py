@@ -1,0 +1,78 @@
+"""The process of a member has ended, or was restarted."""
+
+from collections.abc import Iterator
+
+from helios_desktop.core.cluster.facts import Facts
+from helios_desktop.core.cluster.health import Finding, Health
+from helios_desktop.core.cluster.losses import (
+    JUST_NOW_NS,
+    SETTLED_NS,
+    changes,
+    is_closed,
+    is_silent,
+    loss,
+    lost_members,
+)
+from helios_desktop.core.cluster.rule import Rule, Step
+from helios_desktop.core.cluster.state import ObserverState
+from helios_desktop.core.model.observation import RECEIVING, Phase
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    observers = facts.evidence.observers
+    voters = [observers.get(node) for node in facts.evidence.voters]
+    if voters and all(one is not None and one.capabilities.is_own_process and one.is_refused for one in voters):
+        yield Finding(
+            nodes=tuple(sorted(facts.evidence.voters)),
+            text="All members refuse connections. A firewall that rejects them would look the same.",
+            level=Health.CRITICAL,
+            since_ns=max(one.report.reported_ns for one in voters if one is not None) or None,
+            is_probable=True,
+        )
+        return
+    for member in lost_members(facts):
+        node, observer = member.id, observers.get(member.id)
+        if observer is None:
+            continue
+        if observer.report.stopped is not None:
+            yield loss(member, f"The {observer.server} of {node} reports that it is stopped.")
+        elif is_closed(observer) or _is_retrying(facts, node, observer):
+            yield loss(member, f"{node} refuses connections.", is_probable=True)
+        elif _has_no_status(observer):
+            yield loss(member, f"The {observer.server} of {node} responds, but has no status of it.", is_probable=True)
+    for change in changes(facts, "restarted", JUST_NOW_NS):
+        # A member that was removed and added again is a new process, too.
+        if change.node in facts.members and not facts.evidence.has_joined(change.node, facts.now_ns - change.after_ns):
+            text = f"{change.node} was restarted."
+            yield Finding(nodes=(change.node,), text=text, level=Health.HEALTHY, since_ns=change.after_ns)
+
+
+def _is_retrying(facts: Facts, node: str, observer: ObserverState) -> bool:
+    """Return whether the next attempt to connect is under way, so that the last result still counts."""
+    is_connecting = observer.phase not in {*RECEIVING, Phase.BACKOFF} and not is_silent(observer, facts.now_ns)
+    return is_connecting and facts.incident(node, "stopped") is not None
+
+
+def _has_no_status(observer: ObserverState) -> bool:
+    is_separate = observer.phase in RECEIVING and not observer.capabilities.is_own_process
+    return is_separate and (observer.last_ns or 0) - observer.report.reported_ns > SETTLED_NS
+
+
+RULE = Rule(
+    name="stopped",
+    condition=_find,
+    rank=20,
+    label="Stopped",
+    active="{nodes} {is} {probably}stopped",
+    resolved="{nodes} {was} {probably}stopped{duration}",
+    question="Why did the process end?",
+    advice=(
+        Step("Start {nodes}.", "If the process runs, a firewall rejects its connections.", "systemctl start {unit}"),
+        Step(
+            "Check the last lines of its log before {at},",
+            "which show whether it was stopped or has crashed.",
+            "journalctl -u {unit} -n 100",
+        ),
+        Step("Check the system log of {host} for an out-of-memory kill.", command="journalctl -k -g 'Out of memory'"),
+    ),
+)

@@ -1,0 +1,35 @@
+"""There is a leader, or there was one a moment ago, but it is proved that no write is applied."""
+
+from collections.abc import Iterator
+
+from helios_desktop.core.cluster.facts import Facts
+from helios_desktop.core.cluster.health import Finding, Health, Writes
+from helios_desktop.core.cluster.rule import Rule, Scope, Step
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    verdict = facts.writes
+    if verdict.writes is Writes.STOPPED and facts.leadership.exists is not False:
+        node = (
+            facts.leadership.leader if facts.leadership.leader in verdict.blocked else min(verdict.blocked, default="")
+        )
+        text = f"{node} {verdict.blocked[node]}." if node else "The cluster applies no write."
+        yield Finding(text=text, level=Health.CRITICAL, since_ns=facts.outage_since_ns)
+
+
+RULE = Rule(
+    name="writes_stopped",
+    condition=_find,
+    scope=Scope.EFFECT,
+    rank=91,
+    label="Blocked",
+    active="writes are stopped",
+    resolved="the leader committed nothing",
+    question="Why was nothing committed?",
+    advice=(
+        Step("Check the disks of all members.", "An entry counts only once a majority has written it.", "iostat -x 1"),
+        Step("Check the network between the members,", "also with large packets."),
+        Step("Compare the status of all members.", "", "{etcdctl} endpoint status --cluster -w table"),
+    ),
+    graphs=("commit_rate", "lag"),
+)

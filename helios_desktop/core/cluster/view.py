@@ -1,0 +1,321 @@
+"""Computes the one view of a cluster, and the events that follow from its changes.
+
+Each step reads only those before it: evidence, leadership, reachability, writes, the findings of the rules, the
+headline, and at a tick the incidents.
+"""
+
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.data_loss import confirm_data_losses, has_cluster_term_fallen, suspect_data_loss
+from helios_desktop.core.cluster.evidence import Evidence
+from helios_desktop.core.cluster.facts import Facts
+from helios_desktop.core.cluster.headline import sum_up
+from helios_desktop.core.cluster.health import (
+    LOST,
+    ClusterHealth,
+    Finding,
+    Health,
+    MemberHealth,
+    Reachability,
+    Reason,
+    Writes,
+)
+from helios_desktop.core.cluster.incidents import update_incidents
+from helios_desktop.core.cluster.inferred_events import inferred
+from helios_desktop.core.cluster.leadership import Leadership, find_leadership
+from helios_desktop.core.cluster.membership import after_member_list, forget_old_changes, with_change
+from helios_desktop.core.cluster.nodes import collect_nodes
+from helios_desktop.core.cluster.reachability import assess_members
+from helios_desktop.core.cluster.role_history import update_role_spans
+from helios_desktop.core.cluster.rule import Scope
+from helios_desktop.core.cluster.rules import RULES
+from helios_desktop.core.cluster.state import (
+    MAX_SPANS,
+    BlindSpan,
+    ClusterState,
+    LeadershipSpan,
+    MemberChange,
+    ObserverState,
+    WriteHistory,
+)
+from helios_desktop.core.cluster.writes import judge_writes, track_majority, track_progress, update_outages
+from helios_desktop.core.model.event import Event, LeaderChange, LeaderLost, NodeReach, TermChange
+from helios_desktop.core.model.incident import Votes
+from helios_desktop.core.model.observation import Kind, Observation
+from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.timestamps import NS
+
+_LEVELS: Final = (Health.CRITICAL, Health.DEGRADED, Health.UNKNOWN, Health.HEALTHY)
+_REFRESH_NS: Final = NS // 2
+"""A status that changes no role updates the view only if that is older than this, so that a flood stays cheap."""
+
+Step = tuple[ClusterState, list[Event]]
+
+
+def after_report(state: ClusterState, before: ObserverState, after: ObserverState, observation: Observation) -> Step:
+    """Apply that the report of an observer changed. `state` already has `after`."""
+    old, new, members = before.report, after.report, state.members
+    events: list[Event] = []
+    if new.restart is not old.restart and new.restart is not None and new.node in members:
+        state = _with_restart(
+            state, MemberChange("restarted", new.node or "", new.restart.value.after_ns, state.now_ns)
+        )
+    has_status = new.status is not old.status and new.status is not None
+    if has_status:
+        state = suspect_data_loss(state, before, after)
+        if has_cluster_term_fallen(state, before, after):
+            state = replace(state, term=None, members={}, nodes={}, writes=WriteHistory())
+    if has_status or new.members is not old.members:
+        state, changes = after_member_list(state, before, after)
+        events += (inferred("peer_change", one.peer_id, one, observation, old.last_report) for one in changes)
+    if has_status and new.node in state.members:
+        state = replace(state, writes=track_progress(state.writes, after))
+    term = new.present_term
+    if term is not None and term > (state.term or 0):
+        if state.term is not None:
+            events.append(
+                _after(inferred("term_change", "", TermChange(state.term, term), observation, old.last_report), before)
+            )
+        state = replace(state, term=term)
+    is_due = has_status and not after.capabilities.is_own_process and state.now_ns - _updated_ns(state) > _REFRESH_NS
+    if after.is_catching_up or not (is_due or state.members is not members or _shape(before) != _shape(after)):
+        return state, events
+    state, found = update_view(state, observation)
+    return state, events + found
+
+
+def _updated_ns(state: ClusterState) -> int:
+    return max((node.reported_ns or 0 for node in state.nodes.values()), default=0)
+
+
+def _shape(observer: ObserverState) -> tuple[object, ...]:
+    """Return what changes the view at once. Everything else waits for the next tick."""
+    report = observer.report
+    leader = None if report.status is None else report.status.value.leader
+    role = None if report.role is None else report.role.value
+    return report.node, role, report.present_term, leader, report.stopped is None, observer.steady_ns, observer.is_stale
+
+
+def _after(event: Event, observer: ObserverState | None) -> Event:
+    """Return the event with the earliest time at which the observer's last status can have been true."""
+    status = None if observer is None else observer.report.status
+    if status is None or event.after_ns != status.at_ns:
+        return event
+    return replace(event, after_ns=status.value.after_ns)
+
+
+def _with_restart(state: ClusterState, change: MemberChange) -> ClusterState:
+    """Remember a restart once, although each observer of the member reports it."""
+    is_known = any(
+        (one.kind, one.node) == (change.kind, change.node) and one.at_ns > change.after_ns for one in state.changes
+    )
+    return state if is_known else with_change(state, change)
+
+
+def reset_cluster(state: ClusterState) -> ClusterState:
+    """Forget the cluster, because another one has taken its place. Connections and the past stay."""
+    return replace(state, term=None, members={}, nodes={}, writes=WriteHistory(), changes=(), data_losses=())
+
+
+def update_view(state: ClusterState, observation: Observation) -> Step:
+    """Compute the view from the reports that are valid now."""
+    before, state = state, _with_blind_spans(state)
+    if not state.members:
+        return replace(state, health=_without_members(state), nodes={}), []
+    is_tick = observation.kind is Kind.TICK
+    if is_tick and (state.changes or state.data_losses):
+        state = confirm_data_losses(forget_old_changes(state), Evidence(state))
+    evidence = Evidence(state)
+    leadership = find_leadership(evidence)
+    members = assess_members(evidence, leadership)
+    verdict = judge_writes(evidence, leadership, members)
+    spans = _update_leaderships(evidence, leadership)
+    is_elected = spans is not state.leaderships and spans[-1].until_ns is None and spans[-1].elected_ns == state.now_ns
+    state = replace(
+        state,
+        leaderships=spans,
+        outages=update_outages(evidence, leadership, verdict, is_elected=is_elected),
+        writes=track_majority(state.writes, evidence, leadership.leader),
+        nodes=collect_nodes(evidence, leadership.leader, members),
+    )
+    facts = Facts(state, evidence, leadership, members, verdict)
+    health = _health(facts, _apply_rules(facts))
+    role_spans = update_role_spans(state.role_spans, health, state.nodes, state.now_ns)
+    state = replace(state, health=health, role_spans=role_spans)
+    events = [*_leader_events(before, state, observation), *_member_events(before, state, observation)]
+    if is_tick:
+        state, found = update_incidents(state, facts, observation)
+        events += found
+    return state, events
+
+
+def _without_members(state: ClusterState) -> ClusterHealth:
+    if any(observer.report.has_role(Role.LEARNER) for observer in state.observers.values()):
+        text = "Only a learner reports, and it does not know the other members. Connect to a voting member."
+        return ClusterHealth(detail=text)
+    return ClusterHealth()
+
+
+def _with_blind_spans(state: ClusterState) -> ClusterState:
+    """Begin a blind span when no server sends a status any more, and end it with the next one."""
+    spans = state.blind_spans
+    is_open = bool(spans) and spans[-1].until_ns is None
+    if any(not observer.is_stale for observer in state.observers.values()):
+        return (
+            replace(state, blind_spans=(*spans[:-1], BlindSpan(spans[-1].since_ns, state.now_ns))) if is_open else state
+        )
+    last_ns = max((observer.last_status_ns or 0 for observer in state.observers.values()), default=0)
+    if is_open or not last_ns:
+        return state
+    return replace(state, blind_spans=(*spans, BlindSpan(last_ns))[-MAX_SPANS:])
+
+
+def _update_leaderships(evidence: Evidence, leadership: Leadership) -> tuple[LeadershipSpan, ...]:
+    spans, now_ns, leader = evidence.state.leaderships, evidence.now_ns, leadership.leader
+    last = next(reversed(spans), None)
+    if last is not None and last.leader == leader and last.term is None and last.until_ns is None:
+        return spans if leadership.term is None else (*spans[:-1], replace(last, term=leadership.term))
+    is_same = last is not None and last.leader == leader and leadership.term in (None, last.term)
+    if last is not None and last.until_ns is None:
+        if is_same:
+            return spans
+        spans = (*spans[:-1], replace(last, until_ns=now_ns))
+    if leader is None:
+        return spans
+    elected_ns = last.elected_ns if last is not None and is_same else now_ns if _is_seen(evidence, leadership) else None
+    return (*spans[1 - MAX_SPANS :], LeadershipSpan(leader, leadership.term, now_ns, None, elected_ns))
+
+
+def _is_seen(evidence: Evidence, leadership: Leadership) -> bool:
+    """Return whether the election was seen: the leader, or else its followers, were in another state just before."""
+    own = evidence.observers.get(leadership.leader or "")
+    if (
+        own is not None
+        and own.report.restart is not None
+        and evidence.now_ns - own.report.restart.at_ns <= own.valid_ns
+    ):
+        return True
+    return any(
+        evidence.now_ns - status.at_ns <= 2 * observer.valid_ns
+        and (status.has_leader is False or (status.term or 0) < (leadership.term or (status.term or 0) + 1))
+        and status.role is not Role.UNKNOWN
+        for observer in ([own] if own is not None and own.node in evidence.valid else evidence.valid.values())
+        for status in observer.report.statuses
+    )
+
+
+def _apply_rules(facts: Facts) -> list[Finding]:
+    """Return all findings, with one cause per member: the best one."""
+    findings: list[Finding] = []
+    explained: set[str] = set()
+    for rule in RULES.values():
+        for found in rule.find(facts, explained):
+            findings.append(found)
+            if (rule.scope is Scope.CAUSE or rule.is_planned) and found.level is not Health.HEALTHY:
+                # Planned work only explains why a member is down.
+                explained.update(node for node in found.nodes if not rule.is_planned or _is_lost(facts, node))
+    return findings
+
+
+def _is_lost(facts: Facts, node: str) -> bool:
+    return node in facts.members and facts.members[node].is_lost
+
+
+def _health(facts: Facts, findings: list[Finding]) -> ClusterHealth:
+    state, evidence, leadership = facts.state, facts.evidence, facts.leadership
+    findings.sort(key=lambda one: _LEVELS.index(one.level))
+    members = {node: _with_label(member, findings) for node, member in facts.members.items()}
+    voters = [members[node].reachability for node in evidence.voters]
+    left = sum(not members[node].is_lost for node in evidence.voters)
+    most, least = (max(0, count - evidence.quorum) for count in (left, voters.count(Reachability.REACHABLE)))
+    tolerance = most if most == least and leadership.exists else None
+    if facts.writes.writes is Writes.STOPPED and (leadership.gets_no_responses or left < evidence.quorum):
+        tolerance = 0
+    level, headline, detail = sum_up(facts, findings, tolerance)
+    reasons = [Reason(one.text, one.level, next(iter(one.nodes), ""), one.evidence) for one in findings]
+    explained = {node for one in findings if one.level is not Health.HEALTHY for node in one.nodes}
+    reasons += (one.reason for one in members.values() if one.reason and not (one.is_lost and one.id in explained))
+    return ClusterHealth(
+        level,
+        headline,
+        detail,
+        _level_since_ns(state, level, findings),
+        facts.writes.writes,
+        facts.writes.text,
+        leadership.exists,
+        leadership.leader,
+        None if leadership.leader is None else state.leaderships[-1].elected_ns,
+        leadership.term,
+        Votes(left, len(voters), evidence.quorum),
+        tolerance,
+        members,
+        tuple(findings),
+        tuple(sorted(reasons, key=lambda reason: _LEVELS.index(reason.level))),
+    )
+
+
+def _with_label(member: MemberHealth, findings: Sequence[Finding]) -> MemberHealth:
+    own = (one for one in findings if member.id in one.nodes and RULES[one.cause].scope is not Scope.EFFECT)
+    label = next(
+        (one.label for one in own if one.level is not Health.HEALTHY or RULES[one.cause].scope is Scope.CONDITION), ""
+    )
+    return replace(member, label=label) if label else member
+
+
+def _level_since_ns(state: ClusterState, level: Health, findings: Sequence[Finding]) -> int | None:
+    """Return since when the cluster has had this level. An outage, however short, ends the time that was healthy."""
+    since_ns = state.health.since_ns if level is state.health.level else None
+    if level is Health.HEALTHY:
+        return max(since_ns or state.now_ns, (state.outages[-1].ended_ns or 0) if state.outages else 0)
+    if since_ns is None and level is not Health.UNKNOWN:
+        since_ns = findings[0].since_ns
+    return min(since_ns or state.now_ns, state.now_ns)
+
+
+# --- Events -----------------------------------------------------------------------------------------------------------
+
+
+def _leader_events(before: ClusterState, after: ClusterState, observation: Observation) -> Iterator[Event]:
+    old = next(reversed(before.leaderships), None)
+    outage = after.outages[-1] if after.outages and after.outages[-1:] != before.outages[-1:] else None
+    began_ns = outage.began_ns[0] if outage is not None and outage.is_begin_seen else None
+    was_leaderless = bool(before.outages) and before.outages[-1].ended_ns is None and before.outages[-1].is_leaderless
+    is_leaderless = outage is not None and outage.is_leaderless and after.health.leader is None
+    if old is not None and is_leaderless and not was_leaderless:
+        member = after.health.members.get(old.leader)
+        reason = "it was removed" if member is None else "no member that responds has a leader"
+        event = inferred("leader_lost", old.leader, LeaderLost(old.leader, old.term, reason), observation, None)
+        yield replace(event, after_ns=began_ns)
+    new = after.leaderships[-1] if after.health.leader is not None else None
+    if new is not None and (old is None or old.leader != new.leader or (old.term or new.term) != new.term):
+        known = before.observers.get(observation.observer)
+        statuses = () if known is None else known.report.statuses
+        earlier = [one.after_ns for one in statuses if (one.term or 0) < (new.term or 0) or one.has_leader is False]
+        body = LeaderChange(None if old is None else old.leader, new.leader, new.term)
+        event = inferred("leader_change", new.leader, body, observation, None)
+        yield replace(event, after_ns=max(earlier, default=None) if known and known.node == new.leader else began_ns)
+
+
+def _member_events(before: ClusterState, after: ClusterState, observation: Observation) -> Iterator[Event]:
+    for node, member in after.health.members.items():
+        lost_ns = _lost_since_ns(before, node)
+        shown_by = None if member.reason is None else member.reason.evidence
+        if member.is_lost and lost_ns is None and member.reason is not None:
+            body = NodeReach(node, f"it{member.reason.text.removeprefix(node).removesuffix('.')}", after.now_ns)
+            yield replace(inferred("node_unreachable", node, body, observation, shown_by), after_ns=member.since_ns)
+        elif member.reachability is Reachability.REACHABLE and lost_ns is not None:
+            event = inferred("node_reachable", node, NodeReach(node, "", lost_ns), observation, shown_by)
+            yield replace(event, after_ns=None)
+
+
+def _lost_since_ns(state: ClusterState, node: str) -> int | None:
+    """Return when the member was found to be lost; None if it has been reachable since. Unknown does not count."""
+    lost_ns = None
+    for span in reversed(state.role_spans.get(node, ())):
+        if span.role is None or span.reachability is Reachability.REACHABLE:
+            break
+        lost_ns = span.since_ns if span.reachability in LOST else lost_ns
+    return lost_ns

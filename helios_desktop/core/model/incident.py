@@ -1,0 +1,179 @@
+"""An incident: what happened, to which members, why, for how long, and whether it is over."""
+
+from enum import StrEnum
+
+from msgspec import Struct
+
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.formatting import duration_range_text, duration_text, plain_numbers
+from helios_desktop.core.model.sentences import as_sentence
+from helios_desktop.core.model.timestamps import NS, timestamp_or_none
+
+
+class Outage(Struct, frozen=True, gc=False):
+    """A time in which the cluster could not write. It is measured once, and shown the same everywhere.
+
+    began_ns:      it began between these two times
+    lasted_ns:     it certainly lasted until then
+    ended_ns:      it was over by then; None while it lasts
+    is_leaderless: there was no leader. Otherwise there was one, which committed nothing
+    is_proved:     False if it is only known for the members that responded, while the others could form a quorum
+    is_begin_seen: False if it may have begun before `began_ns`, when the monitor could not see the cluster
+    """
+
+    began_ns: tuple[int, int]
+    lasted_ns: int
+    ended_ns: int | None = None
+    is_leaderless: bool = False
+    is_proved: bool = True
+    is_begin_seen: bool = True
+
+    @property
+    def shortest_ns(self) -> int:
+        """How long it lasted at least."""
+        return max(0, self.lasted_ns - self.began_ns[1])
+
+    @property
+    def longest_ns(self) -> int | None:
+        """How long it lasted at most; None while it lasts, or if its beginning was not seen."""
+        if self.ended_ns is None or not self.is_begin_seen:
+            return None
+        return max(self.shortest_ns, self.ended_ns - self.began_ns[0])
+
+    @property
+    def text(self) -> str:
+        """Its duration: `0.9 to 2.1 s`, `up to 2.1 s`, or `at least 14 s` while it lasts. Rounded outwards."""
+        step_ns = NS // 10 if (self.longest_ns or self.shortest_ns) < 60 * NS else NS
+        shortest_ns = self.shortest_ns // step_ns * step_ns
+        if self.longest_ns is None:
+            return f"at least {duration_text(shortest_ns)}" if shortest_ns else "an unknown time"
+        return duration_range_text(shortest_ns, -(-self.longest_ns // step_ns) * step_ns)
+
+    @property
+    def phrase(self) -> str:
+        """What it meant for writes, such as `writes were stopped for 0.9 to 2.1 s`."""
+        if not self.is_proved:
+            return f"the members that responded could not write for {self.text}"
+        if self.ended_ns is None:
+            return f"writes have been stopped for {self.text}"
+        return f"writes {'were stopped' if self.shortest_ns else 'may have paused'} for {self.text}"
+
+
+class Ending(StrEnum):
+    """Why an incident is over."""
+
+    RECOVERED = "recovered"  # reports show that all is well again
+    RESTARTED = "restarted"  # the same, from a new process
+    REMOVED = "removed"  # its members were removed from the cluster
+    EXPIRED = "expired"  # it cannot be undone, and was reported for long enough
+
+
+class Votes(Struct, frozen=True, gc=False):
+    """How many of the `voters` were not lost, and how many of them a leader needs."""
+
+    left: int
+    voters: int
+    quorum: int
+
+
+class Incident(Struct, frozen=True, gc=False, kw_only=True):
+    """`incident`, `outage` and `incident_*`: events that belong together, in one sentence.
+
+    subject:      its first member, or its first cause. It never changes, and two open incidents never have the same
+    cause:        the name of the rule that explains it best. It can become clearer while the incident lasts
+    nodes:        the affected members, sorted; empty for the cluster
+    since_ns:     when it began, or the time of the last report before that. It never changes
+    until_ns:     when it was over; None while it lasts
+    phrases:      the rule's words for the present and the past, with `{duration}` in place of a duration
+    severity:     the highest so far. Planned work and notes are a NOTICE, and get no alert
+    is_probable:  another cause would look the same
+    is_planned:   it looks like maintenance
+    was_leader:   one of `nodes` was leader when it began
+    new_leader:   the member that took over
+    outage:       the longest time without writes that belongs to it; outages: how many there were
+    votes:        the fewest votes that were left while it lasted
+    wrote:        writes were seen while it lasted
+    detail:       what was measured, such as `p99 WAL fsync 480 ms`; value: the number in it, if it has one
+    times:        how often it came back soon after it seemed to be over, plus one
+    back_ns:      while it is open: since when it has seemed to be over
+    """
+
+    subject: str
+    cause: str
+    nodes: tuple[str, ...] = ()
+    since_ns: int
+    until_ns: int | None = None
+    phrases: tuple[str, str]
+    severity: Severity = Severity.WARNING
+    ending: Ending | None = None
+    is_probable: bool = False
+    is_planned: bool = False
+    was_leader: bool = False
+    new_leader: str | None = None
+    outage: Outage | None = None
+    outages: int = 0
+    votes: Votes | None = None
+    wrote: bool = False
+    detail: str = ""
+    value: float | None = None
+    times: int = 1
+    back_ns: int | None = None
+
+    @property
+    def key(self) -> tuple[str, int]:
+        """Identifies it in all its events. One that was resolved can continue, for example in a rolling restart."""
+        return self.subject, self.since_ns
+
+    @property
+    def node(self) -> str:
+        """The first affected member; "" for the cluster."""
+        return self.nodes[0] if self.nodes else ""
+
+    @property
+    def cause_text(self) -> str:
+        """The cause in a few words, such as `probably frozen`."""
+        cause = self.cause.replace("_", " ")
+        return f"probably {cause}" if self.is_probable else cause
+
+    @property
+    def sentence(self) -> str:
+        """What happened, without its own duration."""
+        return as_sentence(self.text(), self.node)
+
+    def summary(self, _event_type: str) -> str:
+        """Return what happened, with its duration if it is over."""
+        length_ns = 0 if self.until_ns is None else self.until_ns - self.since_ns
+        word = "for" if self.times == 1 else "on and off for"
+        return self.text(f" {word} {duration_text(length_ns)}" if length_ns >= NS else "")
+
+    def text(self, duration: str = "") -> str:
+        """Return the summary with this duration."""
+        is_over = self.until_ns is not None or self.back_ns is not None
+        parts = [self.phrases[is_over].replace("{duration}", duration)]
+        if self.ending is Ending.REMOVED:
+            parts[0] += ", until it was removed" if len(self.nodes) == 1 else ", until they were removed"
+        if self.new_leader is not None:
+            parts.append(f"{self.new_leader} took over")
+        if self.outage is not None and self.outage.ended_ns is not None:
+            parts.append(self.outage.phrase + (f" (the longest of {self.outages})" if self.outages > 1 else ""))
+        return "; ".join(parts)
+
+    def record(self) -> dict[str, object]:
+        """Return the JSON object."""
+        outage, votes = self.outage, self.votes
+        longest_ns = None if outage is None else outage.longest_ns
+        return {
+            "cause": self.cause,
+            "node_ids": list(self.nodes),
+            "since": timestamp_or_none(self.since_ns),
+            "until": timestamp_or_none(self.until_ns),
+            "ending": None if self.ending is None else self.ending.value,
+            "probable": self.is_probable,
+            "planned": self.is_planned,
+            "new_leader": self.new_leader,
+            "outage_s": outage and [outage.shortest_ns / NS, None if longest_ns is None else longest_ns / NS],
+            "outage_proved": outage and outage.is_proved,
+            "votes": votes and {"left": votes.left, "voters": votes.voters, "quorum": votes.quorum},
+            "detail": plain_numbers(self.detail) or None,
+            "value": self.value,
+        }

@@ -1,0 +1,329 @@
+"""What a member has reported, in the one form that all sources fill.
+
+A source sets only what its servers really report. None means unknown, never zero. All `*_ns` are times by this
+machine's clock, in nanoseconds since the Unix epoch.
+"""
+
+from collections.abc import Mapping
+from enum import StrEnum
+from types import MappingProxyType
+from typing import Annotated, Final, Generic, TypeVar
+
+from msgspec import Meta, Struct
+from msgspec.structs import replace
+
+from helios_desktop.core.model.messages import (
+    LAST_TIME_S,
+    BoundedInt,
+    CustomMetrics,
+    Latency,
+    Snapshot,
+    Stats,
+    Text,
+    Uptime,
+    UptimeHistory,
+)
+from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Observation
+from helios_desktop.core.model.timestamps import NS
+
+T = TypeVar("T")
+
+KEPT_STATUSES: Final = 8
+KEPT_MEASUREMENTS: Final = 16
+RESTART_TOLERANCE_NS: Final = 1_500_000_000
+"""Uptimes are rounded to seconds, so a smaller step back means nothing."""
+
+
+class Role(StrEnum):
+    """A member's role."""
+
+    LEADER = "leader"
+    FOLLOWER = "follower"
+    CANDIDATE = "candidate"  # a voter without a leader, which starts elections
+    LEARNER = "learner"  # receives the log, but does not vote
+    UNKNOWN = "unknown"
+
+
+_ROLES: Final = {role.value: role for role in Role}
+
+
+def role_of(name: str | None) -> Role:
+    """Return the role with this name, in any case."""
+    return _ROLES.get((name or "").lower(), Role.UNKNOWN)
+
+
+class Sourced(Struct, Generic[T], frozen=True, gc=False):
+    """A value and the observation that reported it."""
+
+    value: T
+    observation: Observation
+
+    @property
+    def at_ns(self) -> int:
+        """When it was received."""
+        return self.observation.received_ns
+
+
+class Capabilities(Struct, frozen=True, gc=False):
+    """What a server is able to report. The rest of the program asks this, and never which source it is.
+
+    server:             what messages call the server: "gateway" or "member"
+    is_own_process:     the server is the member itself, so that they run and stop together
+    status_period_ns:   how often a status arrives
+    contact_timeout_ns: a peer that has been silent for this long is lost
+    has_topics:         the user can subscribe to topics
+    pushes_changes:     it reports role changes, snapshots and metrics when they happen, and only then
+    names_leader:       a follower reports which member leads
+    reports_latency:    a leader reports the latency of its RPCs
+    numbers_messages:   lost messages are counted, and not estimated
+    dialect:            the variant of its protocol, only to be shown
+    programs:           fills the placeholders in the commands of advice, such as `{etcdctl}`
+    """
+
+    server: str = "gateway"
+    is_own_process: bool = False
+    status_period_ns: Annotated[int, Meta(gt=0)] = STATUS_PERIOD_NS
+    contact_timeout_ns: int = 4 * NS
+    has_topics: bool = True
+    pushes_changes: bool = True
+    names_leader: bool = True
+    reports_latency: bool = True
+    numbers_messages: bool = False
+    dialect: str = ""
+    programs: Mapping[str, str] = MappingProxyType({})
+
+
+class ListedMember(Struct, frozen=True, gc=False, omit_defaults=True):
+    """A member in the member list of a server.
+
+    member_id:  the id that the cluster's own tools need, if it has another one than `id`. It survives a renaming
+    is_started: False if it was added, but has never run. It already counts for the quorum
+    """
+
+    id: str
+    address: str = ""
+    member_id: str = ""
+    is_learner: bool | None = None
+    is_started: bool = True
+
+
+class Alarm(Struct, frozen=True, gc=False):
+    """An alarm that a cluster has raised, and keeps until someone disarms it.
+
+    kind: "no_space" or "corrupt"; both refuse writes
+    node: the member that raised it; "" if that is unknown
+    """
+
+    kind: str
+    node: str = ""
+
+
+class MemberStatus(Struct, frozen=True, gc=False, omit_defaults=True):
+    """A member's position in Raft.
+
+    after_ns, at_ns: it was true at some time between these two: the request, and the response
+    leader:          the leader that it names
+    has_leader:      whether it knows a leader; None if it does not say
+    log_end:         the index of the last entry in its log
+    revision:        the revision of its data, which only writes raise. A restore keeps it
+    match_indices:   from a leader: how far the log of each peer is known to match
+    delay_ms:        how much longer the response took than the network explains; None if it was not requested
+    """
+
+    after_ns: int
+    at_ns: int
+    role: Role = Role.UNKNOWN
+    term: int | None = None
+    leader: str | None = None
+    has_leader: bool | None = None
+    commit_index: int | None = None
+    applied_index: int | None = None
+    log_end: int | None = None
+    revision: int | None = None
+    match_indices: Mapping[str, int] = MappingProxyType({})
+    alarms: tuple[Alarm, ...] = ()
+    delay_ms: float | None = None
+    version: str = ""
+
+    @property
+    def progress(self) -> int | None:
+        """A number that rises with each write: the revision, or else the commit index."""
+        return self.commit_index if self.revision is None else self.revision
+
+    @property
+    def unapplied(self) -> int:
+        """How many committed entries are not applied yet; 0 if that is unknown."""
+        if self.commit_index is None or self.applied_index is None:
+            return 0
+        return max(0, self.commit_index - self.applied_index)
+
+
+class Contact(Struct, frozen=True, gc=False, omit_defaults=True):
+    """What a member reports about the messages from a peer from which it expects some.
+
+    contact_ns:   a message arrived at this time or later; None if none is known
+    quiet_ns:   none has arrived since this time; None if that is unknown
+    is_failing: its requests fail, although it is unknown since when
+    """
+
+    contact_ns: int | None = None
+    quiet_ns: int | None = None
+    is_failing: bool = False
+
+
+class DiskWrites(Struct, frozen=True, gc=False):
+    """How long the writes of one kind took.
+
+    slow:           how many of them took so long that they disturb the cluster
+    recommended_ms: the 99th percentile should be below this, according to the documentation of the source
+    """
+
+    name: Text
+    stats: Stats
+    slow: BoundedInt
+    recommended_ms: float
+
+
+class Measurement(Struct, frozen=True, gc=False, omit_defaults=True):
+    """A member's own metrics at `at_ns`. The counts are those since `since_ns`, and 0 if that is None.
+
+    delay_ms:        how much longer the response took than the network explains
+    pending, failed: its clients' writes that wait to be applied, and those that failed
+    syncs, sync_ms:  how often it synced its log to the disk, and how long that took on average
+    sent_bytes:      Raft messages to its peers, without what only keeps the links open
+    links:           at most so many links to peers worked during the whole time since `links_since_ns`
+    size_bytes:      the size of the database file, which cannot grow beyond `quota_bytes`
+    used_bytes:      the part of it that has data. New data fills the rest first
+    """
+
+    at_ns: int
+    since_ns: int | None = None
+    delay_ms: float = 0.0
+    pending: int = 0
+    failed: int = 0
+    syncs: int = 0
+    sync_ms: float | None = None
+    writes: tuple[DiskWrites, ...] = ()
+    late_heartbeats: int = 0
+    sent_bytes: int = 0
+    links: int | None = None
+    links_since_ns: int | None = None
+    size_bytes: int | None = None
+    used_bytes: int | None = None
+    quota_bytes: int | None = None
+    is_defragmenting: bool = False
+    is_receiving_snapshot: bool = False
+
+
+class Certificate(Struct, frozen=True, gc=False):
+    """The TLS certificate that a server presents: until when it is valid, in seconds since the epoch.
+
+    Fields in nanoseconds would not do: they end in 2262, and are shifted if this machine's clock is corrected.
+    """
+
+    expires_s: Annotated[int, Meta(ge=0, le=LAST_TIME_S)]
+
+
+class DataHash(Struct, frozen=True, gc=False):
+    """The hash of all data of a member, from its last compaction up to a revision.
+
+    compact_revision: the revision of the last compaction. Hashes are only comparable if it is the same
+    comparison:       the same number for the hashes that were requested together, and higher for later ones
+    """
+
+    hash: Text
+    revision: BoundedInt
+    compact_revision: Text
+    comparison: BoundedInt
+
+
+class Restart(Struct, frozen=True, gc=False):
+    """The process was started again, later than `after_ns`. The uptimes are those before and after, if known."""
+
+    after_ns: int
+    old_uptime_ns: int | None = None
+    new_uptime_ns: int | None = None
+
+
+class MemberReport(Struct, frozen=True, gc=False):
+    """Everything that one server has reported about its member. A part that did not change stays the same object.
+
+    node:         the member's id; None until it is known, which can be before the first status
+    status:       the last one; statuses: the last `KEPT_STATUSES` of this process, oldest first, with that one
+    role, term:   the latest known, from a status or a pushed change, each with the observation that showed it first.
+                  `term` is None after a change of the role that did not name its term
+    stopped:      the server reports that the member is stopped, and has sent no status since
+    timed_out:    the last request for a status timed out although the server responds to others, and none came since
+    members:      its member list, sorted by id, with the observation that showed it first on this connection. It has
+                  the member itself, unless the member does not list itself
+    lists_itself_twice: another member in its list has the same id
+    contacts:     by peer. A report from before its present role does not count
+    measurements: the last `KEPT_MEASUREMENTS` of this process, oldest first; measured: the observation of the last
+    growth:       how many bytes of the database had data, once per minute in the last hour: time, size
+    started_ns:   when the process started, with the last observation that showed its uptime
+    restart:      the last restart that was seen
+    latency:      of its RPCs, as a leader or candidate
+    metrics:      the latest value of each custom metric
+    data_hashes:  its hashes from the last data comparisons, oldest first
+    """
+
+    node: str | None = None
+    cluster_id: str = ""
+    status: Sourced[MemberStatus] | None = None
+    statuses: tuple[MemberStatus, ...] = ()
+    role: Sourced[Role] | None = None
+    term: Sourced[int] | None = None
+    stopped: Observation | None = None
+    timed_out: Observation | None = None
+    members: Sourced[tuple[ListedMember, ...]] | None = None
+    lists_itself_twice: bool = False
+    contacts: Sourced[Mapping[str, Contact]] | None = None
+    measurements: tuple[Measurement, ...] = ()
+    measured: Observation | None = None
+    growth: tuple[tuple[int, int], ...] = ()
+    started_ns: Sourced[int] | None = None
+    restart: Sourced[Restart] | None = None
+    latency: Sourced[Latency] | None = None
+    uptime: Sourced[Uptime] | None = None
+    uptime_history: Sourced[UptimeHistory] | None = None
+    snapshot: Sourced[Snapshot] | None = None
+    metrics: Sourced[CustomMetrics] | None = None
+    certificate: Sourced[Certificate] | None = None
+    data_hashes: tuple[Sourced[DataHash], ...] = ()
+
+    def has_role(self, role: Role) -> bool:
+        """Return whether `role` is the last role that was reported, and the member was not stopped since."""
+        return self.stopped is None and self.role is not None and self.role.value is role
+
+    @property
+    def present_term(self) -> int | None:
+        """The value of `term`."""
+        return None if self.term is None else self.term.value
+
+    @property
+    def last_report(self) -> Observation | None:
+        """The last observation that reported a status, a role, or that the member is stopped."""
+        found = [known.observation for known in (self.status, self.role) if known is not None]
+        return self.stopped or max(found, key=lambda one: one.received_ns, default=None)
+
+    @property
+    def reported_ns(self) -> int:
+        """The time of `last_report`; 0 for never."""
+        if self.stopped is not None:
+            return self.stopped.received_ns
+        return max(0 if self.role is None else self.role.at_ns, 0 if self.status is None else self.status.at_ns)
+
+
+def with_status(report: MemberReport, status: MemberStatus, observation: Observation) -> MemberReport:
+    """Return the report with a new status, and with its role and term."""
+    role = report.role if report.has_role(status.role) else Sourced(status.role, observation)
+    is_same_term = status.term is None or status.term == report.present_term
+    return replace(
+        report,
+        status=Sourced(status, observation),
+        statuses=(*report.statuses[1 - KEPT_STATUSES :], status),
+        role=role,
+        term=report.term if is_same_term or status.term is None else Sourced(status.term, observation),
+        stopped=None,
+        timed_out=None,
+    )

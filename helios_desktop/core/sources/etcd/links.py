@@ -1,0 +1,59 @@
+"""Counts the working links between etcd members, from the bytes of their heartbeats. Pure.
+
+Each link has a heartbeat of its own every 5/3 s, whatever Raft does. The metrics count those of all links together.
+`etcd_network_active_peers` is no substitute: it stays the same through a partition.
+"""
+
+from collections.abc import Sequence
+from typing import Final
+
+from msgspec import Struct
+
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.sources.etcd.metrics import SENT, Scrape
+
+_BEAT_NS: Final = 5 * NS // 3
+_BEAT_BYTES: Final = {"3.5": 60, "3.6": 40}
+"""The size is internal to etcd, so links are counted only for the versions that were measured."""
+_JITTER_NS: Final = 3 * NS // 10
+_MAX_INTERVAL_NS: Final = 5 * NS
+"""A longer interval says too little about the present."""
+_KEPT_INTERVALS: Final = 6
+
+
+class LinkBytes(Struct, frozen=True, gc=False):
+    """The bytes of link heartbeats that arrived between two scrapes, which is at least this time."""
+
+    since_ns: int
+    until_ns: int
+    received: int
+
+
+def with_interval(intervals: Sequence[LinkBytes], new: LinkBytes) -> tuple[LinkBytes, ...]:
+    """Return the last intervals, with the next one."""
+    return (*intervals[1 - _KEPT_INTERVALS :], new) if new.until_ns - new.since_ns <= _MAX_INTERVAL_NS else ()
+
+
+def count_links(intervals: Sequence[LinkBytes], version: str, peers: int) -> tuple[int, int] | tuple[None, None]:
+    """Return how many links at most have worked all the time, and since when; None if that is unknown."""
+    size = _beat_bytes(version)
+    # With more peers it takes longer until a missing link outweighs one additional beat of each of the others.
+    needed = min(max(peers, 2), 4)
+    received = 0
+    for interval in reversed(intervals) if size and peers else ():
+        received += interval.received
+        beats = (intervals[-1].until_ns - interval.since_ns - _JITTER_NS) // _BEAT_NS
+        if beats >= needed:
+            return min(peers, received // (size * beats)), interval.since_ns
+    return None, None
+
+
+def raft_bytes(scrape: Scrape, version: str) -> int:
+    """Return how many bytes a member has sent to its peers beyond what the heartbeats of its links can explain."""
+    beats = (round((scrape.interval_ms or 0) * 1e6) + _JITTER_NS) // _BEAT_NS + 1
+    heartbeats = beats * (_beat_bytes(version) or max(_BEAT_BYTES.values()))
+    return sum(max(0, sent - heartbeats) for sent in scrape.by_member(SENT).values())
+
+
+def _beat_bytes(version: str) -> int:
+    return _BEAT_BYTES.get(".".join(version.split(".")[:2]), 0)

@@ -1,0 +1,182 @@
+"""Applies the messages of a Helios gateway to the report of its node. `reader.py` decides which of them count."""
+
+from collections.abc import Mapping
+from itertools import islice
+from typing import Final
+
+from msgspec.structs import replace
+
+from helios_desktop.core.model.messages import (
+    MAX_METRICS,
+    CustomMetrics,
+    Latency,
+    PeerLatency,
+    Snapshot,
+    StateChange,
+    Stats,
+    Status,
+    Uptime,
+)
+from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Observation
+from helios_desktop.core.model.report import (
+    Contact,
+    ListedMember,
+    MemberReport,
+    MemberStatus,
+    Role,
+    Sourced,
+    role_of,
+    with_status,
+)
+from helios_desktop.core.model.timestamps import NS
+
+_RPC_SENDERS: Final = frozenset({Role.LEADER, Role.CANDIDATE})
+"""Roles that send RPCs to their peers, so that what they report about them is new (wire.md §3.1)."""
+_RPC_LATENCY_VALID_NS: Final = 3 * STATUS_PERIOD_NS
+"""How long latency that was measured per kind of RPC is preferred to the mix of all kinds in a status."""
+
+
+def apply_status(
+    report: MemberReport, status: Status, observation: Observation, after_ns: int, offset_ns: int
+) -> MemberReport:
+    """Return the report with a status that was true later than `after_ns`. `offset_ns`: see `apply_contacts`."""
+    role, peers = role_of(status.state), status.peer_details
+    leader = None if role is Role.CANDIDATE else status.leader_id
+    has_leader = None
+    if leader is not None or role is Role.LEADER:
+        has_leader = True
+    elif role is Role.CANDIDATE or status.leader == "":
+        has_leader = False  # the Go gateway names no leader on any follower, but in another form
+    position = MemberStatus(
+        after_ns,
+        observation.received_ns,
+        role,
+        status.term,
+        leader,
+        has_leader,
+        status.commit_index,
+        status.last_applied,
+        log_end=None if status.indices is None else status.indices.last_log,
+        match_indices={peer.id: peer.match_index for peer in peers if peer.match_index is not None},
+    )
+    by_peer = latency_by_peer(status)
+    report = with_status(_apply_go_parts(report, status, by_peer, observation), position, observation)
+    if by_peer:
+        report = apply_contacts(report, by_peer, observation, offset_ns)
+    if status.peers is None:
+        return replace(report, node=status.node_id)
+    addresses = dict.fromkeys(status.peer_ids or (), "") | {peer.id: peer.address for peer in peers}
+    is_twice = status.node_id in addresses
+    addresses[status.node_id] = ""
+    listed, known = tuple(ListedMember(*member) for member in sorted(addresses.items())), report.members
+    if known is None or known.value != listed or known.observation.epoch != observation.epoch:
+        known = Sourced(listed, observation)
+    return replace(report, node=status.node_id, members=known, lists_itself_twice=is_twice)
+
+
+def apply_contacts(
+    report: MemberReport, peers: Mapping[str, PeerLatency], observation: Observation, offset_ns: int
+) -> MemberReport:
+    """Return the report with the last response of each peer. `offset_ns` is the gateway's clock minus ours.
+
+    `reachable: true` is not used: it stays so for minutes while packets are dropped.
+    """
+    if report.role is None or report.role.value not in _RPC_SENDERS:
+        return report if report.contacts is None else replace(report, contacts=None)
+    contacts = {}
+    for name, peer in peers.items():
+        last_s = peer.last_contact_unix
+        if last_s is None:
+            contacts[name] = Contact(is_failing=peer.reachable is False)
+        elif last_s <= 0:
+            contacts[name] = Contact(quiet_ns=0)
+        else:
+            last_ns = min(max(0, last_s * NS - offset_ns), observation.received_ns)
+            contacts[name] = Contact(last_ns, last_ns)
+    return replace(report, contacts=Sourced(contacts, observation))
+
+
+def apply_state_change(report: MemberReport, change: StateChange, observation: Observation) -> MemberReport:
+    """Return the report with a pushed role; the same object if it is known."""
+    role = role_of(change.new_state)
+    is_known = report.has_role(role)
+    # The Go gateway leaves the term at 0, which means that it is unknown (wire.md §3).
+    if is_known and (change.term <= 0 or change.term == report.present_term):
+        return report
+    term = report.term
+    if change.term != report.present_term or change.term <= 0:
+        term = Sourced(change.term, observation) if change.term > 0 else None
+    return replace(report, role=report.role if is_known else Sourced(role, observation), term=term, stopped=None)
+
+
+def apply_metrics(report: MemberReport, metrics: CustomMetrics, observation: Observation) -> MemberReport:
+    """Return the report with these metrics. Those that are not a complete set are added to the known ones."""
+    if report.metrics is not None and not metrics.is_complete:
+        merged = {**report.metrics.value.metrics, **metrics.metrics}
+        # New names in each message must not fill the memory.
+        metrics = CustomMetrics(merged if len(merged) <= MAX_METRICS else dict(islice(merged.items(), MAX_METRICS)))
+    return replace(report, metrics=Sourced(metrics, observation))
+
+
+def _apply_go_parts(
+    report: MemberReport, status: Status, by_peer: dict[str, PeerLatency], observation: Observation
+) -> MemberReport:
+    """Apply the parts that only the Go gateway puts into a status; return the same object if there are none."""
+    latency, uptime, snapshot = report.latency, report.uptime, report.snapshot
+    if by_peer:
+        last = report.status
+        is_mix = last is not None and latency is not None and latency.observation is last.observation
+        if is_mix or not _has_latency_by_rpc(latency, observation.received_ns):
+            latency = Sourced(Latency(peers=by_peer), observation)
+    if status.uptime_stats is not None or status.uptime is not None:
+        sessions = None if status.uptime_stats is None else status.uptime_stats.total_sessions
+        uptime = Sourced(Uptime(status.uptime or "", sessions, statistics=status.uptime_stats), observation)
+    if status.snapshot is not None:
+        if status.snapshot.has_snapshot or snapshot is None:
+            snapshot = Sourced(status.snapshot.latest(), observation)
+    elif (status.snapshot_last or 0) > 0 and (snapshot is None or snapshot.value.index != status.snapshot_last):
+        snapshot = Sourced(Snapshot(status.snapshot_last), observation)
+    table = status.custom_metrics
+    if table is not None:
+        metrics = CustomMetrics(table.metrics, is_complete=len(table.metrics) == table.total_metrics)
+        report = apply_metrics(report, metrics, observation)
+    if not by_peer and uptime is report.uptime and snapshot is report.snapshot:
+        return report
+    return replace(report, latency=latency, uptime=uptime, snapshot=snapshot)
+
+
+def latency_by_peer(status: Status) -> dict[str, PeerLatency]:
+    """Return the latency that a status lists for each peer, in the form in which a `latency` message has it."""
+    by_peer = {}
+    for peer in status.peers or ():
+        if isinstance(peer, str) or peer.latency is None:
+            continue
+        reported = peer.latency
+        stats = Stats(
+            count=reported.sample_count or 0,
+            avg_value_ms=reported.avg_latency_ms or 0.0,
+            min_value_ms=reported.min_latency_ms or 0.0,
+            max_value_ms=reported.max_latency_ms or 0.0,
+            p50_value_ms=reported.p50_latency_ms,
+            p90_value_ms=reported.p90_latency_ms,
+            p99_value_ms=reported.p99_latency_ms,
+            last_value_ms=reported.last_latency_ms,
+            error_count=reported.error_count,
+        )
+        by_peer[peer.id] = PeerLatency(
+            peer_id=peer.id,
+            address=peer.address,
+            aggregated=stats,
+            last_contact_unix=reported.last_contact_unix,
+            reachable=reported.reachable,
+            consecutive_errors=reported.consecutive_errors,
+            connection_healthy=reported.connection_healthy,
+        )
+    return by_peer
+
+
+def _has_latency_by_rpc(known: Sourced[Latency] | None, now_ns: int) -> bool:
+    """Return whether there is recent latency for each kind of RPC, which the mix in a status must not replace."""
+    if known is None or now_ns - known.observation.received_ns > _RPC_LATENCY_VALID_NS:
+        return False
+    return any(peer.append_entries is not None for peer in (known.value.peers or {}).values())

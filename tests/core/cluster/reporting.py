@@ -1,0 +1,44 @@
+"""A cluster with a client that writes, whose gateways report regularly."""
+
+from helios_desktop.core.cluster.health import ClusterHealth
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.observation import STATUS_PERIOD_S, tick
+from tests.core.cluster.scene import NS, THREE, Scene, latency, peer
+
+
+def report(
+    scene: Scene,
+    leader: str = "node1",
+    term: int = 1,
+    *,
+    lost: tuple[str, ...] = (),
+    reporting: tuple[str, ...] = THREE,
+    is_writing: bool = True,
+) -> ClusterHealth:
+    """Return the health after three more statuses of `reporting`, while `lost` do not respond to the leader."""
+    since_s = scene.now_ns // NS
+    commit = max((node.commit_index or 0 for node in scene.state.nodes.values()), default=0)
+    for _number in range(3):
+        scene.wait(STATUS_PERIOD_S - 1)
+        commit += 5 * is_writing
+        scene.beat(leader, term, commit, but=tuple(node for node in THREE if node not in reporting))
+        if leader in reporting:
+            seen = {node: since_s if node in lost else scene.now_ns // NS for node in THREE if node != leader}
+            contacts = [peer(node) | {"last_contact_unix": last_s} for node, last_s in seen.items()]
+            scene.frame(leader, "latency", latency(*contacts))
+        scene.wait(1)
+    return scene.state.health
+
+
+def watched(*gateways: str) -> Scene:
+    """Return a healthy cluster, with a connection to these gateways."""
+    scene = Scene()
+    scene.live(*gateways)
+    report(scene, reporting=gateways)
+    return scene
+
+
+def viewed(scene: Scene) -> ClusterState:
+    """Return the state after a tick at the present time, so that the view has all reports."""
+    scene.see(tick(scene.now_ns))
+    return scene.state

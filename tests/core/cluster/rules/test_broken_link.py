@@ -1,0 +1,45 @@
+"""Links between members that run and take part."""
+
+from helios_desktop.core.cluster.health import Health, Writes
+from tests.core.cluster.polled import PolledCluster
+
+
+def test_followers_that_are_cut_from_each_other_are_named() -> None:
+    cluster = PolledCluster(calm_s=20)
+    cluster.change("b", cut="c")
+    cluster.run(8)
+    assert cluster.found == [("broken_link", "bc")]
+    assert (cluster.state.health.level, cluster.state.health.writes) == (Health.DEGRADED, Writes.WORKING)
+    cluster.change("b", cut="")
+    cluster.run(20)
+    assert cluster.story == [("broken_link", "bc", True)]
+
+
+def test_links_to_a_partitioned_member_are_not_counted_even_after_it_is_back() -> None:
+    cluster = PolledCluster(calm_s=20)
+    cluster.change("b", cut="ac", leader="", syncs=0, commits=False)
+    cluster.run(20)
+    cluster.change("b", cut="", leader="a", syncs=10, commits=True)
+    cluster.run(20)
+    assert cluster.story == [("partitioned", "b", True)]
+
+
+def test_links_that_return_later_than_their_member_are_no_second_incident() -> None:
+    cluster = PolledCluster(calm_s=20)
+    cluster.change("b", cut="ac", leader="", syncs=0, commits=False)
+    cluster.run(20)
+    cluster.change("b", cut="c", leader="a", syncs=10, commits=True)
+    cluster.run(18)
+    assert cluster.found == []
+    cluster.run(18)
+    assert cluster.found == [("broken_link", "bc")]
+
+
+def test_link_that_is_missed_before_its_member_is_no_broken_link() -> None:
+    cluster = PolledCluster(calm_s=20)
+    cluster.change("b", cut="ac")
+    cluster.run(2)
+    cluster.change("b", leader="", syncs=0, commits=False)
+    for _second in range(10):
+        assert "broken_link" not in dict(cluster.found)
+        cluster.run(1)

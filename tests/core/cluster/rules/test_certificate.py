@@ -1,0 +1,28 @@
+"""Certificates that expire soon."""
+
+from helios_desktop.core.model.event_types import Severity
+from tests.core.cluster.polled import PolledCluster
+
+
+def test_certificate_is_a_warning_a_month_and_urgent_a_week_before_it_expires() -> None:
+    cluster = PolledCluster()
+    severities = []
+    for days in (40, 20, 5):
+        cluster.present_certificate("b", days)
+        cluster.run(3)
+        severities.append([one.severity for one in cluster.incidents])
+    assert severities == [[], [Severity.WARNING], [Severity.CRITICAL]]
+    assert cluster.state.health.headline == "b needs a new certificate (5\xa0d left)"
+
+
+def test_incident_lasts_until_each_member_has_presented_a_new_certificate() -> None:
+    cluster = PolledCluster()
+    cluster.present_certificate("b", 20)
+    cluster.run(3)
+    cluster.present_certificate("c", 10)
+    cluster.run(3)
+    assert cluster.found == [("certificate", "bc")]
+    for name, is_over in (("c", False), ("b", True)):
+        cluster.present_certificate(name, 365)
+        cluster.run(20)
+        assert [one.until_ns is not None for one in cluster.incidents] == [is_over]

@@ -1,0 +1,52 @@
+"""A member that has work, and neither syncs nor sends."""
+
+import pytest
+
+from helios_desktop.core.model.observation import Cause, Phase
+from tests.core.cluster.polled import PolledCluster
+
+
+def test_follower_whose_disk_hangs_is_one_probable_incident() -> None:
+    cluster = PolledCluster()
+    cluster.change("b", syncs=0, sends=False, commits=False)
+    cluster.run(8)
+    assert cluster.state.health.headline == "The disk of b probably hangs"
+    cluster.change("b", syncs=10, sends=True, commits=True)
+    cluster.run(20)
+    assert cluster.story == [("disk_hangs", "b", True)]
+
+
+@pytest.mark.parametrize("size", [1, 3])
+def test_idle_member_does_not_hang(size: int) -> None:
+    cluster = PolledCluster(size)
+    cluster.load.per_second = 0
+    cluster.run(2)
+    cluster.change("abc"[:size], syncs=0)
+    cluster.run(20)
+    assert cluster.story == []
+
+
+def test_single_member_is_not_well_again_because_its_clients_gave_up() -> None:
+    cluster = PolledCluster(1)
+    cluster.change("a", syncs=0, commits=False, pending=3)
+    cluster.run(8)
+    assert cluster.found == [("disk_hangs", "a")]
+    cluster.change("a", pending=0)
+    cluster.run(30)
+    assert cluster.story == [("disk_hangs", "a", False)]
+
+
+def test_member_that_is_cut_off_does_not_hang() -> None:
+    cluster = PolledCluster()
+    cluster.change("b", syncs=0, commits=False, cut="ac", leader="", pending=3)
+    cluster.run(12)
+    assert cluster.found == [("partitioned", "b")]
+
+
+def test_disk_that_hangs_is_found_while_another_member_is_down() -> None:
+    cluster = PolledCluster(5)
+    cluster.connect("e", Phase.BACKOFF, Cause.REFUSED)
+    cluster.run(20)
+    cluster.change("b", syncs=0, sends=False, commits=False)
+    cluster.run(8)
+    assert cluster.story == [("stopped", "e", False), ("disk_hangs", "b", False)]

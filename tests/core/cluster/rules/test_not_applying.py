@@ -1,0 +1,13 @@
+"""A member commits, but applies nothing."""
+
+from tests.core.cluster.polled import PolledCluster
+
+
+def test_member_that_applies_nothing_is_one_incident() -> None:
+    cluster = PolledCluster()
+    cluster.change("c", applies=False)
+    cluster.run(8)
+    assert cluster.found == [("not_applying", "c")]
+    cluster.change("c", applies=True)
+    cluster.run(20)
+    assert cluster.story == [("not_applying", "c", True)]

@@ -1,0 +1,57 @@
+"""The advice of rules is filled in, and its commands are safe to paste."""
+
+import pytest
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.advice import cluster_steps, node_steps, steps
+from helios_desktop.core.cluster.rules import RULES
+from helios_desktop.core.model.observation import Cause, Phase
+from tests.core.cluster.polled import PolledCluster
+from tests.core.cluster.scene import three_live
+
+
+@pytest.mark.parametrize("cause", RULES)
+@pytest.mark.parametrize("nodes", [(), ("b",), ("a", "gone")])
+def test_advice_of_each_rule_is_complete(cause: str, nodes: tuple[str, ...]) -> None:
+    found = steps(cause, nodes, "10:31", PolledCluster(calm_s=1).state)
+    assert found
+    assert not any("{" in step.what + step.why for step in found)
+
+
+def test_command_has_the_program_and_the_id_of_the_member() -> None:
+    (step,) = steps("caught_up", ["b"], "10:31", PolledCluster(calm_s=1).state)
+    assert (step.what, step.command) == ("Promote b.", "etcdctl member promote 2")
+
+
+def test_command_is_left_out_if_the_source_lacks_its_program() -> None:
+    assert [step.command for step in steps("caught_up", ["node2"], "10:31", three_live().state)] == [""]
+
+
+@pytest.mark.parametrize(("host", "command"), [("x;reboot", "tracepath 'x;reboot'"), ("-f", ""), ("x\x1b[2K", "")])
+def test_address_from_a_server_cannot_change_a_command(host: str, command: str) -> None:
+    state = PolledCluster(calm_s=1).state
+    state = replace(state, members={"b": replace(state.members["b"], address=f"{host}:1")})
+    assert steps("lost_packets", ["b"], "10:31", state)[-1].command == command
+
+
+def test_cause_of_another_version_has_no_advice() -> None:
+    assert steps("new_rule", ["b"], "10:31", three_live().state) == []
+
+
+def test_steps_are_those_of_the_open_incidents() -> None:
+    cluster = PolledCluster()
+    assert cluster_steps(cluster.state, str) == []
+    cluster.change("b", cut="c")
+    cluster.run(12)
+    assert "b and c" in cluster_steps(cluster.state, str)[0].what
+    assert node_steps("c", cluster.state, str)[0].command.endswith(" c")
+    assert node_steps("a", cluster.state, str) == []
+
+
+def test_lost_quorum_says_how_many_members_must_come_back() -> None:
+    cluster = PolledCluster()
+    cluster.change("a", leader="", commits=False)
+    for name in "bc":
+        cluster.connect(name, Phase.BACKOFF, Cause.REFUSED)
+    cluster.run(10)
+    assert cluster_steps(cluster.state, str)[0][:2] == ("Bring back b or c.", "A leader needs 2 of 3 votes.")

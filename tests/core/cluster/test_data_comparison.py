@@ -1,0 +1,85 @@
+"""What the user reads after a comparison of hashes, and when it is an incident."""
+
+from collections.abc import Sequence
+from itertools import chain, repeat
+from typing import Any
+
+from helios_desktop.core.cluster.health import Health
+from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.monitor.data_comparison import compare_data
+from helios_desktop.core.sources.etcd.responses import DATA_HASH
+from helios_desktop.core.sources.failures import CallError, Failure
+from tests.core.cluster.polled import PolledCluster
+
+
+class HashingMember:
+    """A session whose member responds with the next of these hashes and compact revisions, or fails for None."""
+
+    def __init__(self, cluster: PolledCluster, name: str, hashes: Sequence[tuple[int, int] | None]) -> None:
+        self._cluster, self._name = cluster, name
+        self._hashes = chain(hashes, repeat(hashes[-1]))
+
+    async def read_revision(self) -> int:
+        """Return always the same revision."""
+        return 10
+
+    async def read_data_hash(self, revision: int, comparison: int) -> None:
+        """Observe the next hash."""
+        found = next(self._hashes)
+        if found is None:
+            raise CallError(Failure(Cause.TIMEOUT, "timed out"))
+        response = {"hash": found[0], "compact_revision": str(found[1])}
+        body = {"revision": revision, "comparison": comparison, "response": response}
+        self._cluster.respond(self._name, DATA_HASH, body)
+
+
+async def compare(cluster: PolledCluster, **hashes: Sequence[tuple[int, int] | None]) -> str:
+    """Return what the user reads after a comparison of members with these hashes."""
+    cluster.run(2)
+    sessions: dict[str, Any] = {name: HashingMember(cluster, name, own) for name, own in hashes.items()}
+    result = await compare_data(sessions, lambda: cluster.state)
+    cluster.run(1)
+    return " ".join(result.lines)
+
+
+async def test_compaction_between_two_hashes_is_no_difference() -> None:
+    cluster = PolledCluster(3)
+    said = await compare(cluster, a=[(5, -1), (6, 4)], b=[(6, 4)], c=[(6, 4)])
+    assert (said, cluster.story) == ("The data of a, b and c is the same at revision 10.", [])
+    said = await compare(cluster, a=[(5, -1)], b=[(6, 4)], c=[(6, 4)])
+    assert said.startswith("The data of b and c is the same at revision 10. a was not compared: the history was compa")
+    assert cluster.story == []
+
+
+async def test_one_hash_is_no_result_even_after_an_earlier_comparison_at_that_revision() -> None:
+    cluster = PolledCluster(3)
+    await compare(cluster, a=[(5, 1)], b=[(5, 1)], c=[(5, 1)])
+    assert await compare(cluster, a=[(5, 1)], b=[None]) == (
+        "No result: fewer than two members could be compared. a was not compared: no other member has sent a hash. "
+        "b was not compared: timed out. c was not compared: not connected."
+    )
+
+
+async def test_difference_that_is_not_confirmed_is_no_incident() -> None:
+    cluster = PolledCluster(3)
+    assert "is the same" in await compare(cluster, a=[(5, 1)], b=[(5, 1)], c=[(7, 1), (5, 1)])
+    said = await compare(cluster, a=[(5, 1)], b=[(7, 1), (5, 1)] * 2, c=[(5, 1), (7, 1)] * 2)
+    assert said.endswith("no second comparison confirmed that. Change nothing, and compare again.")
+    assert cluster.story == []
+
+
+async def test_confirmed_difference_lasts_until_that_member_has_the_same_data() -> None:
+    cluster = PolledCluster(3)
+    said = await compare(cluster, a=[(5, 1)], b=[(5, 1)], c=[(7, 1)])
+    assert said.index("Back up") < said.index("replace c")
+    await compare(cluster, a=[(5, 1)], b=[(5, 1)], c=[None])
+    assert cluster.found == [("data_differs", "c")]
+    await compare(cluster, a=[(5, 1)], b=[(5, 1)], c=[(5, 1)])
+    assert cluster.state.health.level is Health.HEALTHY
+
+
+async def test_different_data_without_a_majority_is_critical_but_nothing_is_to_be_deleted() -> None:
+    cluster = PolledCluster(2)
+    assert "delete nothing" in await compare(cluster, a=[(6, 1)], b=[(7, 1)])
+    assert cluster.state.health.headline == "Data differs between members"
+    assert [one.detail for one in cluster.incidents] == ["a / b at revision 10"]

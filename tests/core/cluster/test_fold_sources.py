@@ -1,0 +1,73 @@
+"""What the fold does for every source, shown with one that reports whatever a test gives it."""
+
+import dataclasses
+from collections.abc import Sequence
+
+import pytest
+from msgspec import Struct
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.checkpoint import CheckpointError, restore, store
+from helios_desktop.core.model.observation import ConnectionChange, Kind, Observation, Phase, connection_observation
+from helios_desktop.core.model.report import (
+    Capabilities,
+    ListedMember,
+    MemberReport,
+    MemberStatus,
+    Sourced,
+    with_status,
+)
+from helios_desktop.core.sources.reader import Reader, Reading
+from helios_desktop.core.sources.registry import SOURCES
+from tests.core.cluster.scene import Scene
+
+MEMBERS = tuple(ListedMember(node, f"{node}:1") for node in "abc")
+
+
+class Memory(Struct, frozen=True):
+    """The responses so far."""
+
+    texts: tuple[str, ...] = ()
+
+
+def read(memory: Memory, report: MemberReport, observation: Observation, _others: Sequence[Memory]) -> Reading[Memory]:
+    """Read a response that consists of a node and a cluster id."""
+    if observation.kind is not Kind.REST:
+        return Reading(memory, report)
+    node, cluster_id = observation.text.split()
+    report = replace(report, node=node, cluster_id=cluster_id, members=Sourced(MEMBERS, observation))
+    status = MemberStatus(observation.received_ns, observation.received_ns)
+    return Reading(Memory((*memory.texts, observation.text)), with_status(report, status, observation))
+
+
+@pytest.fixture
+def scene(monkeypatch: pytest.MonkeyPatch) -> Scene:
+    reader = Reader(Memory, Capabilities(is_own_process=True, has_topics=False), read)
+    monkeypatch.setitem(SOURCES, "plain", dataclasses.replace(SOURCES[""], name="plain", reader=reader))
+    made = Scene()
+    for member in MEMBERS:
+        made.see(connection_observation(member.address, 0, made.now_ns, ConnectionChange(Phase.LIVE, source="plain")))
+    made.text("a:1", "a orders", Kind.REST)
+    return made
+
+
+def test_member_that_never_responded_is_known_by_its_address(scene: Scene) -> None:
+    assert [one.node for one in scene.state.observers.values()] == ["a", "b", "c"]
+    assert [one.is_stale for one in scene.state.observers.values()] == [False, True, True]
+
+
+def test_server_of_another_cluster_is_ignored_until_it_belongs_to_this_one(scene: Scene) -> None:
+    scene.text("b:1", "x billing", Kind.REST)
+    scene.text("a:1", "a orders", Kind.REST)
+    other = scene.observer("b:1")
+    assert other.other_cluster is not None
+    assert (other.other_cluster.value, other.report, other.is_stale) == ("billing", MemberReport(), True)
+    scene.text("b:1", "b orders", Kind.REST)
+    assert (scene.observer("b:1").other_cluster, scene.observer("b:1").is_stale) == (None, False)
+
+
+def test_checkpoint_restores_the_memory_with_the_type_of_its_source(scene: Scene) -> None:
+    assert restore(store(scene.state)).observers["a:1"].memory == Memory(("a orders",))
+    for wrong in (replace(scene.observer("a:1"), source="gone"), replace(scene.observer("a:1"), memory={"texts": 1})):
+        with pytest.raises(CheckpointError):
+            restore(store(replace(scene.state, observers={"a:1": wrong})))

@@ -1,0 +1,71 @@
+"""How incidents begin, change and end. The rules have their own tests."""
+
+import pytest
+
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.incident import Incident, Outage
+from helios_desktop.core.model.incident_list import incident_rows
+from helios_desktop.core.model.observation import STATUS_PERIOD_S, Cause, Phase
+from tests.core.cluster.reporting import report, watched
+from tests.core.cluster.scene import NS, STOPPED, THREE, Scene, types
+
+
+def stop(scene: Scene, node: str, leader: str = "node1", term: int = 1) -> None:
+    scene.frame(node, "error", STOPPED)
+    report(scene, leader, term, lost=(node,), reporting=tuple(other for other in THREE if other != node))
+
+
+def incidents(scene: Scene) -> list[Incident]:
+    return [row.incident for row in incident_rows(scene.events, [scene.now_ns])]
+
+
+def test_stopped_member_is_one_incident_until_it_is_back() -> None:
+    scene = watched(*THREE)
+    stopped_ns = scene.now_ns
+    stop(scene, "node3")
+    (begun,) = scene.state.open_incidents
+    assert (begun.cause, begun.nodes, begun.severity) == ("stopped", ("node3",), Severity.WARNING)
+    assert stopped_ns - STATUS_PERIOD_S * NS <= begun.since_ns <= stopped_ns
+    report(scene)
+    report(scene)
+    (ended,) = incidents(scene)
+    assert (ended.key, ended.until_ns is None, ended.outage) == (begun.key, False, None)
+    assert not scene.state.open_incidents
+
+
+def test_incident_is_not_resolved_without_reports() -> None:
+    scene = watched(*THREE)
+    stop(scene, "node3")
+    for node in THREE:
+        scene.phase(node, Phase.BACKOFF, Cause.SERVER_CLOSED)
+    scene.wait(180)
+    assert [incident.node for incident in scene.state.open_incidents] == ["node3"]
+    assert "incident_resolved" not in types(scene.events)
+
+
+def test_incident_that_comes_back_soon_continues() -> None:
+    scene = watched(*THREE)
+    stop(scene, "node3")
+    report(scene)
+    report(scene)
+    stop(scene, "node3")
+    (incident,) = incidents(scene)
+    assert (incident.times, incident.until_ns) == (2, None)
+
+
+def test_election_belongs_to_the_incident_of_the_lost_leader() -> None:
+    scene = watched(*THREE)
+    stop(scene, "node1", "node2", 2)
+    (incident,) = scene.state.open_incidents
+    assert (incident.cause, incident.was_leader, incident.new_leader) == ("stopped", True, "node2")
+    assert scene.state.outages == (incident.outage,)
+    assert len(incidents(scene)) == 1
+
+
+@pytest.mark.parametrize(
+    ("lasted_ms", "ended_ms", "text"),
+    [(1_990, 2_010, "0.9 to 2.1 s"), (1_000, 2_100, "up to 2.1 s"), (15_000, None, "at least 14.0 s")],
+)
+def test_duration_of_an_outage_contains_the_truth(lasted_ms: int, ended_ms: int | None, text: str) -> None:
+    outage = Outage((0, NS), lasted_ms * 10**6, ended_ms and ended_ms * 10**6)
+    assert outage.text.replace("\xa0", " ") == text

@@ -1,0 +1,47 @@
+"""How the findings about members that are polled become incidents."""
+
+import pytest
+
+from helios_desktop.core.model.observation import Cause, Phase
+from tests.core.cluster.polled import PolledCluster
+
+
+def test_transfer_is_an_incident_although_the_old_leader_has_another_problem() -> None:
+    cluster = PolledCluster()
+    cluster.present_certificate("a", 1)
+    cluster.run(2)
+    cluster.change("abc", leader="b", term=3)
+    cluster.run(20)
+    assert [one.cause for one in cluster.incidents] == ["certificate", "leader_change"]
+
+
+def test_incident_names_the_new_leader_although_another_one_ended_just_before() -> None:
+    cluster = PolledCluster()
+    cluster.connect("c", Phase.BACKOFF, Cause.REFUSED)
+    cluster.run(8)
+    cluster.connect("c")
+    cluster.run(12)
+    cluster.connect("a", Phase.BACKOFF, Cause.NO_RESPONSE)
+    cluster.change("bc", leader="b", term=3)
+    cluster.run(12)
+    assert [(one.cause, one.nodes, one.new_leader) for one in cluster.incidents] == [
+        ("stopped", ("c",), None),
+        ("frozen", ("a",), "b"),
+    ]
+
+
+@pytest.mark.parametrize("missing", [0, 1, 40])
+@pytest.mark.parametrize("term", [2, 1])
+def test_restored_snapshot_is_lost_data_only_if_the_revision_is_lower(missing: int, term: int) -> None:
+    cluster = PolledCluster()
+    cluster.load.per_second = 0
+    for name in "abc":
+        cluster.connect(name, Phase.BACKOFF, Cause.REFUSED)
+    cluster.run(2)
+    # A restored cluster begins with a new log.
+    cluster.change("abc", term=term, missing_revisions=3 - cluster.load.index + missing)
+    cluster.load.index = 3
+    for name in "abc":
+        cluster.connect(name)
+    cluster.run(30)
+    assert ("data_lost" in [one.cause for one in cluster.incidents]) == bool(missing)

@@ -1,0 +1,405 @@
+"""Messages become the report of a member. Stale, repeated and lost ones do not change it, and are counted."""
+
+import pytest
+
+from helios_desktop.core.cluster.state import MAX_MESSAGE_TYPES, MessageCounters
+from helios_desktop.core.model.event import MonitorSuspended
+from helios_desktop.core.model.messages import StateChange
+from helios_desktop.core.model.observation import Cause, Kind, Phase
+from helios_desktop.core.model.report import Contact, MemberStatus, Restart, Role
+from helios_desktop.core.model.timestamps import format_timestamp
+from helios_desktop.core.model.topics import Topic
+from helios_desktop.core.sources.helios.reader import MAX_REMEMBERED_PUSHES
+from helios_desktop.core.sources.helios.rest import RestCall
+from helios_desktop.core.sources.helios.subscription import subscribe_frame
+from tests.core.cluster.scene import NS, STOPPED, THREE, Scene, latency, peer, real_data, three_live, types
+
+STAMP = "2026-11-23T08:00:{:02d}.{:09d}Z"
+
+
+def stamp(second: int, nanosecond: int = 1) -> str:
+    return STAMP.format(second, nanosecond)
+
+
+def one_live() -> Scene:
+    scene = Scene()
+    scene.live("node1")
+    return scene
+
+
+def ledger(scene: Scene, observer: str = "node1") -> MessageCounters:
+    return scene.observer(observer).counters
+
+
+def test_stale_status_is_an_event_but_not_applied() -> None:
+    scene = one_live()
+    scene.real_status("node1", "Leader", 6, 100, timestamp=stamp(10), uptime="1m10s")
+    events = scene.real_status("node1", "Follower", 5, 90, timestamp=stamp(5), uptime="1m5s")
+    assert [event.type for event in events] == ["status_update"]
+    assert (scene.state.health.leader, scene.state.term, scene.commit_index) == ("node1", 6, 100)
+    assert ledger(scene).out_of_order == 1
+
+
+def test_status_is_applied_after_the_server_clock_was_set_back() -> None:
+    scene = one_live()
+    scene.real_status("node1", "Leader", 6, 100, timestamp=stamp(50), uptime="1m50s")
+    scene.wait(5)
+    scene.real_status("node1", "Follower", 7, 110, timestamp=stamp(5), uptime="1m55s")
+    assert (scene.observer("node1").report.present_term, ledger(scene).out_of_order) == (7, 0)
+
+
+def test_status_without_uptime_is_applied_after_the_clock_was_set_back() -> None:
+    scene = one_live()
+    reported = {"node_id": "node1", "state": "Leader", "term": 6, "commit_index": 100}
+    scene.frame("node1", "status", reported, timestamp=stamp(50))
+    scene.frame("node1", "status", reported | {"commit_index": 99}, timestamp=stamp(45))
+    assert (scene.commit_index, ledger(scene).out_of_order) == (100, 1)
+    for beat in range(3):
+        scene.wait(5)
+        scene.frame("node1", "status", reported | {"commit_index": 110 + beat}, timestamp=stamp(30 + 5 * beat))
+    assert (scene.commit_index, scene.observer("node1").is_stale) == (112, False)
+
+
+def test_server_clock_can_differ_after_a_reconnect() -> None:
+    scene = one_live()
+    scene.real_status("node1", "Leader", 6, 100, timestamp=stamp(10))
+    scene.live("node1")
+    scene.real_status("node1", "Leader", 6, 110, timestamp=stamp(5))
+    assert (scene.commit_index, ledger(scene).out_of_order) == (110, 0)
+
+
+def test_sequence_numbers_have_priority_over_timestamps() -> None:
+    scene = one_live()
+    reported = {"node_id": "node1", "state": "Leader", "term": 6}
+    scene.frame("node1", "status", reported, timestamp=stamp(50), boot="b", seq=7)
+    scene.frame("node1", "status", reported | {"term": 7}, timestamp=stamp(45), boot="b", seq=8, prev=7)
+    assert (scene.observer("node1").report.present_term, ledger(scene).out_of_order) == (7, 0)
+
+
+def test_stale_role_change_is_an_event_but_not_applied() -> None:
+    scene = one_live()
+    scene.real_status("node1", "Leader", 6, timestamp=stamp(10))
+    change = {"old_state": "Leader", "new_state": "Follower", "term": 5}
+    events = scene.frame("node1", "state_change", change, timestamp=stamp(8))
+    assert types(events) == ["state_change"]
+    role = scene.observer("node1").report.role
+    assert role is not None
+    assert (role.value, scene.state.health.leader) == (Role.LEADER, "node1")
+
+
+@pytest.mark.parametrize(
+    ("first", "second"),
+    [
+        ("2026-11-23T08:00:10.5Z", "2026-11-23T08:00:10Z"),
+        ("2026-11-23T08:00:10.5+00:00", "2026-11-23T09:00:10.1+01:00"),
+    ],
+)
+def test_stale_status_is_detected_for_all_timestamp_formats(first: str, second: str) -> None:
+    scene = one_live()
+    scene.real_status("node1", "Leader", 6, 100, timestamp=first, uptime="1m10s")
+    scene.real_status("node1", "Leader", 6, 90, timestamp=second, uptime="1m10s")
+    assert (scene.commit_index, ledger(scene).out_of_order) == (100, 1)
+
+
+@pytest.mark.parametrize("timestamp", [stamp(11), ""])
+def test_role_change_after_a_status_is_applied_if_it_is_not_older(timestamp: str) -> None:
+    scene = one_live()
+    scene.real_status("node1", "Leader", 6, timestamp=stamp(10))
+    change = {"old_state": "Leader", "new_state": "Follower", "term": 7}
+    scene.frame("node1", "state_change", change, timestamp=timestamp)
+    assert (scene.state.health.leader, ledger(scene).out_of_order) == (None, 0)
+
+
+@pytest.mark.parametrize(("seconds", "late"), [(2, 1), (3, 0)])
+def test_stale_status_arrives_within_half_a_period(seconds: int, late: int) -> None:
+    scene = one_live()
+    scene.real_status("node1", "Leader", 6, timestamp=stamp(10))
+    scene.wait(seconds)
+    scene.frame("node1", "state_change", {"old_state": "Leader", "new_state": "Follower"}, timestamp=stamp(9))
+    assert ledger(scene).out_of_order == late
+
+
+def test_role_change_is_applied_after_the_server_clock_was_set_back() -> None:
+    scene = one_live()
+    scene.real_status("node1", "Leader", 6, timestamp=stamp(59))
+    change = {"old_state": "Leader", "new_state": "Follower", "term": 7}
+    scene.frame("node1", "state_change", change, timestamp=stamp(0))
+    assert (scene.state.health.leader, ledger(scene).out_of_order) == (None, 0)
+
+
+def test_same_change_can_repeat_if_timestamps_have_only_seconds() -> None:
+    scene = three_live()
+    for event in ("added", "removed", "added"):
+        change = {"event": event, "peer_id": "node4", "address": ""}
+        scene.frame("node1", "peer_change", change, timestamp="2026-11-23T08:00:01Z")
+    assert "node4" in scene.state.members
+    assert ledger(scene).out_of_order == 0
+
+
+def test_duplicate_push_is_one_event() -> None:
+    scene = three_live()
+    change = {"event": "added", "peer_id": "node4", "address": ""}
+    assert scene.frame("node1", "peer_change", change, timestamp=stamp(1)) != ()
+    scene.frame("node1", "peer_change", {"event": "removed", "peer_id": "node4"}, timestamp=stamp(2))
+    assert scene.frame("node1", "peer_change", change, timestamp=stamp(1)) == ()
+    assert "node4" not in scene.state.members
+    assert ledger(scene).out_of_order == 1
+
+
+def test_duplicate_pushes_are_detected_up_to_a_limit() -> None:
+    scene = one_live()
+    changes = [
+        {"old_state": "", "new_state": role, "term": 2} for role in ("Candidate", "Leader") * MAX_REMEMBERED_PUSHES
+    ]
+    for second, change in enumerate(changes[: MAX_REMEMBERED_PUSHES + 1]):
+        scene.frame("node1", "state_change", change, timestamp=stamp(second))
+    assert scene.frame("node1", "state_change", changes[1], timestamp=stamp(1)) == ()
+    assert scene.frame("node1", "state_change", changes[0], timestamp=stamp(0)) != ()
+
+
+def test_missed_statuses_are_estimated_only_for_go_gateways() -> None:
+    scene = three_live()
+    scene.live("gw:8443")
+    for seconds in (5, 5, 15, 6):
+        scene.wait(seconds)
+        scene.real_status("gw:8443", node="node9")
+        scene.beat()
+    assert ledger(scene, "gw:8443").missed_statuses == 2
+    assert ledger(scene).missed_statuses == 0
+
+
+@pytest.mark.parametrize("how", ["topic off", "another socket"])
+def test_statuses_that_were_not_due_are_not_missed(how: str) -> None:
+    scene = Scene()
+    scene.live("gw:8443")
+    scene.real_status("gw:8443", node="node9")
+    if how == "topic off":
+        for topics in (frozenset(Topic) - {Topic.STATUS}, frozenset(Topic)):
+            scene.wait(15)
+            scene.text("gw:8443", subscribe_frame(topics), Kind.SENT)
+    else:
+        scene.wait(30)
+        scene.live("gw:8443")
+    scene.real_status("gw:8443", node="node9")
+    assert ledger(scene, "gw:8443").missed_statuses == 0
+
+
+def test_message_counters_count_types_responses_and_inferred_events() -> None:
+    scene = one_live()
+    scene.real_status("node1", "Follower", 5)
+    scene.real_status("node1", "Candidate", 6)
+    scene.frame("node1", "state_change", {"old_state": "", "new_state": "Candidate", "term": 0})
+    scene.frame("node1", "hello", {})
+    scene.frame("node1", "pong", None)
+    scene.frame("node1", "latency", {"aggregated": {}, "peers": {"node2": "near"}})
+    scene.real_status("node1", "Candidate", 6, cluster_health={"healthy_peers": "many"})
+    scene.text("node1", "{not json")
+    scene.rest("node1", RestCall.UPTIME, {"current_uptime_ms": 5})
+    scene.rest("node1", RestCall.LATENCY, "Rate limit exceeded\n", status=429)
+    book = ledger(scene)
+    assert book.by_type == {
+        "status_update": 3,
+        "state_change": 1,
+        "hello": 1,
+        "pong": 1,
+        "latency": 1,
+        "malformed": 1,
+    }
+    assert (book.unknown, book.partly_parsed, book.pushed, book.inferred, book.confirmed) == (1, 2, 1, 1, 1)
+    assert book.missed_statuses == 0
+    assert (book.rest_responses, book.rest_failures, book.out_of_order) == (2, 1, 0)
+
+
+def test_only_pushable_events_count_as_inferred() -> None:
+    scene = one_live()
+    concluded = []
+    for state, term in (("Follower", 5), ("Candidate", 6), ("Follower", 6), ("Follower", 7)):
+        scene.real_status("node1", state, term)
+        concluded.append(ledger(scene).inferred)
+    assert concluded == [0, 1, 2, 2]
+
+
+def test_many_message_types_are_counted_as_other() -> None:
+    scene = one_live()
+    for number in range(3 * MAX_MESSAGE_TYPES):
+        scene.frame("node1", f"type-{number}", {})
+    book = ledger(scene)
+    assert len(book.by_type) <= MAX_MESSAGE_TYPES + 1
+    assert sum(book.by_type.values()) == book.unknown == 3 * MAX_MESSAGE_TYPES
+
+
+def test_missing_ticks_mean_a_suspended_monitor() -> None:
+    scene = three_live()
+    scene.wait(2)
+    scene.now_ns += 3_600 * NS
+    # No status timeouts: it was this machine that was asleep.
+    (slept,) = scene.wait(1)
+    assert (slept.type, slept.node) == ("monitor_suspended", "")
+    assert slept.body == MonitorSuspended(scene.now_ns - 3_601 * NS, scene.now_ns)
+    assert slept.after_ns == scene.now_ns - 3_601 * NS
+    assert all(node.is_stale for node in scene.state.nodes.values())
+
+
+def test_stale_rest_status_is_counted_but_not_applied() -> None:
+    scene = one_live()
+    scene.real_status("node1", "Leader", 6, 120, uptime="1m42s")
+    scene.wait(1)
+    late = real_data("node1", "Follower", 5, 110, THREE) | {"uptime": "1m39s"}
+    assert scene.rest("node1", RestCall.STATUS, late) == ()
+    assert (scene.state.health.leader, scene.commit_index, ledger(scene).out_of_order) == ("node1", 120, 1)
+    scene.wait(5)
+    scene.rest("node1", RestCall.STATUS, real_data("node1", "Leader", 6, 130, THREE) | {"uptime": "1m48s"})
+    assert scene.commit_index == 130
+
+
+def test_rest_response_does_not_hide_a_stale_status() -> None:
+    scene = one_live()
+    scene.real_status("node1", "Leader", 6, 100, timestamp=stamp(10))
+    scene.rest("node1", RestCall.STATUS, real_data("node1", "Leader", 6, 100, THREE))
+    scene.real_status("node1", "Follower", 5, 90, timestamp=stamp(5))
+    assert (scene.state.health.leader, ledger(scene).out_of_order) == ("node1", 1)
+
+
+def test_rest_status_of_the_same_second_is_applied() -> None:
+    scene = one_live()
+    scene.real_status("node1", "Leader", 6, 120, uptime="1m42s")
+    scene.rest("node1", RestCall.STATUS, real_data("node1", "Leader", 6, 125, THREE) | {"uptime": "1m42s"})
+    assert (scene.commit_index, ledger(scene).out_of_order) == (125, 0)
+
+
+def test_lower_uptime_from_rest_after_a_reconnect_is_a_restart() -> None:
+    scene = one_live()
+    scene.real_status("node1", "Leader", 6, uptime="1m50s")
+    scene.live("node1")
+    scene.rest("node1", RestCall.STATUS, real_data("node1", "Follower", 7, 100, THREE) | {"uptime": "5s"})
+    assert (scene.observer("node1").report.present_term, ledger(scene).out_of_order) == (7, 0)
+
+
+def test_lower_uptime_while_polling_is_one_restart() -> None:
+    scene = Scene()
+    scene.phase("node1", Phase.POLLING, Cause.SOCKET_BLOCKED)
+    reported = real_data("node1", "Follower", 3, 5, THREE)
+    old = {"current_uptime_ms": 90_000, "total_sessions": 1, "total_crashes": 0}
+    new = {"current_uptime_ms": 1_000, "total_sessions": 2, "total_crashes": 1}
+    scene.rest("node1", RestCall.STATUS, reported | {"uptime": "1m30s", "uptime_stats": old})
+    scene.wait(3)
+    assert types(scene.rest("node1", RestCall.UPTIME, new)) == ["node_restarted", "node_crashed"]
+    scene.wait(1)
+    assert scene.rest("node1", RestCall.STATUS, reported | {"uptime": "2s", "uptime_stats": new}) == ()
+    scene.wait(5)
+    third = {"current_uptime_ms": 500, "total_sessions": 3, "total_crashes": 1}
+    again = scene.rest("node1", RestCall.STATUS, reported | {"uptime": "500ms", "uptime_stats": third})
+    assert types(again) == ["node_restarted"]
+
+
+@pytest.mark.parametrize("phase", [Phase.SYNCING, Phase.BACKOFF])
+def test_status_becomes_stale_in_every_phase(phase: Phase) -> None:
+    scene = Scene()
+    scene.phase("node1", Phase.POLLING, Cause.SOCKET_BLOCKED)
+    scene.phase("node1", phase)
+    scene.rest("node1", RestCall.STATUS, real_data("node1", "Leader", 3, 5, THREE))
+    assert not scene.node("node1").is_stale
+    scene.wait(12)
+    assert scene.node("node1").is_stale
+
+
+def last_status(scene: Scene) -> MemberStatus:
+    status = scene.observer("node1").report.status
+    assert status is not None
+    return status.value
+
+
+def ping(scene: Scene, ahead_ns: int, rtt_ns: int, digits: int = 9) -> None:
+    """Ping a gateway whose clock is ahead, and which responds after half of the round trip."""
+    scene.text("node1", '{"type":"ping"}', Kind.SENT)
+    timestamp = format_timestamp(scene.now_ns + rtt_ns // 2 + ahead_ns, digits)
+    scene.now_ns += rtt_ns
+    scene.frame("node1", "pong", None, timestamp=timestamp)
+
+
+@pytest.mark.parametrize(
+    ("ahead_s", "digits", "shown_s"), [(0, 9, 0), (1, 9, 0), (60, 9, 58), (-60, 9, -58), (-60, 0, -57)]
+)
+def test_clock_offset_is_only_what_the_round_trip_cannot_explain(ahead_s: int, digits: int, shown_s: int) -> None:
+    scene = one_live()
+    ping(scene, ahead_s * NS, 4 * NS, digits)
+    assert scene.observer("node1").clock_offset_ns == shown_s * NS
+
+
+@pytest.mark.parametrize(("delay_s", "age_s"), [(0, 1), (6, 7), (3_600, 30), (-3_600, 0)])
+def test_late_status_was_true_after_its_timestamp_by_our_clock(delay_s: int, age_s: int) -> None:
+    scene = one_live()
+    ping(scene, 60 * NS, 2 * NS)
+    scene.real_status("node1", timestamp=format_timestamp(scene.now_ns + (60 - delay_s) * NS))
+    after_ns = scene.now_ns - age_s * NS
+    assert (last_status(scene).after_ns, last_status(scene).at_ns) == (after_ns, scene.now_ns)
+    scene.wait(5)
+    changes = [event for event in scene.real_status("node1", "Candidate", 2) if event.type == "state_change"]
+    assert [event.after_ns for event in changes] == [after_ns]
+
+
+@pytest.mark.parametrize(
+    ("role", "leader", "has_leader"),
+    [("Follower", "node2", True), ("Follower", "", False), ("Follower", None, None), ("Candidate", "node2", False)],
+)
+def test_status_says_whether_the_node_has_a_leader(role: str, leader: str | None, has_leader: bool | None) -> None:
+    scene = one_live()
+    scene.status("node1", role, leader=leader)
+    assert last_status(scene).has_leader is has_leader
+    scene.real_status("node1")
+    assert last_status(scene).has_leader is None
+
+
+def test_contacts_of_a_leader_are_by_our_clock() -> None:
+    scene = one_live()
+    scene.status("node1", "Leader")
+    peers = latency(
+        peer("heard") | {"last_contact_unix": scene.now_ns // NS + 57},
+        peer("never") | {"last_contact_unix": 0},
+        peer("failing", reachable=False),
+        peer("unproved"),
+    )
+    scene.frame("node1", "latency", peers, timestamp=format_timestamp(scene.now_ns + 60 * NS))
+    contacts, contact_ns = scene.observer("node1").report.contacts, scene.now_ns - 3 * NS
+    assert contacts is not None
+    assert contacts.value == {
+        "heard": Contact(contact_ns, contact_ns),
+        "never": Contact(quiet_ns=0),
+        "failing": Contact(is_failing=True),
+        "unproved": Contact(),
+    }
+    scene.status("node1", "Follower")
+    scene.frame("node1", "latency", peers)
+    assert scene.observer("node1").report.contacts is None
+
+
+def test_role_change_without_a_term_does_not_get_the_old_one() -> None:
+    scene = one_live()
+    scene.real_status("node1", "Follower", 5)
+    change, *_others = scene.frame("node1", "state_change", {"old_state": "", "new_state": "Leader", "term": 0})
+    assert (change.body, scene.observer("node1").report.term) == (StateChange("Follower", "Leader", 0), None)
+
+
+@pytest.mark.parametrize(("uptime_s", "is_restart"), [(2, True), (40, True), (70, False)])
+def test_restart_during_a_break_drops_the_statuses_of_the_old_process(uptime_s: int, is_restart: bool) -> None:
+    scene = one_live()
+    scene.real_status("node1", uptime="10s")
+    last_ns = scene.now_ns
+    scene.wait(60)
+    scene.live("node1")
+    scene.real_status("node1", uptime=f"{uptime_s}s")
+    report = scene.observer("node1").report
+    assert report.started_ns is not None
+    assert report.started_ns.value == scene.now_ns - uptime_s * NS
+    expected = (Restart(last_ns, 10 * NS, uptime_s * NS), 1) if is_restart else (None, 2)
+    assert (None if report.restart is None else report.restart.value, len(report.statuses)) == expected
+
+
+def test_statuses_from_before_a_stop_are_dropped() -> None:
+    scene = one_live()
+    scene.status("node1")
+    scene.frame("node1", "error", STOPPED)
+    assert scene.observer("node1").report.stopped is not None
+    scene.status("node1")
+    report = scene.observer("node1").report
+    assert (report.stopped, report.statuses) == (None, (last_status(scene),))
