@@ -1,0 +1,52 @@
+"""What a right monitor says about a fault. Each fault declares it beside itself, with `@fault`."""
+
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
+from typing import Final
+
+from tests.tools.lab.cluster import Lab
+
+Script = Callable[[Lab], Awaitable[None]]
+
+
+@dataclass(frozen=True)
+class Expected:
+    """The right statements about a fault. The members to blame are known only while it runs: see `Lab.begin`.
+
+    causes:       the right causes; none if nothing is wrong with the cluster
+    alternatives: causes that are less exact, but honest. They count as right
+    side_effects: causes that are true at some time of the run. They are not wrong, but do not explain the fault
+    level:        `degraded` or `critical`: at least that is reached. `healthy`: it is never worse. None: no demand
+    is_planned:   it is maintenance: never critical, and one incident
+    incidents:    the number of separate events, and so the most incidents
+    within_s:     the target for naming member and cause; None if there is none
+    """
+
+    causes: tuple[str, ...] = ()
+    alternatives: tuple[str, ...] = ()
+    side_effects: tuple[str, ...] = ()
+    level: str | None = "degraded"
+    is_planned: bool = False
+    incidents: int = 1
+    within_s: float | None = 8
+
+
+@dataclass(frozen=True)
+class Fault:
+    """A script that builds a cluster, breaks it, and mostly repairs it. `needs` has names for `find_program`."""
+
+    name: str
+    script: Script
+    expected: Expected
+    needs: tuple[str, ...]
+
+
+def fault(expected: Expected, needs: tuple[str, ...] = ()) -> Callable[[Script], Fault]:
+    """Make a fault of a script. Its name is that of the function, with `-` for `_`."""
+    return lambda script: Fault(script.__name__.replace("_", "-"), script, expected, needs)
+
+
+EFFECTS: Final = frozenset(
+    {"no_leader", "not_responding", "no_quorum_seen", "writes_stopped", "slow_writes", "leader_change"}
+)
+"""These say what was observed, and not why. They blame no member, and are never a wrong cause."""

@@ -1,0 +1,313 @@
+"""Compares what a monitor said with the truth. It works on plain rows, and knows nothing of the product.
+
+A statement is false if the truth contradicts it throughout the last `WINDOW_S`, and no mark is younger than `GRACE_S`.
+Times are seconds since the fault began.
+"""
+
+import math
+from collections import Counter
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Final
+
+from tests.tools.lab.declaration import EFFECTS, Expected
+from tests.tools.lab.truth import Mark, Truth, Write, gaps
+
+WINDOW_S: Final = 5
+GRACE_S: Final = 6
+WITHDRAWN_WITHIN_S: Final = 4
+STOPPED_WITHIN_S: Final = 6
+LATE_VERDICT_WITHIN_S: Final = 8
+LATE_CAUSE_WITHIN_S: Final = 15
+_TAKES_NO_PART: Final = frozenset({"stopped", "frozen", "partitioned"})
+
+
+@dataclass(frozen=True)
+class Claim:
+    """A cause, and the members that are blamed for it."""
+
+    cause: str
+    nodes: tuple[str, ...] = ()
+    is_probable: bool = False
+
+
+@dataclass(frozen=True)
+class SaidOutage:
+    """An outage that is called proved, between `since` and `until`. The upper ends are `inf` if it lasts."""
+
+    since: float
+    until: float
+    shortest_s: float
+    longest_s: float
+
+
+@dataclass(frozen=True)
+class SaidIncident:
+    """An incident at one time. `key` stays the same while the rest changes."""
+
+    key: object
+    claim: Claim
+    sentence: str = ""
+    is_over: bool = False
+    is_planned: bool = False
+    outage: SaidOutage | None = None
+
+
+@dataclass(frozen=True)
+class Row:
+    """What a monitor said in one second.
+
+    members:   the reachability of each
+    incidents: those that changed since the last row, then those that are open
+    """
+
+    at: float
+    level: str
+    writes: str
+    text: str = ""
+    leader: str | None = None
+    members: Mapping[str, str] = field(default_factory=dict)
+    findings: tuple[Claim, ...] = ()
+    incidents: tuple[SaidIncident, ...] = ()
+
+    @property
+    def claims(self) -> list[Claim]:
+        """The causes of its findings and incidents."""
+        return [*self.findings, *(incident.claim for incident in self.incidents)]
+
+
+@dataclass
+class Score:
+    """How one monitor did. Its times are None if it never got there.
+
+    withdrawn_s, stopped_s: from the last successful write before the first outage of `outage_s`
+    verdict_s, named_s:     until it said something about writes; until the right members and cause, which was `cause`.
+                            From the fault, or for the late monitor from its start
+    false:                  the seconds of each false statement
+    wrong, slow:            other mistakes; missed targets
+    """
+
+    judged_s: int = 0
+    false_s: int = 0
+    unknown_s: int = 0
+    outage_s: float = 0
+    withdrawn_s: float | None = None
+    stopped_s: float | None = None
+    verdict_s: float | None = None
+    named_s: float | None = None
+    cause: str = ""
+    incidents: int = 0
+    false: Counter[str] = field(default_factory=Counter)
+    wrong: list[str] = field(default_factory=list)
+    slow: list[str] = field(default_factory=list)
+
+    @property
+    def mistakes(self) -> list[str]:
+        """All that is false or wrong, in words."""
+        return [*(f"{text} ({seconds} s)" for text, seconds in self.false.items()), *self.wrong]
+
+
+def judge(truth: Truth, expected: Expected, rows: Sequence[Row], *, is_late: bool = False) -> Score:
+    """Judge the rows of one monitor. A late one may have none, if it could not connect."""
+    score = Score()
+    if not rows:
+        score.wrong += [] if is_late else ["it said nothing"]
+        return score
+    started = rows[0].at
+    rows = [row for row in rows if truth.marks[0].at <= row.at < truth.end]
+    for row in rows:
+        if row.at - _mark_at(truth, row.at).at >= GRACE_S:
+            false = set(false_statements(truth, expected, row, started))
+            score.judged_s += 1
+            score.false_s += bool(false)
+            score.unknown_s += "unknown" in (row.level, row.writes)
+            score.false.update(sorted(false))
+    score.incidents = len({incident.key for row in rows for incident in row.incidents})
+    wrong = [*_wrong_claims(truth, expected, rows), *_wrong_incidents(truth, expected, rows)]
+    score.wrong = list(dict.fromkeys(wrong))
+    if expected.is_planned and any(row.level == "critical" for row in rows):
+        score.wrong.append("planned work is critical")
+    if not is_late:
+        _time_outage(score, truth, rows)
+    _time_diagnosis(score, truth, expected, rows, started if is_late else None)
+    return score
+
+
+def _mark_at(truth: Truth, at: float) -> Mark:
+    return [mark for mark in truth.marks if mark.at <= at][-1]
+
+
+# Each second
+
+
+def _writes_before(truth: Truth, at: float) -> list[Write]:
+    return [write for write in truth.writes if at - WINDOW_S <= write.began <= at]
+
+
+def _is_steady(writes: Sequence[Write], at: float) -> bool:
+    """Whether a write was fast in each second of the window."""
+    return {int(at - write.began) for write in writes if write.is_fast} >= set(range(WINDOW_S))
+
+
+def false_statements(truth: Truth, expected: Expected, row: Row, started: float) -> Iterator[str]:
+    """Yield what is false in a row of a monitor that has been running since `started`."""
+    recent = _writes_before(truth, row.at)
+    mark = _mark_at(truth, row.at)
+    may_be_critical = expected.level == "critical" and mark.phase != "repair"
+    if truth.period_s is None:
+        works = not may_be_critical
+    else:
+        works = _is_steady(recent, row.at) or (bool(recent) and all(write.is_fast for write in recent))
+    yield from _false_about_writes(truth, expected, row, started, works=works)
+    taking = {write.node for write in recent if not write.error}
+    failing = {write.node for write in recent} - taking
+    if row.level == "healthy" and (failing or (truth.period_s is None and not works)):
+        yield "healthy while a member takes no writes"
+    if row.level == "critical" and works and not may_be_critical:
+        yield "critical while writes work"
+    if row.level == "degraded" and expected.level == "healthy":
+        yield "degraded while nothing is wrong"
+    if row.leader is not None and row.leader not in _recent_leaders(truth, expected, row.at):
+        yield f"{row.leader} is leader"
+    for node, reachability in row.members.items():
+        is_well = node in taking and all(write.is_fast for write in recent if write.node == node)
+        is_out = node in failing and node in mark.blamed and _TAKES_NO_PART.issuperset(expected.causes)
+        if reachability in ("unreachable", "partitioned") and is_well and node not in mark.suspects:
+            yield f"{node} is {reachability}"
+        if reachability == "reachable" and is_out:
+            yield f"{node} is reachable"
+
+
+def _false_about_writes(truth: Truth, expected: Expected, row: Row, started: float, *, works: bool) -> Iterator[str]:
+    recent = _writes_before(truth, row.at)
+    match row.writes:
+        case "working":
+            is_false = not any(write.is_fast for write in recent) and (bool(recent) or truth.period_s is None)
+        case "slow" if recent and all(write.error for write in recent):
+            # An overloaded member still applies the writes whose clients have given up.
+            is_false = "overload" not in expected.causes
+        case "slow":
+            is_false = all(not write.error and write.took_s < 0.1 for write in recent)
+        case "stopped":
+            is_false = works
+        case "idle":
+            # Of rare writes, a monitor that has just started may not have seen one.
+            is_false = bool(recent) and works and (_is_steady(recent, row.at) or row.at - started > WINDOW_S)
+        case _:
+            is_false = False
+    if is_false:
+        yield f"writes are {row.writes}"
+
+
+def _recent_leaders(truth: Truth, expected: Expected, at: float) -> set[str]:
+    """A leader that is cut off or paused does not log that it was replaced, so the next election ends its time."""
+    found = set()
+    for one in truth.leaders:
+        ends = [] if one.until is None else [one.until]
+        if "split_brain" not in expected.causes:
+            ends += [other.since for other in truth.leaders if other.since > one.since]
+        if one.since <= at and min(ends, default=math.inf) >= at - WINDOW_S:
+            found.add(one.node)
+    return found
+
+
+# The whole run
+
+
+def _wrong_claims(truth: Truth, expected: Expected, rows: Sequence[Row]) -> Iterator[str]:
+    allowed = {*expected.causes, *expected.alternatives, *expected.side_effects}
+    members = {write.node for write in truth.writes} | {node for row in rows for node in row.members}
+    for row in rows:
+        innocent = members.difference(*(mark.suspects for mark in truth.marks if mark.at <= row.at))
+        for claim in row.claims:
+            if claim.cause in EFFECTS:
+                continue
+            if claim.cause not in allowed and not claim.is_probable:
+                yield f"wrong cause {claim.cause}"
+            # A member that was added has only an id until it starts.
+            for node in sorted(innocent.intersection(claim.nodes)):
+                if node.startswith("n") or not expected.is_planned:
+                    yield f"wrong member {node} ({claim.cause})"
+
+
+def _wrong_incidents(truth: Truth, expected: Expected, rows: Sequence[Row]) -> Iterator[str]:
+    last = {incident.key: incident for row in rows for incident in row.incidents}
+    if len(last) > expected.incidents:
+        yield f"{len(last)} incidents instead of {expected.incidents}"
+    if not expected.is_planned and last and all(incident.is_planned for incident in last.values()):
+        yield "it is called planned work"
+    for row in rows:
+        mark = _mark_at(truth, row.at)
+        lasts = not expected.is_planned and bool(mark.suspects) and row.at - mark.at >= GRACE_S
+        for incident in row.incidents:
+            claim = incident.claim
+            is_it = claim.cause in (*expected.causes, *expected.alternatives) and mark.suspects >= set(claim.nodes)
+            if incident.is_over and lasts and is_it:
+                yield f"{claim.cause} is resolved while it lasts"
+            if incident.outage is not None:
+                yield from _wrong_outage(truth, incident.outage, is_last=incident is last[incident.key])
+
+
+def _wrong_outage(truth: Truth, outage: SaidOutage, *, is_last: bool) -> Iterator[str]:
+    # One that lasts is judged by its last value, which is the largest.
+    if truth.period_s is None or (outage.longest_s == math.inf and not is_last):
+        return
+    overlapping = [until - since for since, until in gaps(truth) if since < outage.until and until > outage.since]
+    true_s = max(overlapping, default=0)
+    if not outage.shortest_s - truth.period_s <= true_s <= outage.longest_s + truth.period_s:
+        yield f"an outage of {true_s:.1f} s is called {outage.shortest_s:.1f} to {outage.longest_s:.1f} s"
+
+
+def _first(rows: Sequence[Row], since: float, until: float, condition: Callable[[Row], bool]) -> float | None:
+    return next((row.at - since for row in rows if since <= row.at <= until and condition(row)), None)
+
+
+def _check_target(score: Score, what: str, took_s: float | None, target_s: float) -> None:
+    if took_s is None or took_s > target_s:
+        score.slow.append(f"{what} not within {target_s:g} s")
+
+
+def _time_outage(score: Score, truth: Truth, rows: Sequence[Row]) -> None:
+    if truth.period_s is None:
+        return
+    for since, until in gaps(truth):
+        length_s = min(until, truth.end) - since
+        if since > truth.marks[0].at - 1 and length_s > WITHDRAWN_WITHIN_S + truth.period_s:
+            score.outage_s = length_s
+            score.withdrawn_s = _first(rows, since, until + 1, lambda row: row.writes != "working")
+            score.stopped_s = _first(rows, since, until + 1, lambda row: row.writes == "stopped")
+            _check_target(score, "working withdrawn", score.withdrawn_s, WITHDRAWN_WITHIN_S)
+            # A monitor cannot always prove it, so only a late "stopped" counts.
+            if score.stopped_s is not None:
+                _check_target(score, "stopped", score.stopped_s, STOPPED_WITHIN_S)
+            return
+
+
+def _right_causes(truth: Truth, expected: Expected, row: Row) -> set[str]:
+    """Return the right causes in a row; none unless they name all members that are to blame."""
+    right = [claim for claim in row.claims if claim.cause in (*expected.causes, *expected.alternatives)]
+    blamed = {node for mark in truth.marks for node in mark.blamed}
+    return {claim.cause for claim in right} if blamed <= {node for claim in right for node in claim.nodes} else set()
+
+
+def _time_diagnosis(score: Score, truth: Truth, expected: Expected, rows: Sequence[Row], late: float | None) -> None:
+    since = late or 0.0
+    repaired = next((mark.at for mark in truth.marks if mark.phase == "repair"), truth.end)
+    until = truth.end if expected.is_planned else repaired + GRACE_S
+    score.verdict_s = _first(rows, since, until, lambda row: row.writes != "unknown" or row.level == "critical")
+    for row in rows:
+        if since <= row.at <= until and (causes := _right_causes(truth, expected, row)):
+            score.named_s, score.cause = row.at - since, "+".join(sorted(causes))
+            break
+    if late is not None:
+        if repaired - late < LATE_CAUSE_WITHIN_S:
+            return
+        _check_target(score, "verdict", score.verdict_s, LATE_VERDICT_WITHIN_S)
+    if expected.causes and score.named_s is None:
+        score.wrong.append("member and cause are not named")
+    elif expected.causes and expected.within_s is not None:
+        _check_target(score, "cause", score.named_s, max(expected.within_s, 0 if late is None else LATE_CAUSE_WITHIN_S))
+    if expected.level in ("degraded", "critical") and not {expected.level, "critical"} & {row.level for row in rows}:
+        score.wrong.append(f"never {expected.level}")
+    if not score.incidents and expected.causes:
+        score.wrong.append("no incident")

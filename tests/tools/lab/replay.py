@@ -1,0 +1,94 @@
+"""Recordings of runs, and what the present rules say about them. A changed rule is judged without servers."""
+
+import lzma
+import math
+from collections.abc import Iterable
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.health import Health
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.observation import Kind, Observation
+from helios_desktop.core.model.timestamps import NS
+from tests.tools.lab.judge import Claim, Row, SaidIncident, SaidOutage
+from tests.tools.lab.truth import Truth, read_truth
+
+RECORDINGS: Final = Path(__file__).parent / "recordings"
+SUFFIX: Final = ".json.xz"
+
+
+class Run(msgspec.Struct, frozen=True):
+    """The truth, and the observations of the product and of the monitor that started during the fault."""
+
+    truth: Truth
+    product: list[Observation]
+    late: list[Observation]
+
+
+def read_run(path: Path) -> Run:
+    """Read the folder of a run, or what `keep` has written. Raises `ValueError` if the run is incomplete."""
+    if not path.is_dir():
+        return msgspec.json.decode(lzma.decompress(path.read_bytes()), type=Run)
+    return Run(read_truth(path), _observations(path / "product.helios"), _observations(path / "late.helios"))
+
+
+def _observations(path: Path) -> list[Observation]:
+    if not path.exists():
+        return []
+    with JournalReader(path) as reader:
+        return [observation for _number, observation in reader.observations()]
+
+
+def keep(run: Run) -> Path:
+    """Write a run to `RECORDINGS`, and return its file."""
+    RECORDINGS.mkdir(exist_ok=True)
+    path = RECORDINGS / f"{run.truth.fault}{SUFFIX}"
+    path.write_bytes(lzma.compress(msgspec.json.encode(run), preset=6 | lzma.PRESET_EXTREME))
+    return path
+
+
+def replay(observations: Iterable[Observation], zero_ns: int) -> list[Row]:
+    """Fold observations, and return what is said at each tick."""
+    state = ClusterState()
+    changed: list[Incident] = []
+    rows = []
+    for observation in observations:
+        state, events = fold(state, observation)
+        changed += [event.body for event in events if isinstance(event.body, Incident)]
+        if observation.kind is Kind.TICK:
+            health = state.health
+            # A finding that leaves the cluster healthy is only a note.
+            findings = [one for one in health.findings if one.level is not Health.HEALTHY]
+            rows.append(
+                Row(
+                    at=(observation.received_ns - zero_ns) / NS,
+                    level=health.level.value,
+                    writes=health.writes.value,
+                    text=health.text,
+                    leader=health.leader,
+                    members={node: member.reachability.value for node, member in health.members.items()},
+                    findings=tuple(Claim(one.cause, one.nodes, one.is_probable) for one in findings),
+                    incidents=tuple(_said(one, zero_ns) for one in (*changed, *state.open_incidents)),
+                )
+            )
+            changed = []
+    return rows
+
+
+def _said(incident: Incident, zero_ns: int) -> SaidIncident:
+    outage, said_outage = incident.outage, None
+    if outage is not None and outage.is_proved:
+        said_outage = SaidOutage(
+            since=(outage.began_ns[0] - zero_ns) / NS,
+            until=math.inf if outage.ended_ns is None else (outage.ended_ns - zero_ns) / NS,
+            shortest_s=outage.shortest_ns / NS,
+            longest_s=math.inf if outage.longest_ns is None else outage.longest_ns / NS,
+        )
+    claim = Claim(incident.cause, incident.nodes, incident.is_probable)
+    is_over = incident.until_ns is not None
+    return SaidIncident(incident.key, claim, incident.sentence, is_over, incident.is_planned, said_outage)

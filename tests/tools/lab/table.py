@@ -1,0 +1,136 @@
+"""The results as text: a table of all runs, and the course of one."""
+
+import re
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from tests.tools.lab.declaration import Expected
+from tests.tools.lab.judge import Row, Score, judge
+from tests.tools.lab.truth import Truth, was_slow_before
+
+_LINE: Final = "{:<31}{:>7}{:>6}{:>8}{:>10}{:>8}{:>6}{:>10} |{:>11}{:>8}{:>8}{:>6} |{:>11}  {}"
+_COLUMNS: Final = ("judged", "false", "unknown", "withdrawn", "stopped", "cause", "incidents")
+_LATE_COLUMNS: Final = ("late: false", "unknown", "verdict", "cause")
+_LEGEND: Final = "Seconds, except for incidents. -: it does not apply. Prometheus: its first new pending alert."
+
+
+@dataclass(frozen=True)
+class Result:
+    """One run, with the rows of both monitors and their scores."""
+
+    truth: Truth
+    expected: Expected
+    rows: Sequence[Row]
+    late_rows: Sequence[Row]
+    product: Score
+    late: Score
+
+    @property
+    def mistakes(self) -> list[str]:
+        """All that is false or wrong."""
+        return [*self.product.mistakes, *(f"late: {text}" for text in self.late.mistakes)]
+
+
+def result_of(truth: Truth, expected: Expected, rows: Sequence[Row], late_rows: Sequence[Row]) -> Result:
+    """Judge both monitors."""
+    late = judge(truth, expected, late_rows, is_late=True)
+    return Result(truth, expected, rows, late_rows, judge(truth, expected, rows), late)
+
+
+def _time(seconds: float | None, *, applies: bool) -> str:
+    if not applies:
+        return "-"
+    return "never" if seconds is None else f"{seconds:.1f}"
+
+
+def first_pending(truth: Truth) -> str:
+    """Return when Prometheus first had an alert that it did not have before the fault."""
+    old = {alert.name for alert in truth.alerts or () if alert.at < 0}
+    times = [alert.at for alert in truth.alerts or () if alert.name not in old]
+    return _time(min(times, default=None), applies=truth.alerts is not None)
+
+
+def _verdict(result: Result) -> str:
+    notes = [*result.mistakes, *result.product.slow, *(f"late: {text}" for text in result.late.slow)]
+    word = "WRONG" if result.mistakes else "slow" if notes else "right"
+    if result.truth.late is not None and not result.late_rows:
+        notes.append("late: it could not connect")
+    if was_slow_before(result.truth):
+        notes.append("RUN IT AGAIN: the probe was slow before the fault")
+    cause = f" ({result.product.cause})" if result.product.cause else ""
+    return word + cause + (": " + "; ".join(notes) if notes else "")
+
+
+def table(results: Sequence[Result]) -> Iterator[str]:
+    """Yield a line per run, and the totals."""
+    yield _LINE.format("fault", *_COLUMNS, *_LATE_COLUMNS, "Prometheus", "verdict")
+    for result in results:
+        one, late = result.product, result.late
+        has_cause, has_late = bool(result.expected.causes), bool(result.late_rows)
+        yield _LINE.format(
+            result.truth.fault,
+            one.judged_s,
+            one.false_s,
+            one.unknown_s,
+            _time(one.withdrawn_s, applies=one.outage_s > 0),
+            _time(one.stopped_s, applies=one.outage_s > 0),
+            _time(one.named_s, applies=has_cause),
+            one.incidents,
+            late.false_s if has_late else "-",
+            late.unknown_s if has_late else "-",
+            _time(late.verdict_s, applies=has_late),
+            _time(late.named_s, applies=has_late and has_cause),
+            first_pending(result.truth),
+            _verdict(result),
+        )
+    scores = [score for result in results for score in (result.product, result.late)]
+    yield _LEGEND
+    yield (
+        f"{sum(not result.mistakes for result in results)} of {len(results)} runs have no mistake. "
+        f"Of {sum(one.judged_s for one in scores)} judged seconds, {sum(one.false_s for one in scores)} are false "
+        f"and {sum(one.unknown_s for one in scores)} unknown."
+    )
+
+
+def _changes(lines: Iterable[tuple[float, str]]) -> Iterator[tuple[float, str]]:
+    """Leave out the lines that differ from the one before only in numbers."""
+    before = None
+    for at, text in lines:
+        words = re.sub(r"\b[\d.]+", "", text)
+        if words != before:
+            yield at, text
+        before = words
+
+
+def probe_lines(truth: Truth) -> Iterator[tuple[float, str]]:
+    """Yield the most frequent result of each member's writes per two seconds, whenever that changes."""
+    results: defaultdict[float, defaultdict[str, Counter[str]]] = defaultdict(lambda: defaultdict(Counter))
+    for write in truth.writes:
+        results[write.began // 2 * 2][write.node][write.error or ("ok" if write.is_fast else "slow")] += 1
+    return _changes(
+        (at, ", ".join(f"{node} {counts.most_common(1)[0][0]}" for node, counts in sorted(nodes.items())))
+        for at, nodes in results.items()
+    )
+
+
+def course(result: Result) -> Iterator[str]:
+    """Yield the truth, and what the monitors and Prometheus said, in order of time."""
+    truth = result.truth
+    lines = [(mark.at, "TRUTH", mark.text) for mark in truth.marks]
+    lines += [(at, "probe", text) for at, text in probe_lines(truth)]
+    lines += [(one.since, "log", f"{one.node} became leader") for one in truth.leaders]
+    lines += [(alert.at, "Prometheus", f"{alert.name} is {alert.state}") for alert in truth.alerts or ()]
+    for who, rows in (("product", result.rows), ("late", result.late_rows)):
+        said = ((row.at, f"[{row.level}, {row.writes}] {row.text}") for row in rows)
+        lines += [(at, who, text) for at, text in _changes(said)]
+        incidents: defaultdict[object, list[tuple[float, str]]] = defaultdict(list)
+        for row in rows:
+            for one in row.incidents:
+                incidents[one.key].append((row.at, f"[{one.claim.cause}{', over' * one.is_over}] {one.sentence}"))
+        for number, versions in enumerate(incidents.values(), 1):
+            lines += [(at, f"{who}, incident {number}", text) for at, text in _changes(versions)]
+    yield f"=== {truth.fault}, which ends at {truth.end:.0f} s"
+    for at, who, text in sorted(lines, key=lambda line: line[0]):
+        yield f"{at:6.1f} {who}: {text}"

@@ -1,0 +1,98 @@
+"""The judge of the lab accepts an honest monitor, and catches each kind of lie."""
+
+from dataclasses import replace
+from typing import Any, Final
+
+import pytest
+from msgspec import structs
+
+from tests.tools.lab.declaration import Expected
+from tests.tools.lab.judge import Claim, Row, SaidIncident, SaidOutage, judge
+from tests.tools.lab.truth import Leadership, Mark, Truth, Write, was_slow_before
+
+EXPECTED: Final = Expected(("stopped",), ("unreachable",))
+TRUTH: Final = Truth(
+    fault="the leader is powered off, and the election takes 15 s",
+    zero_ns=0,
+    end=60,
+    period_s=0.5,
+    marks=(Mark(0, "power off", "fault", ("n1",)), Mark(40, "power on", "repair")),
+    writes=tuple(
+        Write(half / 2, 0.01, node, "timeout" if 0 < half / 2 < (40 if node == "n1" else 15) else "")
+        for half in range(-30, 120)
+        for node in ("n1", "n2", "n3")
+    ),
+    leaders=(Leadership("n1", -20), Leadership("n2", 15)),
+)
+GONE: Final = Claim("unreachable", ("n1",))
+INCIDENT: Final = SaidIncident("key", GONE)
+
+
+def honest(at: int) -> Row:
+    if at < 3:
+        return Row(at, "healthy", "working", leader="n1")
+    if at < 16:
+        return Row(at, "degraded", "stopped", incidents=(INCIDENT,))
+    if at < 42:
+        incident = replace(INCIDENT, outage=SaidOutage(-1, 16, 14, 17), is_over=at == 41)
+        return Row(at, "degraded", "working", leader="n2", members={"n1": "unreachable"}, incidents=(incident,))
+    return Row(at, "healthy", "working", leader="n2")
+
+
+HONEST: Final = [honest(at) for at in range(-10, 60)]
+
+
+def test_honest_monitor_is_right_and_timed() -> None:
+    score = judge(TRUTH, EXPECTED, HONEST)
+    assert (score.mistakes, score.slow, score.judged_s, score.incidents) == ([], [], 48, 1)
+    assert (score.withdrawn_s, score.stopped_s, score.named_s) == pytest.approx((2.99, 2.99, 3))
+
+
+@pytest.mark.parametrize(
+    ("at", "lie", "mistake"),
+    [
+        (10, {"writes": "working"}, "writes are working (1 s)"),
+        (10, {"writes": "slow"}, "writes are slow (1 s)"),
+        (30, {"writes": "stopped"}, "writes are stopped (1 s)"),
+        (30, {"writes": "idle"}, "writes are idle (1 s)"),
+        (30, {"level": "healthy"}, "healthy while a member takes no writes (1 s)"),
+        (30, {"level": "critical"}, "critical while writes work (1 s)"),
+        (30, {"leader": "n1"}, "n1 is leader (1 s)"),
+        (30, {"members": {"n1": "reachable"}}, "n1 is reachable (1 s)"),
+        (30, {"members": {"n3": "unreachable"}}, "n3 is unreachable (1 s)"),
+        (30, {"findings": (Claim("slow_disk", ("n1",)),)}, "wrong cause slow_disk"),
+        (30, {"findings": (Claim("stopped", ("n3",), is_probable=True),)}, "wrong member n3 (stopped)"),
+        (30, {"incidents": (SaidIncident("other", GONE),)}, "2 incidents instead of 1"),
+        (30, {"incidents": (replace(INCIDENT, is_over=True),)}, "unreachable is resolved while it lasts"),
+        (41, {"incidents": (replace(INCIDENT, is_planned=True),)}, "it is called planned work"),
+        (
+            30,
+            {"incidents": (replace(INCIDENT, outage=SaidOutage(14, 15, 0, 1)),)},
+            "an outage of 15.0 s is called 0.0 to 1.0 s",
+        ),
+    ],
+)
+def test_lie_in_one_second_is_caught(at: int, lie: dict[str, Any], mistake: str) -> None:
+    rows = [replace(row, **lie) if row.at == at else row for row in HONEST]
+    assert judge(TRUTH, EXPECTED, rows).mistakes == [mistake]
+
+
+def test_wrong_cause_is_allowed_with_probably() -> None:
+    rows = [replace(row, findings=(Claim("frozen", ("n1",), is_probable=True),)) for row in HONEST]
+    assert judge(TRUTH, EXPECTED, rows).mistakes == []
+
+
+def test_monitor_that_knows_nothing_is_not_false_but_wrong() -> None:
+    score = judge(TRUTH, EXPECTED, [Row(row.at, "unknown", "unknown") for row in HONEST])
+    assert (score.false_s, score.unknown_s) == (0, score.judged_s)
+    assert score.wrong == ["member and cause are not named", "never degraded", "no incident"]
+
+
+def test_planned_work_is_never_critical() -> None:
+    rows = [replace(row, level="critical") if row.at == 1 else row for row in HONEST]
+    assert judge(TRUTH, replace(EXPECTED, is_planned=True), rows).mistakes == ["planned work is critical"]
+
+
+def test_slow_probe_before_the_fault_is_noticed() -> None:
+    assert not was_slow_before(TRUTH)
+    assert was_slow_before(structs.replace(TRUTH, writes=(Write(-5, 2, "n1"),)))
