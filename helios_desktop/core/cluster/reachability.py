@@ -72,7 +72,7 @@ def _assess(node: str, evidence: Evidence, leadership: Leadership) -> MemberHeal
         text = "is leader" if leadership.term is None else f"is leader in term {leadership.term}"
         return _member(node, Reachability.REACHABLE, text, own if valid else _latest_report(evidence), Role.LEADER)
     if observer is not None and is_reported_stopped(observer):
-        text = f"is stopped: its own {observer.server} reports that"
+        text = f"is stopped, as its own {observer.server} reports"
         return _member(node, Reachability.UNREACHABLE, text, own, since_ns=observer.report.reported_ns)
     witness = _find_witness(node, evidence, leadership)
     contact = None if witness is None else evidence.contacts(witness).get(node)

@@ -217,7 +217,7 @@ def judge_writes(evidence: Evidence, leadership: Leadership, members: Mapping[st
     if stopped is not None:
         return stopped
     unknown = WriteVerdict(blocked=blocked)
-    if leadership.exists is False or _is_warming_up(evidence):
+    if leadership.exists is False or _is_warming_up(evidence) or _is_history_outdated(evidence, blocked):
         return unknown
     active = [node for node in evidence.valid if not members[node].is_lost and not evidence.has_no_leader(node)]
     claimants = [node for node, one in evidence.valid.items() if one.report.has_role(Role.LEADER)]
@@ -269,6 +269,22 @@ def _judge_stopped(
         return None
     text = "Writes are stopped, unless the other members have a quorum."
     return stopped if is_proved else WriteVerdict(Writes.UNKNOWN, text, blocked, is_blocked_here=True)
+
+
+def _is_history_outdated(evidence: Evidence, blocked: Mapping[str, str]) -> bool:
+    """Return whether the last writes say nothing about the present: a stall came after them, or their index is gone."""
+    history, outages = evidence.state.writes, evidence.state.outages
+    last = outages[-1] if outages and outages[-1].ended_ns is None else None
+    if last is not None and not (history.rises and history.rises[-1].at_ns > last.began_ns[1]):
+        is_recent = not last.is_leaderless and evidence.now_ns - last.lasted_ns <= evidence.cut_off_ns
+        if is_recent or any(
+            evidence.valid[node].report.has_role(Role.LEADER) for node in evidence.valid.keys() & blocked
+        ):
+            return True
+    highest, statuses = history.highest, list(filter(None, map(evidence.status, evidence.valid)))
+    if highest is None or not statuses:
+        return False
+    return all(one.after_ns > highest.at_ns and 0 < (one.progress or 0) < highest.value for one in statuses)
 
 
 def _is_warming_up(evidence: Evidence) -> bool:
@@ -346,7 +362,8 @@ def _end_outage(outage: Outage, evidence: Evidence, leadership: Leadership, verd
     if rise is not None and leadership.exists:
         lasted_ns = max(outage.lasted_ns, rise.after_ns if was_busy else 0)
         return replace(outage, lasted_ns=lasted_ns, ended_ns=rise.at_ns if was_busy else evidence.now_ns)
-    has_leader_again = leadership.leader is not None and (outage.is_leaderless or outage.lasted_ns == evidence.now_ns)
+    can_lead = leadership.leader is not None and leadership.leader not in verdict.blocked
+    has_leader_again = can_lead and (outage.is_leaderless or outage.lasted_ns == evidence.now_ns)
     if verdict.writes is Writes.IDLE or (has_leader_again and not was_busy):
         return replace(outage, ended_ns=evidence.now_ns)
     return outage

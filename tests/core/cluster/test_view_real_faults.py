@@ -1,0 +1,67 @@
+"""What is said about faults of a real Helios cluster. Each file has the frames of its three Go gateways."""
+
+import json
+import lzma
+from pathlib import Path
+
+import pytest
+
+from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.health import Health, Writes
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.observation import (
+    Cause,
+    ConnectionChange,
+    Kind,
+    Observation,
+    Phase,
+    connection_observation,
+    tick,
+)
+from helios_desktop.core.model.timestamps import NS, parse_timestamp
+
+CHANGES = {
+    "open": ConnectionChange(Phase.LIVE),
+    "closed": ConnectionChange(Phase.BACKOFF, Cause.SERVER_CLOSED),
+    "failed": ConnectionChange(Phase.BACKOFF, Cause.REFUSED),
+}
+
+
+def states(name: str) -> list[ClusterState]:
+    """Return the state at each whole second of a capture."""
+    text = lzma.decompress((Path(__file__).parent / "real_faults" / f"{name}.jsonl.xz").read_bytes())
+    rows = [row for row in map(json.loads, text.splitlines()) if "node" in row]
+    first = next(row for row in rows if "raw" in row)
+    start_ns = (parse_timestamp(json.loads(first["raw"].splitlines()[0])["timestamp"]) or 0) - round(first["t"] * NS)
+    state, found = ClusterState(), list[ClusterState]()
+    for row in rows:
+        while len(found) < row["t"]:
+            state, _events = fold(state, tick(start_ns + len(found) * NS))
+            found.append(state)
+        gateway, at_ns = f"{row['node']}:8443", start_ns + round(row["t"] * NS)
+        change = CHANGES.get(row.get("event", "" if gateway in state.observers else "open"))
+        if change is not None:
+            state, _events = fold(state, connection_observation(gateway, 1, at_ns, change))
+        for frame in row.get("raw", "").splitlines():
+            state, _events = fold(state, Observation(gateway, 1, at_ns, Kind.FRAME, frame))
+    return found
+
+
+def test_follower_whose_packets_are_dropped_is_one_incident_while_writes_work() -> None:
+    during = states("follower_cut_off_by_dropped_packets")[17:47]
+    assert {(one.health.level, one.health.writes) for one in during} == {(Health.DEGRADED, Writes.WORKING)}
+    assert {tuple(incident.sentence for incident in one.open_incidents) for one in during} == {
+        ("node-2 is partitioned.",)
+    }
+
+
+def test_stall_after_a_snapshot_is_a_critical_incident() -> None:
+    during = states("log_index_restarts_after_snapshot")[12:55]
+    assert {(one.health.writes, len(one.open_incidents)) for one in during} == {(Writes.STOPPED, 1)}
+
+
+@pytest.mark.parametrize(
+    ("name", "since_s"), [("leader_killed_followers_report_late", 12), ("new_leader_not_yet_reconnected", 49)]
+)
+def test_writes_from_before_a_stall_or_a_restart_prove_nothing(name: str, since_s: int) -> None:
+    assert {one.health.writes for one in states(name)[since_s:]} <= {Writes.STOPPED, Writes.UNKNOWN}
