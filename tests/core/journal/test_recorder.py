@@ -436,7 +436,7 @@ async def test_foreign_or_later_file_is_not_changed(tmp_path: Path) -> None:
         connection.execute("PRAGMA user_version = 99")
     for path, clause in (
         (foreign, "it is a database of another program"),
-        (later, "a later version of this program wrote it (format 99, this one reads 3)"),
+        (later, "a later version of this program wrote it (format 99, this one reads 4)"),
     ):
         before = path.read_bytes()
         async with recording(Recorder(path, a_run()), how=Opening.FAILED) as live:
