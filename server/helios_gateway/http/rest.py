@@ -135,6 +135,8 @@ async def _read_body(request: web.Request, timeout_s: float) -> bytes:
     The client gets 408 if the body does not arrive in time, 413 if it is too large or has too many chunks, and 400 if
     it is not valid. These responses close the connection.
     """
+    if not request.body_exists:
+        return b""  # aiohttp shares one reader for all empty bodies, whose chunks end only the first time
     body, chunks = bytearray(), 0
     try:
         async with asyncio.timeout(timeout_s):

@@ -133,7 +133,16 @@ async def test_admin_can_revoke_the_sessions_of_one_user_or_all(served: Served) 
 
 async def test_invalid_revocation_is_rejected(served: Served) -> None:
     path = "/api/admin/revoke"
-    for body in (b"", b"[]", b"{}", b'{"username":"admin","all":true}', b'{"all":1}', b'{"user":"admin"}', b"\xff"):
+    for body in (
+        b"",
+        b"",
+        b"[]",
+        b"{}",
+        b'{"username":"admin","all":true}',
+        b'{"all":1}',
+        b'{"user":"admin"}',
+        b"\xff",
+    ):
         status, text = await ask(served, "POST", path, headers=served.headers, data=body)
         assert (status, text) == (400, 'Invalid request: send {"username": …} or {"all": true}\n'), body
     assert await ask(served, "GET", path, headers=served.headers) == (405, "Method not allowed\n")
