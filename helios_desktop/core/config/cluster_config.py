@@ -17,7 +17,7 @@ from helios_desktop.core.sources.address import Address, AddressError
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.credentials import OPAQUE_TOKEN_LIFE_S, Credentials
 from helios_desktop.core.sources.registry import SOURCES
-from helios_desktop.core.sources.source import Endpoint
+from helios_desktop.core.sources.source import Ask, Endpoint
 
 _UNLIMITED_BYTES: Final = 2**62
 
@@ -52,6 +52,8 @@ class ClusterConfig:
     tls:                 None for the system's certificates
     certificates:        the files that `tls` is from
     tls_server_name:     the name in the certificates, "" for the host of each address
+    metrics_port:        where the members have their metrics, 0 to try the usual ports
+    ask:                 asks the user for what SSH needs; None if there is no user
     """
 
     name: str
@@ -69,6 +71,8 @@ class ClusterConfig:
     first_members: tuple[str, ...] = ()
     login_path: str = ""
     saved_id: str = ""
+    metrics_port: int = 0
+    ask: Ask | None = field(default=None, compare=False)
 
     @property
     def address(self) -> Address:
@@ -85,6 +89,8 @@ class ClusterConfig:
             self.allows_plain_text,
             self.opaque_token_life_s,
             self.login_path,
+            self.metrics_port,
+            self.ask,
         )
 
     @property

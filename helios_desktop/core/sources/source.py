@@ -27,6 +27,24 @@ MAX_RECORDING_NS: Final = 3600 * 1_000_000_000
 
 
 @dataclass(frozen=True)
+class Question:
+    """What must be asked of the user before a connection can be made.
+
+    host:      the machine that it is about
+    text:      as the program that asks has written it, without control characters; it can have several lines
+    is_secret: the answer is a password or passphrase. Otherwise it is a confirmation, and the answer is "yes"
+    """
+
+    host: str
+    text: str
+    is_secret: bool
+
+
+Ask = Callable[[Question], Awaitable[str | None]]
+"""Returns the answer, or None if the user declines. If it is cancelled, the question is withdrawn."""
+
+
+@dataclass(frozen=True)
 class Endpoint:
     """How to connect to one server.
 
@@ -35,6 +53,8 @@ class Endpoint:
     allows_plain_text:   whether secrets may be sent unencrypted to another machine
     opaque_token_life_s: the assumed lifetime of tokens that do not contain one
     login_path:          tried before the known paths if it is not empty
+    metrics_port:        where the server has its metrics, 0 to try the usual ports
+    ask:                 None if there is no user to ask, as in a service
     """
 
     address: Address
@@ -44,6 +64,8 @@ class Endpoint:
     allows_plain_text: bool = False
     opaque_token_life_s: float = OPAQUE_TOKEN_LIFE_S
     login_path: str = ""
+    metrics_port: int = 0
+    ask: Ask | None = None
 
     @property
     def may_send_secrets(self) -> bool:

@@ -1,0 +1,10 @@
+"""Chooses the route for an address."""
+
+from helios_desktop.core.sources.etcd.direct import DirectRoute
+from helios_desktop.core.sources.etcd.route import Route
+from helios_desktop.core.sources.source import Endpoint
+
+
+def open_route(endpoint: Endpoint) -> Route:
+    """Return the route to one member."""
+    return DirectRoute(endpoint)
