@@ -124,7 +124,9 @@ def needs_login(addresses: Sequence[Address]) -> bool:
 def with_tls(addresses: Iterable[Address], certificates: CertificateFiles) -> tuple[Address, ...]:
     """Return the addresses, with TLS if there are certificates. Addresses of Helios gateways keep their scheme."""
     has_files = certificates != CertificateFiles()
-    return tuple(replace(one, scheme="https") if has_files and one.source else one for one in addresses)
+    return tuple(
+        replace(one, scheme="https") if has_files and one.source and one.scheme == "http" else one for one in addresses
+    )
 
 
 def make_tls_context(addresses: Iterable[Address], certificates: CertificateFiles) -> ssl.SSLContext | None:

@@ -7,10 +7,15 @@ from dataclasses import dataclass
 from typing import Final, Literal
 from urllib.parse import urlsplit
 
-Scheme = Literal["http", "https"]
+Scheme = Literal["http", "https", "ssh"]
 
 _INVALID: Final = "This is not a gateway address: enter host:port or https://host:port, like localhost:8080."
 _HOST_NAME: Final = re.compile(r"[^\s/?#@\\:%\[\]<>\"'`^{|}\x00-\x20]+")
+_SSH_HOST: Final = re.compile(r"\w[\w.-]{0,252}", re.ASCII)
+_SSH_USER: Final = re.compile(r"(\w[\w.@-]{0,99})?", re.ASCII)
+_SSH_LOCATION: Final = re.compile(r"(?:\[([^]]*)\]|([^:]*))(?::([0-9]{1,5}))?")
+_INVALID_SSH: Final = "This is not an SSH address: enter ssh://[user@]host[:port], like ssh://admin@cp1."
+_MAX_PORT: Final = 65535
 
 
 class AddressError(ValueError):
@@ -24,6 +29,11 @@ class Address:
     host: a name or an IP address; IPv6 without brackets, with its zone if it has one: `fe80::1%eth0`
     source: the name of the source, "" for a Helios gateway
     path: the prefix that a reverse proxy adds to the gateway's own paths, without a final slash; "" for none
+    user: the account for SSH, "" for the one that `ssh` chooses
+
+    With SSH, the host can be an alias of ssh's configuration, and the port is 0 unless it overrides that. The path is
+    "" for the server on that host, or `/host:port` for the one that this host reaches there. Nothing in such an address
+    can be an option of `ssh` or mean anything to a shell: otherwise, creating it raises `AddressError`.
     """
 
     scheme: Scheme
@@ -31,11 +41,29 @@ class Address:
     port: int
     path: str = ""
     source: str = ""
+    user: str = ""
+
+    def __post_init__(self) -> None:
+        if self.is_ssh:
+            is_valid = _is_ssh_host(self.host) and _SSH_USER.fullmatch(self.user) and 0 <= self.port <= _MAX_PORT
+            if not is_valid or (self.path and not (self.path.startswith("/") and self.ssh_target[1])):
+                raise AddressError(_INVALID_SSH)
+
+    @property
+    def is_ssh(self) -> bool:
+        """Return whether the server is reached by logging in to a machine."""
+        return self.scheme == "ssh"
+
+    @property
+    def ssh_target(self) -> tuple[str, int]:
+        """Return the host and port in the path of an SSH address; ("", 0) if it has none."""
+        return _split_ssh_location(self.path[1:]) if self.path else ("", 0)
 
     @property
     def host_and_port(self) -> str:
-        """Return `localhost:8080` or `[::1]:8080`."""
-        return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
+        """Return `localhost:8080` or `[::1]:8080`; only the host if SSH chooses the port."""
+        host = f"[{self.host}]" if ":" in self.host else self.host
+        return host if self.is_ssh and not self.port else f"{host}:{self.port}"
 
     @property
     def server_name(self) -> str:
@@ -71,14 +99,16 @@ class Address:
 
     @property
     def is_encrypted(self) -> bool:
-        """Return whether the connection uses TLS."""
-        return self.scheme == "https"
+        """Return whether the connection uses TLS or SSH."""
+        return self.scheme == "https" or self.is_ssh
 
     def http_url(self, path: str) -> str:
         """Return the URL of one of the gateway's paths, which begins with a slash."""
         return f"{self.scheme}://{self.host_and_port}{self.path}{path}"
 
     def __str__(self) -> str:
+        if self.is_ssh:
+            return f"ssh://{self.user}{'@' if self.user else ''}{self.name}"
         if not self.source:
             return self.http_url("")
         return f"{self.source}{'s' if self.is_encrypted else ''}://{self.host_and_port}{self.path}"
@@ -104,6 +134,27 @@ def _is_host(host: str) -> bool:
     except ValueError:
         return False
     return not has_zone or _HOST_NAME.fullmatch(zone) is not None
+
+
+def _is_ssh_host(host: str) -> bool:
+    """`ssh` puts the host into the shell commands of its configuration, and expands a `%` in it."""
+    return ("%" not in host and _is_host(host)) if ":" in host else _SSH_HOST.fullmatch(host) is not None
+
+
+def _split_ssh_location(text: str) -> tuple[str, int]:
+    match = _SSH_LOCATION.fullmatch(text)
+    if match is None or not _is_ssh_host(match[1] or match[2] or "") or not 0 < int(match[3] or 1) <= _MAX_PORT:
+        raise AddressError(_INVALID_SSH)
+    return match[1] or match[2], int(match[3] or 0)
+
+
+def ssh_address(text: str, source: str) -> Address:
+    """Parse `[user@]host[:port][/host:port]`, which is an SSH address without its scheme. Raises `AddressError`."""
+    user, _at, location = text.rpartition("@")
+    if ":" in user:
+        raise AddressError("An address must not contain a password: remove it. You are asked if SSH needs one.")
+    location, slash, target = location.rstrip("/").partition("/")
+    return Address("ssh", *_split_ssh_location(location), slash + target, source, user)
 
 
 def split_location(text: str) -> tuple[str, int | None, str]:

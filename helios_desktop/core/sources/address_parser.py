@@ -2,12 +2,16 @@
 
 import ipaddress
 import re
+from dataclasses import replace
 from typing import Final
 
-from helios_desktop.core.sources.address import Address, AddressError, Scheme, split_location
+from helios_desktop.core.sources.address import Address, AddressError, Scheme, split_location, ssh_address
 from helios_desktop.core.sources.registry import SOURCES, source_of_scheme
 
 _SCHEMES: Final[dict[str, Scheme]] = {"http": "http", "ws": "http", "https": "https", "wss": "https"}
+
+_SSH_SOURCE: Final = "etcd"
+"""The only source that is reached through SSH."""
 
 _DEFAULT_PORTS: Final[dict[Scheme, int]] = {"http": 80, "https": 443}
 
@@ -38,13 +42,15 @@ def parse_address(text: str) -> Address:
 
     Without a scheme, this machine is contacted over http and any other over https. Quotes around the address and the
     paths of the gateway's own API are removed. Raises `AddressError` for anything else, and for an address that
-    contains a username or a token.
+    contains a password, a token or, except in `ssh://user@host`, a username.
     """
     text = text.strip(" \t\r\n\"'<>\ufeff")
     if not text:
         raise AddressError("The address is empty. Enter one like localhost:8080.")
     explicit = _EXPLICIT_SCHEME.match(text)
     name = "" if explicit is None else explicit[1].lower()
+    if explicit is not None and name == "ssh":
+        return ssh_address(text[explicit.end() :], _SSH_SOURCE)
     source = source_of_scheme(name)
     if name and name not in _SCHEMES and source is None:
         raise AddressError(f"Unsupported scheme “{name}”: use http, https, ws or wss.")
@@ -73,21 +79,23 @@ def parse_addresses(text: str) -> tuple[Address, ...]:
     """Parse the addresses of a cluster's gateways; there must be at least one.
 
     Raises `AddressError` for the first address that is invalid or a duplicate. If there are several, the message
-    contains its number.
+    contains its number. In `ssh://admin@one:2222,two`, the user and the port also apply to a host without its own.
     """
     parts = split_addresses(text)
     scheme = _EXPLICIT_SCHEME.match(text.strip())
-    if scheme is not None and scheme[1].lower() not in _SCHEMES:
-        # As in `etcd://one:2379,two:2379`: the scheme of another source is that of all addresses.
-        parts = tuple(part if "://" in part else scheme[0] + part for part in parts)
+    # As in `etcd://one:2379,two:2379`: the scheme of another source is that of all addresses.
+    prefix = scheme[0] if scheme is not None and scheme[1].lower() not in _SCHEMES else ""
     if len(parts) < 2:
         return (parse_address("".join(parts)),)
     addresses: dict[str, Address] = {}
     for number, part in enumerate(parts, 1):
         try:
-            address = parse_address(part)
+            address = parse_address(part if "://" in part else prefix + part)
         except AddressError as error:
             raise AddressError(f"Address {number}: {error}") from None
+        if address.is_ssh and "://" not in part:
+            model = next(iter(addresses.values()))
+            address = replace(address, user=address.user or model.user, port=address.port or model.port)
         if address.name in addresses:
             first = list(addresses).index(address.name) + 1
             raise AddressError(f"Address {number} is the same gateway as address {first}: remove one of them.")
