@@ -1,8 +1,6 @@
 """How to connect to a cluster: addresses, credentials and trusted certificates; and how much of it to record."""
 
 import math
-import os
-import ssl
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
@@ -18,21 +16,9 @@ from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.credentials import OPAQUE_TOKEN_LIFE_S, Credentials
 from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.sources.source import Ask, Endpoint
+from helios_desktop.core.sources.tls import Tls
 
 _UNLIMITED_BYTES: Final = 2**62
-
-
-@dataclass(frozen=True)
-class CertificateFiles:
-    """PEM files for TLS, "" for none.
-
-    ca_file:   certificates to trust instead of the system's
-    cert_file: the client certificate; key_file: its private key
-    """
-
-    ca_file: str = ""
-    cert_file: str = ""
-    key_file: str = ""
 
 
 @dataclass(frozen=True)
@@ -49,9 +35,6 @@ class ClusterConfig:
     opaque_token_life_s: the assumed lifetime of tokens that do not contain one
     login_path:          tried first; "" for the usual order
     saved_id:            the ID of the saved cluster, "" for none
-    tls:                 None for the system's certificates
-    certificates:        the files that `tls` is from
-    tls_server_name:     the name in the certificates, "" for the host of each address
     metrics_port:        where the members have their metrics, 0 to try the usual ports
     ask:                 asks the user for what SSH needs; None if there is no user
     """
@@ -62,9 +45,7 @@ class ClusterConfig:
     environment: str = ""
     colour: str = ""
     topics: frozenset[Topic] = ALL_TOPICS
-    tls: ssl.SSLContext | None = None
-    certificates: CertificateFiles = CertificateFiles()
-    tls_server_name: str = ""
+    tls: Tls = field(default_factory=Tls)
     allows_plain_text: bool = False
     opaque_token_life_s: float = OPAQUE_TOKEN_LIFE_S
     follows_members: bool = False
@@ -85,7 +66,6 @@ class ClusterConfig:
             address,
             self.credentials,
             self.tls,
-            self.tls_server_name,
             self.allows_plain_text,
             self.opaque_token_life_s,
             self.login_path,
@@ -97,10 +77,6 @@ class ClusterConfig:
     def lacks_login(self) -> bool:
         """Return whether the user must sign in before it makes sense to connect."""
         return needs_login(self.addresses) and not (self.credentials.password or self.credentials.token)
-
-
-class TrustError(ValueError):
-    """The CA file cannot be used. The message is a sentence for the user."""
 
 
 async def load_credentials(saved_cluster: SavedCluster, secrets: Secrets) -> Credentials | None:
@@ -121,46 +97,15 @@ def needs_login(addresses: Sequence[Address]) -> bool:
     return any(SOURCES[address.source].needs_login for address in addresses)
 
 
-def with_tls(addresses: Iterable[Address], certificates: CertificateFiles) -> tuple[Address, ...]:
-    """Return the addresses, with TLS if there are certificates. Addresses of Helios gateways keep their scheme."""
-    has_files = certificates != CertificateFiles()
-    return tuple(
-        replace(one, scheme="https") if has_files and one.source and one.scheme == "http" else one for one in addresses
-    )
+def with_tls(addresses: Iterable[Address], tls: Tls) -> tuple[Address, ...]:
+    """Return the addresses, with TLS if there are settings for it. Addresses of Helios gateways keep their scheme."""
+    return tuple(replace(one, scheme="https") if tls.is_requested and one.source else one for one in addresses)
 
 
-def make_tls_context(addresses: Iterable[Address], certificates: CertificateFiles) -> ssl.SSLContext | None:
-    """Return a TLS context that trusts the certificates in the CA file instead of the system's.
-
-    Return None without files, or if no address uses TLS; the files are not read then. Raises `TrustError`.
-    """
-    if certificates == CertificateFiles() or not any(address.is_encrypted for address in addresses):
-        return None
-    path = certificates.ca_file
-    try:
-        context = ssl.create_default_context(cafile=path or None)
-        if certificates.cert_file:
-            path = certificates.cert_file
-            context.load_cert_chain(path, certificates.key_file or None, password=_refuse_password)
-    except ssl.SSLError:
-        if path == certificates.cert_file:
-            sentence = f"{path} and its private key do not match, or are not PEM files. Check both."
-            raise TrustError(sentence) from None
-        raise TrustError(f"{path} contains no certificates. Choose a PEM file.") from None
-    except OSError as error:
-        # OpenSSL does not say which of the two files it cannot read.
-        path = f"{path}, {certificates.key_file}" if path == certificates.cert_file else path
-        reason = error.strerror or os.strerror(error.errno or 0)
-    except ValueError:
-        reason = "invalid file name"  # the file of saved clusters can contain a null character
-    else:
-        return context
-    raise TrustError(f"Cannot read {path}: {reason}. Check name and permissions.")
-
-
-def _refuse_password() -> str:
-    """Prevent OpenSSL from asking for the password of a key at the terminal."""
-    return ""
+def check_tls_files(addresses: Iterable[Address], tls: Tls) -> None:
+    """Raise `TrustError` if the files cannot be used. If no address uses TLS, they are not read."""
+    if tls.is_requested and any(address.is_encrypted for address in addresses):
+        tls.context()
 
 
 def retention_limits(settings: RecordingSettings, *, is_valid: bool) -> RetentionLimits:

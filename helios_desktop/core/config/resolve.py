@@ -3,18 +3,15 @@
 import asyncio
 import os
 import socket
-import ssl
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
 from helios_desktop.core.config.cluster_config import (
-    CertificateFiles,
     ClusterConfig,
-    TrustError,
+    check_tls_files,
     load_credentials,
-    make_tls_context,
     needs_login,
     with_tls,
 )
@@ -26,6 +23,7 @@ from helios_desktop.core.sources.address_parser import parse_addresses, parse_se
 from helios_desktop.core.sources.credentials import Credentials, clean_token
 from helios_desktop.core.sources.failures import explain
 from helios_desktop.core.sources.registry import source_of_scheme
+from helios_desktop.core.sources.tls import Tls, TrustError
 from helios_desktop.core.system.root import open_secret
 
 _PASSWORD_VARIABLE: Final = "HELIOS_PASSWORD"  # noqa: S105 - the variable's name
@@ -91,14 +89,11 @@ async def resolve_cluster(
     saved_cluster = _saved_cluster(source.name, saved_clusters)
     if saved_cluster is None:
         source, environment = _with_local_access(source, environment)
-    certificates = _certificates(source, saved_cluster)
-    addresses = with_tls(_addresses(source.name, saved_cluster, saved_clusters), certificates)
+    tls = _tls(source, saved_cluster)
+    addresses = with_tls(_addresses(source.name, saved_cluster, saved_clusters), tls)
     username = source.username or ("" if saved_cluster is None else saved_cluster.username)
     allows_plain_text = source.allows_plain_text or (saved_cluster is not None and saved_cluster.allows_plain_text)
-    tls = _tls(source, addresses, certificates)
-    tls_server_name = _server_name(
-        source.tls_server_name or ("" if saved_cluster is None else saved_cluster.tls_server_name)
-    )
+    _check_tls(source, addresses, tls)
     if not allows_plain_text and (username or needs_login(addresses)):
         await _refuse_plain_text(addresses)
     # Without a username, secrets in the environment are not for a source that needs no login.
@@ -115,8 +110,6 @@ async def resolve_cluster(
         addresses,
         credentials,
         tls=tls,
-        certificates=certificates,
-        tls_server_name=tls_server_name,
         allows_plain_text=allows_plain_text,
     )
     if saved_cluster is None:
@@ -162,7 +155,7 @@ def _server_name(text: str) -> str:
     try:
         return parse_server_name(text)
     except AddressError:
-        sentence = f"“{text}” is not a TLS server name: specify the host name in the gateway's certificate."
+        sentence = f"“{text}” is not a TLS server name: specify the host name in the server's certificate."
         raise InvalidSourceError(sentence) from None
 
 
@@ -210,26 +203,25 @@ def _path(text: str) -> Path | None:
     return Path(text) if text else None
 
 
-def _certificates(source: SourceOptions, saved_cluster: SavedCluster | None) -> CertificateFiles:
+def _tls(source: SourceOptions, saved_cluster: SavedCluster | None) -> Tls:
     if source.key_file and not source.cert_file:
         raise InvalidSourceError("A private key needs its certificate: add --cert FILE.")
-    saved = CertificateFiles()
-    if saved_cluster is not None:
-        saved = CertificateFiles(saved_cluster.ca_file, saved_cluster.cert_file, saved_cluster.key_file)
-    return CertificateFiles(
+    saved = saved_cluster or SavedCluster(id="", name="", addresses=())
+    return Tls(
         str(source.ca_file or saved.ca_file),
         str(source.cert_file or saved.cert_file),
         str(source.key_file or "") if source.cert_file else saved.key_file,
+        _server_name(source.tls_server_name or saved.tls_server_name),
     )
 
 
-def _tls(source: SourceOptions, addresses: Sequence[Address], certificates: CertificateFiles) -> ssl.SSLContext | None:
+def _check_tls(source: SourceOptions, addresses: Sequence[Address], tls: Tls) -> None:
     if (source.ca_file or source.tls_server_name) and not any(address.is_encrypted for address in addresses):
         option = "A CA file" if source.ca_file else "A TLS server name"
         listed = ", ".join(map(str, addresses))
         raise InvalidSourceError(f"{option} has no effect with {listed}: use https://, or leave it out.")
     try:
-        return make_tls_context(addresses, certificates)
+        check_tls_files(addresses, tls)
     except TrustError as error:
         raise ResolveError(str(error)) from None
 

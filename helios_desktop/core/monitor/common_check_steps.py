@@ -85,7 +85,7 @@ async def try_tls(endpoint: Endpoint, now_ns: int) -> Verdict:
     if proxy_of(address) is not None:
         return skipped("Skipped: the next step checks the certificate, through the proxy.")
     try:
-        peer = await _connect(address, endpoint.tls or ssl.create_default_context(), endpoint.tls_server_name)
+        peer = await _connect(address, endpoint.tls.context(), endpoint.tls.server_name)
     except (OSError, UnicodeError) as error:
         return failed(failure_of_error(error, address))
     connection = peer.get_extra_info("ssl_object")

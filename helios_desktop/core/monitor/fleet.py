@@ -1,7 +1,6 @@
 """All open clusters. Each is watched by its own task, so an error in one does not affect the others."""
 
 import asyncio
-import ssl
 from collections.abc import Callable, Coroutine
 from contextlib import AbstractAsyncContextManager
 from dataclasses import replace
@@ -225,10 +224,5 @@ def is_same_cluster(one: ClusterConfig, other: ClusterConfig) -> bool:
 
 
 def _has_same_settings(one: ClusterConfig, other: ClusterConfig) -> bool:
-    # The login path may have been learnt since, and each reading of a CA file creates a new context.
-    plain, other_plain = (replace(config, tls=None, login_path="") for config in (one, other))
-    return plain == other_plain and _trusted_certificates(one.tls) == _trusted_certificates(other.tls)
-
-
-def _trusted_certificates(tls: ssl.SSLContext | None) -> list[bytes] | None:
-    return None if tls is None else tls.get_ca_certs(binary_form=True)
+    # The login path may have been learnt since.
+    return replace(one, login_path="") == replace(other, login_path="")

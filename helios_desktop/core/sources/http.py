@@ -28,6 +28,7 @@ from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.failures import CallError, Failure, detail_of
 from helios_desktop.core.sources.redaction import Redactor
 from helios_desktop.core.sources.source import Endpoint
+from helios_desktop.core.sources.tls import TrustError
 
 CONNECT_TIMEOUT_S: Final = 10.0
 
@@ -55,7 +56,7 @@ class HttpClient:
         address = endpoint.address
         self.redactor = Redactor(endpoint.credentials.password, endpoint.credentials.token)
         self._address = address
-        self._server_name = (endpoint.tls_server_name or address.server_name) if address.is_encrypted else None
+        self._tls = endpoint.tls
         headers = {hdrs.USER_AGENT: "helios-desktop"}
         if address.server_name != address.host:
             headers[hdrs.HOST] = replace(address, host=address.server_name).host_and_port
@@ -63,9 +64,7 @@ class HttpClient:
         def open_session(**limits: Any) -> aiohttp.ClientSession:
             return aiohttp.ClientSession(
                 # A name may resolve to another address next time.
-                connector=aiohttp.TCPConnector(
-                    force_close=not reuses_connections, use_dns_cache=False, ssl=endpoint.tls or True, **limits
-                ),
+                connector=aiohttp.TCPConnector(force_close=not reuses_connections, use_dns_cache=False, **limits),
                 cookie_jar=aiohttp.DummyCookieJar(),
                 timeout=aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_TIMEOUT_S),
                 headers=headers,
@@ -122,10 +121,15 @@ class HttpClient:
             self.redactor.remember(proxy.password)
         try:
             async with asyncio.timeout(timeout_s):
-                yield session, {"proxy": proxy, "server_hostname": self._server_name}
-        except (aiohttp.ClientError, OSError, UnicodeError) as error:
+                yield session, {"proxy": proxy, **self._tls_options()}
+        except (aiohttp.ClientError, OSError, UnicodeError, TrustError) as error:
             failure = failure_of_request(error, self._address, proxy)
             raise CallError(Failure(failure.cause, self.redactor.detail(failure.detail))) from None
+
+    def _tls_options(self) -> dict[str, Any]:
+        if not self._address.is_encrypted:
+            return {}
+        return {"ssl": self._tls.context(), "server_hostname": self._tls.name_of(self._address)}
 
 
 class _LoopbackResolver(aiohttp.ThreadedResolver):
@@ -182,9 +186,11 @@ def failure_of_error(error: BaseException, address: Address) -> Failure:
     An error of another kind is raised again.
     """
     match error:
-        case aiohttp.ClientConnectorCertificateError():
-            cause, text = Cause.TLS, _certificate_text(error.certificate_error)
-        case aiohttp.ClientConnectorError(os_error=ssl.SSLError() as inner) | (ssl.SSLError() as inner):
+        case (
+            aiohttp.ClientConnectorCertificateError(certificate_error=inner)
+            | aiohttp.ClientConnectorError(os_error=ssl.SSLError() as inner)
+            | (ssl.SSLError() | TrustError() as inner)
+        ):
             cause, text = Cause.TLS, _tls_text(inner)
         case aiohttp.ClientConnectorDNSError():
             cause, text = Cause.UNKNOWN_HOST, error.strerror or "unknown host"
@@ -226,15 +232,11 @@ def _cause_of_os_error(error: OSError) -> tuple[Cause, str]:
     return Cause.UNREACHABLE, text
 
 
-def _certificate_text(error: BaseException) -> str:
+def _tls_text(error: BaseException) -> str:
+    if not isinstance(error, ssl.SSLError):
+        return str(error)
     if isinstance(error, ssl.SSLCertVerificationError):
         return f"certificate not trusted: {error.verify_message}"
-    return "certificate not trusted"
-
-
-def _tls_text(error: ssl.SSLError) -> str:
-    if isinstance(error, ssl.SSLCertVerificationError):
-        return _certificate_text(error)
     if error.reason in _PLAIN_TEXT_ERRORS:
         return "the port does not use TLS (plain http?)"
     return f"TLS failed: {error.reason or error.strerror or 'closed during the handshake'}"

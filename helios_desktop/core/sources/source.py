@@ -5,7 +5,6 @@ into the report of a member (`core/model/report.py`), live and in a replay alike
 """
 
 import random
-import ssl
 from collections.abc import Awaitable, Callable, Mapping
 from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field
@@ -19,6 +18,7 @@ from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.check_results import CheckOptions, Steps
 from helios_desktop.core.sources.credentials import OPAQUE_TOKEN_LIFE_S, Credentials, RefusedPasswords
 from helios_desktop.core.sources.reader import Reader
+from helios_desktop.core.sources.tls import Tls
 
 Download = Callable[[int, int, Path], Awaitable[bool]]
 """`SourceSession.download_recording`"""
@@ -48,8 +48,6 @@ Ask = Callable[[Question], Awaitable[str | None]]
 class Endpoint:
     """How to connect to one server.
 
-    tls:                 None for the system's certificates
-    tls_server_name:     the name in the certificate, "" for the host of the address
     allows_plain_text:   whether secrets may be sent unencrypted to another machine
     opaque_token_life_s: the assumed lifetime of tokens that do not contain one
     login_path:          tried before the known paths if it is not empty
@@ -59,8 +57,7 @@ class Endpoint:
 
     address: Address
     credentials: Credentials = field(repr=False)
-    tls: ssl.SSLContext | None = None
-    tls_server_name: str = ""
+    tls: Tls = field(default_factory=Tls)
     allows_plain_text: bool = False
     opaque_token_life_s: float = OPAQUE_TOKEN_LIFE_S
     login_path: str = ""

@@ -7,10 +7,8 @@ from typing import Literal
 
 from helios_desktop.core.cluster.state import ClusterState, observers_by_node
 from helios_desktop.core.config.cluster_config import (
-    CertificateFiles,
     ClusterConfig,
-    TrustError,
-    make_tls_context,
+    check_tls_files,
     needs_login,
     with_tls,
 )
@@ -18,6 +16,7 @@ from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.sources.address import Address, AddressError, short_name
 from helios_desktop.core.sources.address_parser import parse_addresses, parse_server_name
 from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.tls import Tls, TrustError
 
 Field = Literal["address", "ca_file", "tls_server_name", "plain_text", "token"]
 
@@ -35,9 +34,14 @@ def make_config(saved_cluster: SavedCluster, credentials: Credentials) -> Cluste
 
     Raises `TargetError`.
     """
-    certificates = CertificateFiles(saved_cluster.ca_file, saved_cluster.cert_file, saved_cluster.key_file)
     try:
-        addresses = with_tls(parse_addresses("\n".join(saved_cluster.addresses)), certificates)
+        tls_server_name = parse_server_name(saved_cluster.tls_server_name)
+    except AddressError:
+        sentence = "Invalid TLS server name: enter the host name in the server's certificate."
+        raise TargetError("tls_server_name", sentence) from None
+    tls = Tls(saved_cluster.ca_file, saved_cluster.cert_file, saved_cluster.key_file, tls_server_name)
+    try:
+        addresses = with_tls(parse_addresses("\n".join(saved_cluster.addresses)), tls)
     except AddressError as error:
         raise TargetError("address", str(error)) from None
     sends_secrets = needs_login(addresses) or credentials.has_login
@@ -50,14 +54,9 @@ def make_config(saved_cluster: SavedCluster, credentials: Credentials) -> Cluste
             "token", "Invalid token: it contains a character that tokens cannot have. Copy it again, as one line."
         )
     try:
-        tls = make_tls_context(addresses, certificates)
+        check_tls_files(addresses, tls)
     except TrustError as error:
         raise TargetError("ca_file", str(error)) from None
-    try:
-        tls_server_name = parse_server_name(saved_cluster.tls_server_name)
-    except AddressError:
-        sentence = "Invalid TLS server name: enter the host name in the server's certificate."
-        raise TargetError("tls_server_name", sentence) from None
     return ClusterConfig(
         saved_cluster.name or short_name(addresses),
         addresses,
@@ -66,8 +65,6 @@ def make_config(saved_cluster: SavedCluster, credentials: Credentials) -> Cluste
         colour=saved_cluster.colour,
         topics=saved_cluster.topics,
         tls=tls,
-        certificates=certificates,
-        tls_server_name=tls_server_name,
         allows_plain_text=saved_cluster.allows_plain_text,
         opaque_token_life_s=saved_cluster.opaque_token_life_s,
         login_path=saved_cluster.login_path,
@@ -84,10 +81,10 @@ def unsaved_cluster(config: ClusterConfig) -> SavedCluster:
         username=config.credentials.username,
         environment=config.environment,
         colour=config.colour,
-        ca_file=config.certificates.ca_file,
-        cert_file=config.certificates.cert_file,
-        key_file=config.certificates.key_file,
-        tls_server_name=config.tls_server_name,
+        ca_file=config.tls.ca_file,
+        cert_file=config.tls.cert_file,
+        key_file=config.tls.key_file,
+        tls_server_name=config.tls.server_name,
         allows_plain_text=config.allows_plain_text,
         topics=config.topics,
         opaque_token_life_s=config.opaque_token_life_s,

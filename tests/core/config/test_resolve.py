@@ -144,10 +144,10 @@ async def test_token_file_without_token_is_refused(user: User, tmp_path: Path) -
 
 async def test_the_tls_server_name_comes_from_the_option_or_the_saved_cluster(user: User) -> None:
     user.saved_clusters.save(replace(PROD, tls_server_name="saved.example.com"))
-    assert (await user.find("Production")).tls_server_name == "saved.example.com"
+    assert (await user.find("Production")).tls.server_name == "saved.example.com"
     found = await user.find("Production", tls_server_name="https://GW.example.com:8443/")
-    assert found.tls_server_name == "gw.example.com"
-    assert (await user.find("https://localhost", username="ops", tls_server_name="gw")).tls_server_name == "gw"
+    assert found.tls.server_name == "gw.example.com"
+    assert (await user.find("https://localhost", username="ops", tls_server_name="gw")).tls.server_name == "gw"
     assert "has no effect" in str(await user.refusal("localhost:8443", username="ops", tls_server_name="gw"))
     assert "is not a TLS server name" in str(await user.refusal("Production", tls_server_name="a/b?c"))
 
@@ -251,8 +251,7 @@ async def test_ca_file_replaces_system_certificates(user: User, tmp_path: Path) 
     authority = tmp_path / "ca.pem"
     trustme.CA().cert_pem.write_to_path(str(authority))
     found = await user.find("https://localhost:8443", username="ops", ca_file=authority)
-    assert found.tls is not None
-    assert len(found.tls.get_ca_certs()) == 1
+    assert len(found.tls.context().get_ca_certs()) == 1
     none = tmp_path / "none.pem"
     none.write_text("no certificate")
     assert "no certificates" in str(await user.refusal("https://localhost", username="ops", ca_file=none))
@@ -307,6 +306,6 @@ async def test_ca_file_needs_an_encrypted_gateway(user: User, tmp_path: Path) ->
     authority = tmp_path / "ca.pem"
     trustme.CA().cert_pem.write_to_path(str(authority))
     found = await user.find("localhost:1,https://localhost:2", username="ops", ca_file=authority)
-    assert found.tls is not None
+    assert found.tls.ca_file == str(authority)
     plain = await user.refusal("localhost:1,localhost:2", username="ops", ca_file=authority)
     assert "http://localhost:1, http://localhost:2" in str(plain)

@@ -21,11 +21,13 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.check_results import CheckResult, CheckStep, Outcome
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.helios import client
+from helios_desktop.core.sources.tls import Tls
 from helios_gateway.demo.embedded_gateway import embedded_gateway
 from helios_gateway.http.rest import AdminRoutes
 from tests.tools.go_gateway.answers import StubResponse, failure, success
 from tests.tools.go_gateway.gateway import RealGateway
 from tests.tools.go_gateway.mode import Mode
+from tests.trust import trusting
 
 ADMIN = Credentials("admin", "admin123")
 STATUS_PATH = "/admin/cluster/status"
@@ -39,14 +41,14 @@ async def checked(
     *,
     watch_s: float = 0.3,
     status_within_s: float = 60.0,
-    tls: ssl.SSLContext | None = None,
+    tls: Tls | None = None,
     login_path: str = "",
     allows_plain_text: bool = False,
 ) -> dict[CheckStep, CheckResult]:
     """Return the results by step. All steps must be there, in order, and contain no secret."""
     address = parse_address(url)
     config = ClusterConfig(
-        "Test", (address,), credentials, tls=tls, login_path=login_path, allows_plain_text=allows_plain_text
+        "Test", (address,), credentials, tls=tls or Tls(), login_path=login_path, allows_plain_text=allows_plain_text
     )
     results = [
         result
@@ -330,20 +332,19 @@ async def test_password_is_not_sent_unencrypted(monkeypatch: pytest.MonkeyPatch,
 
 
 @asynccontextmanager
-async def encrypted(*, days: int = 365) -> AsyncIterator[tuple[RealGateway, ssl.SSLContext]]:
-    """Yield a gateway with TLS, and a context that trusts its certificate."""
+async def encrypted(*, days: int = 365) -> AsyncIterator[tuple[RealGateway, Tls]]:
+    """Yield a gateway with TLS, and settings that trust its certificate."""
     authority = trustme.CA()
-    serving, trusting = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), ssl.create_default_context()
+    serving = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     expires = datetime.now(UTC) + timedelta(days=days, hours=1)
     authority.issue_cert("127.0.0.1", common_name="gw-7", not_after=expires).configure_cert(serving)
-    authority.configure_trust(trusting)
     async with RealGateway(tls=serving, cadence_s=0.05) as gateway:
-        yield gateway, trusting
+        yield gateway, trusting(authority)
 
 
 async def test_tls_step_describes_the_certificate() -> None:
-    async with encrypted() as (gateway, trusting):
-        results = await checked(gateway.url, tls=trusting)
+    async with encrypted() as (gateway, tls):
+        results = await checked(gateway.url, tls=tls)
     assert outcomes(results) == "............"
     text = results[CheckStep.TLS].text
     assert "TLSv1.3 with a trusted certificate: gw-7, issued by " in text
@@ -351,8 +352,8 @@ async def test_tls_step_describes_the_certificate() -> None:
 
 
 async def test_certificate_that_expires_soon_is_a_warning() -> None:
-    async with encrypted(days=3) as (gateway, trusting):
-        results = await checked(gateway.url, tls=trusting)
+    async with encrypted(days=3) as (gateway, tls):
+        results = await checked(gateway.url, tls=tls)
     assert outcomes(results) == ".n.........."
     assert "valid for 3\xa0d" in results[CheckStep.TLS].text
     assert "Renew" in results[CheckStep.TLS].advice

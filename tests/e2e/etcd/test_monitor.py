@@ -11,13 +11,14 @@ import pytest_asyncio
 
 from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.cluster.state import assess
-from helios_desktop.core.config.cluster_config import CertificateFiles, ClusterConfig, make_tls_context
+from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.tls import Tls
 from tests.e2e.etcd.cluster import Certificates, Cluster, EtcdError, EtcdMember, until
 from tests.e2e.etcd.logs import was_right
 from tests.e2e.etcd.network import DROPPED
@@ -99,7 +100,7 @@ class Watch:
 
 @asynccontextmanager
 async def watched(
-    cluster: Cluster, credentials: Credentials | None = None, files: CertificateFiles | None = None
+    cluster: Cluster, credentials: Credentials | None = None, files: Tls | None = None
 ) -> AsyncIterator[Watch]:
     """Watch a cluster from one of its members, which reports the others. Fail if a statement was false.
 
@@ -107,7 +108,7 @@ async def watched(
     """
     member = next(iter(cluster.members.values()))
     addresses = (parse_address(member.url.replace("http", "etcd")),)
-    tls = make_tls_context(addresses, files) if files else None
+    tls = files or Tls()
     monitor = Monitor(
         ClusterConfig("Test", addresses, credentials or Credentials(), tls=tls),
         now_ns=make_clock(),
@@ -303,6 +304,6 @@ async def test_client_certificate_and_login_are_accepted(
     cluster = create_cluster(size=1, certificates=certificates)
     await cluster.start()
     await cluster.enable_users("secret")
-    files = CertificateFiles(str(certificates.ca), str(certificates.client), str(certificates.client_key))
+    files = Tls(str(certificates.ca), str(certificates.client), str(certificates.client_key))
     async with watched(cluster, Credentials("root", "secret"), files):
         pass

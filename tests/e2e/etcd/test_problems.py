@@ -15,7 +15,7 @@ import trustme
 from helios_desktop.cli.commands.check import CheckCommandOptions, check_all
 from helios_desktop.cli.exit_codes import ExitCode
 from helios_desktop.core.cluster.health import Health
-from helios_desktop.core.config.cluster_config import CertificateFiles, ClusterConfig, make_tls_context
+from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Observation
@@ -24,6 +24,7 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.etcd.session import EtcdSession
+from helios_desktop.core.sources.tls import Tls
 from tests.e2e.etcd.cluster import Certificates, Cluster, until
 
 OF_BUSY_MACHINE = frozenset({"slow_disk", "starved", "slow_writes"})
@@ -31,13 +32,11 @@ OF_BUSY_MACHINE = frozenset({"slow_disk", "starved", "slow_writes"})
 
 
 @asynccontextmanager
-async def monitored(
-    *clusters: Cluster, files: CertificateFiles | None = None
-) -> AsyncIterator[tuple[Monitor, list[Incident]]]:
+async def monitored(*clusters: Cluster, files: Tls | None = None) -> AsyncIterator[tuple[Monitor, list[Incident]]]:
     """Watch a cluster from its first member, and the first member of others with it. Yield the incidents, too."""
     members = [next(iter(cluster.members.values())) for cluster in clusters]
     addresses = tuple(parse_address(member.url.replace("http", "etcd")) for member in members)
-    config = ClusterConfig("Test", addresses, Credentials(), tls=make_tls_context(addresses, files) if files else None)
+    config = ClusterConfig("Test", addresses, Credentials(), tls=files or Tls())
     monitor = Monitor(config, now_ns=make_clock(), rng=random.Random(1))
     incidents: list[Incident] = []
 
@@ -108,7 +107,7 @@ async def test_expiring_certificate_is_found_and_data_is_compared(
         issued.private_key_pem.write_to_path(paths[f"{name}_key"])
     cluster = create_cluster(certificates=Certificates(**paths))
     await cluster.start()
-    files = CertificateFiles(str(paths["ca"]), str(paths["client"]), str(paths["client_key"]))
+    files = Tls(str(paths["ca"]), str(paths["client"]), str(paths["client_key"]))
     async with monitored(cluster, files=files) as (monitor, incidents):
         await until(lambda: ("certificate", False) in causes(incidents))
         assert any("5\xa0d left" in finding.headline for finding in monitor.state.health.findings)

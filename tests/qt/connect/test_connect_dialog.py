@@ -162,7 +162,7 @@ def test_invalid_ca_file_is_reported_below_the_field(asked: Asked, tmp_path: Pat
     asked.dialog.more.ca_file.setText(str(tmp_path / "ca.pem"))
     asked.dialog.accept()
     assert asked.dialog.answer is not None
-    assert asked.dialog.answer.config.tls is not None
+    assert asked.dialog.answer.config.tls.ca_file
 
 
 def test_a_name_saves_a_profile_that_holds_no_secret(asked: Asked) -> None:
@@ -324,8 +324,8 @@ def test_a_tls_server_name_is_saved_and_used(asked: Asked) -> None:
     answer, saved = asked.dialog.answer, asked.host.saved_clusters.get("prod")
     assert answer is not None
     assert saved is not None
-    assert answer.config.tls_server_name == "gw.raft.internal"
-    assert make_config(saved, answer.config.credentials).tls_server_name == "gw.raft.internal"
+    assert answer.config.tls.server_name == "gw.raft.internal"
+    assert make_config(saved, answer.config.credentials).tls.server_name == "gw.raft.internal"
 
 
 def test_profile_with_advanced_options_starts_expanded(qtbot: QtBot, host: FakeHost) -> None:

@@ -111,10 +111,10 @@ class EtcdClient:
         address, tls = self._endpoint.address, self._endpoint.tls
         if not address.is_encrypted or proxy_of(address) is not None:
             return None
-        server_name = self._endpoint.tls_server_name or address.server_name
+        server_name = tls.name_of(address)
         async with asyncio.timeout(STATUS_TIMEOUT_S):
             _reader, writer = await asyncio.open_connection(
-                address.host, address.port, ssl=tls or ssl.create_default_context(), server_hostname=server_name
+                address.host, address.port, ssl=tls.context(), server_hostname=server_name
             )
         certificate = writer.get_extra_info("ssl_object").getpeercert()
         writer.transport.abort()

@@ -65,10 +65,8 @@ class DirectRoute:
         return DirectStream(address, address.is_encrypted or is_local or self._endpoint.allows_plain_text)
 
     async def _connect(self, address: Address, protocol: asyncio.Protocol, alpn: str) -> asyncio.Transport:
-        tls = (self._endpoint.tls or ssl.create_default_context()) if address.is_encrypted else None
-        if tls is not None:
-            tls.set_alpn_protocols([alpn])
-        name = (self._endpoint.tls_server_name or address.server_name) if tls else None
+        tls = self._endpoint.tls.context(alpn) if address.is_encrypted else None
+        name = self._endpoint.tls.name_of(address) if tls else None
         transport, _protocol = await asyncio.get_running_loop().create_connection(
             lambda: protocol, address.host, address.port, ssl=tls, server_hostname=name
         )

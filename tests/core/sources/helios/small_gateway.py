@@ -20,6 +20,7 @@ from helios_desktop.core.sources.credentials import Credentials, RefusedPassword
 from helios_desktop.core.sources.helios.session import HeliosSession
 from helios_desktop.core.sources.helios.subscription import PING_FRAME
 from helios_desktop.core.sources.source import Endpoint, SessionOptions
+from helios_desktop.core.sources.tls import Tls
 
 STATUS = '{"type":"status","timestamp":"2026-11-23T08:21:37Z","data":{"node_id":"node1"}}'
 PONG = '{"type":"pong","timestamp":"2026-11-23T08:21:38Z"}'
@@ -211,8 +212,7 @@ async def watched(
     *,
     credentials: Credentials | None = None,
     watcher: SessionWatcher | None = None,
-    tls: ssl.SSLContext | None = None,
-    tls_server_name: str = "",
+    tls: Tls | None = None,
     node: str | None = None,
     login_path: str = "",
     refused: RefusedPasswords | None = None,
@@ -220,7 +220,7 @@ async def watched(
     """Run a session, and yield it with its watcher."""
     watcher = watcher or SessionWatcher()
     session = HeliosSession(
-        Endpoint(address, credentials or Credentials("admin", PASSWORD), tls, tls_server_name, login_path=login_path),
+        Endpoint(address, credentials or Credentials("admin", PASSWORD), tls or Tls(), login_path=login_path),
         SessionOptions(
             "node1", watcher.see, watcher.now_ns, random.Random(1), node=node, refused=refused or RefusedPasswords()
         ),

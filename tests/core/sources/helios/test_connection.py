@@ -50,7 +50,7 @@ def test_repr_of_effects_contains_no_secret() -> None:
     assert "given" not in repr(StartRead(1, RestCall.STATUS, "given"))
 
 
-@pytest.mark.parametrize("cause", [Cause.NOT_ADMIN, Cause.NOT_FOUND, Cause.NOT_HELIOS, Cause.TLS])
+@pytest.mark.parametrize("cause", [Cause.NOT_ADMIN, Cause.NOT_FOUND, Cause.NOT_HELIOS])
 def test_permanent_errors_stop_the_first_connection(cause: Cause) -> None:
     bench = ConnectionBench(token="given")
     bench.give(Connect())

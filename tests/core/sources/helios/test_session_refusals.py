@@ -17,6 +17,7 @@ from tests.core.sources.helios.small_gateway import (
     served,
     watched,
 )
+from tests.trust import trusting
 
 
 async def test_user_without_admin_role_is_rejected_with_the_gateways_message() -> None:
@@ -113,7 +114,7 @@ async def test_tls_to_a_plain_http_port_is_reported() -> None:
         served(SmallGateway()) as address,
         watched(Address("https", "127.0.0.1", address.port)) as (watcher, _session),
     ):
-        change = await watcher.until_phase(Phase.REJECTED)
+        change = await watcher.until_phase(Phase.BACKOFF)
     assert change.cause is Cause.TLS
     assert change.detail == f"127.0.0.1:{address.port}: the port does not use TLS (plain http?)"
 
@@ -127,7 +128,7 @@ def serving_context(authority: trustme.CA) -> ssl.SSLContext:
 async def test_untrusted_certificate_is_rejected_before_anything_is_sent() -> None:
     gateway = SmallGateway()
     async with served(gateway, serving_context(trustme.CA())) as address, watched(address) as (watcher, _session):
-        change = await watcher.until_phase(Phase.REJECTED)
+        change = await watcher.until_phase(Phase.BACKOFF)
     assert change.cause is Cause.TLS
     assert "certificate not trusted" in change.detail
     assert gateway.calls == []
@@ -135,8 +136,7 @@ async def test_untrusted_certificate_is_rejected_before_anything_is_sent() -> No
 
 async def test_certificate_of_the_ca_file_is_trusted() -> None:
     authority = trustme.CA()
-    tls = ssl.create_default_context()
-    authority.configure_trust(tls)
+    tls = trusting(authority)
     gateway = SmallGateway()
     async with served(gateway, serving_context(authority)) as address, watched(address, tls=tls) as (watcher, _session):
         await watcher.until_phase(Phase.LIVE)

@@ -24,6 +24,7 @@ from helios_desktop.core.sources.helios import client as calls
 from helios_desktop.core.sources.helios.rest import RECORDING_PATH
 from helios_desktop.core.sources.http import proxy_of
 from tests.core.sources.helios.small_gateway import SmallGateway, served, watched
+from tests.trust import trusting
 
 INTERNAL = "gw.raft.internal"
 PROXY_LOGIN = "ada:proxy-secret"
@@ -45,12 +46,6 @@ def authority() -> trustme.CA:
 def server_tls(authority: trustme.CA) -> ssl.SSLContext:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     authority.issue_cert(INTERNAL).configure_cert(context)
-    return context
-
-
-def client_tls(authority: trustme.CA) -> ssl.SSLContext:
-    context = ssl.create_default_context()
-    authority.configure_trust(context)
     return context
 
 
@@ -95,11 +90,11 @@ async def proxied(port: int, login: str = "") -> AsyncIterator[tuple[Proxy, str]
 
 
 async def test_a_tls_server_name_replaces_the_host_of_the_address(authority: trustme.CA) -> None:
-    gateway, tls = SmallGateway(), client_tls(authority)
+    gateway, tls = SmallGateway(), trusting(authority)
     async with served(gateway, server_tls(authority)) as address:
         async with watched(address, tls=tls) as (watcher, _session):
-            assert (await watcher.until_phase(Phase.REJECTED)).cause is Cause.TLS
-        async with watched(address, tls=tls, tls_server_name=INTERNAL) as (watcher, _session):
+            assert (await watcher.until_phase(Phase.BACKOFF)).cause is Cause.TLS
+        async with watched(address, tls=replace(tls, server_name=INTERNAL)) as (watcher, _session):
             await watcher.until_phase(Phase.LIVE)
 
 
@@ -107,7 +102,7 @@ async def test_proxy_from_the_environment_is_used(authority: trustme.CA, monkeyp
     async with served(SmallGateway(), server_tls(authority)) as address, proxied(address.port, PROXY_LOGIN) as found:
         proxy, where = found
         monkeypatch.setenv("HTTPS_PROXY", f"http://{PROXY_LOGIN}@{where}")
-        async with watched(replace(address, host=INTERNAL), tls=client_tls(authority)) as (watcher, _session):
+        async with watched(replace(address, host=INTERNAL), tls=trusting(authority)) as (watcher, _session):
             await watcher.until_phase(Phase.LIVE)
         # The login and the WebSocket.
         assert proxy.asked == [f"CONNECT {INTERNAL}:{address.port} HTTP/1.1"] * 2
@@ -118,7 +113,7 @@ async def test_proxy_error_is_reported_without_the_password(
 ) -> None:
     async with proxied(1, PROXY_LOGIN) as (_proxy, where):
         monkeypatch.setenv("HTTPS_PROXY", f"http://ada:wrong-secret@{where}")
-        async with watched(Address("https", INTERNAL, 8443), tls=client_tls(authority)) as (watcher, _session):
+        async with watched(Address("https", INTERNAL, 8443), tls=trusting(authority)) as (watcher, _session):
             change = await watcher.until_phase(Phase.BACKOFF)
     assert (change.cause, change.detail) == (Cause.PROXY, "407 Proxy Authentication Required")
 

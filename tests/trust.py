@@ -1,0 +1,29 @@
+"""Turns trustme's certificates into the files that `Tls` reads."""
+
+import atexit
+import functools
+import tempfile
+from pathlib import Path
+
+import trustme
+
+from helios_desktop.core.sources.tls import Tls
+
+
+@functools.cache
+def _folder() -> str:
+    folder = tempfile.TemporaryDirectory()
+    atexit.register(folder.cleanup)
+    return folder.name
+
+
+def pem_file(blob: trustme.Blob) -> str:
+    """Write a new file, which exists until the tests end, and return its path."""
+    path = str(Path(tempfile.mkdtemp(dir=_folder())) / "file.pem")
+    blob.write_to_path(path)
+    return path
+
+
+def trusting(authority: trustme.CA, client: trustme.LeafCert | None = None) -> Tls:
+    """Return settings that trust only this CA, with a client certificate if there is one."""
+    return Tls(pem_file(authority.cert_pem), pem_file(client.private_key_and_cert_chain_pem) if client else "")
