@@ -38,9 +38,11 @@ from helios_desktop.core.model.report import Role
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.first_connection import FirstConnection
 from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.sources.source import Ask, Question
 from helios_desktop.core.system.tasks import in_background
 
 __all__ = [
+    "Ask",
     "Cluster",
     "ClusterHealth",
     "ConnectError",
@@ -50,6 +52,7 @@ __all__ = [
     "Incident",
     "MemberHealth",
     "Outage",
+    "Question",
     "Reachability",
     "Reason",
     "Role",
@@ -134,13 +137,17 @@ async def connect(
     cert_file: str = "",
     key_file: str = "",
     allows_plain_text: bool = False,
+    ask: Ask | None = None,
 ) -> AsyncIterator[Cluster]:
     """Watch a cluster, and yield it as soon as its health is known, or `SETTLE_S` after the first status.
 
-    source:            an address, several separated by commas, or the name of a saved cluster, whose login is used
+    source:            an address like ssh://cp1, several separated by commas, or the name of a saved cluster, whose
+                       login is used
     password, token:   one of them, if the cluster needs a login
     ca_file, cert_file, key_file: PEM files for TLS
     allows_plain_text: send the password or the token unencrypted to another machine
+    ask:               answers the questions of SSH (a new host key, a passphrase, a password), and gives a missing
+                       password. Without it, a connection that needs an answer fails
 
     Raises `ConnectError`.
     """
@@ -156,7 +163,7 @@ async def connect(
     environment = {name: secret for name, secret in given.items() if secret}
     try:
         config = await resolve_cluster(
-            options, saved_clusters=SavedClusters(), secrets=Secrets(), environment=environment, prompt=None
+            options, saved_clusters=SavedClusters(), secrets=Secrets(), environment=environment, prompt=ask
         )
     except MissingLoginError:
         raise ConnectError(f"The login at {source} is incomplete: pass username and password, or a token.") from None

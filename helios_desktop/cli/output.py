@@ -10,6 +10,7 @@ from typing import Final, TextIO, TypeVar
 import msgspec
 
 from helios_desktop.cli.exit_codes import CommandError, CommandResult, ExitCode, StopReason
+from helios_desktop.cli.prompt import CLEAR_LINE, is_asking
 from helios_desktop.cli.signals import caught_signals
 from helios_desktop.core.model.formatting import share_text
 from helios_desktop.core.system.command_line import OutputError, is_utf_8, write_output
@@ -17,11 +18,11 @@ from helios_desktop.core.system.terminal import escaped, unescaped
 from helios_desktop.core.system.threads import IsCancelled, Progress, run_with_progress
 
 T = TypeVar("T")
-_CLEAR_LINE: Final = "\r\x1b[K"
+_RETRY_S: Final = 0.1
 
 
 class Output:
-    """Collects the lines of one turn of the event loop, and writes them together.
+    """Collects the lines of one turn of the event loop, and writes them together; at a prompt, after the answer.
 
     After the first error, nothing more is written, and `on_closed` is called. A closed pipe is not a failure of the
     command, but a full disk is.
@@ -38,8 +39,14 @@ class Output:
         if self._is_closed:
             return
         if not self._lines:
-            asyncio.get_running_loop().call_soon(self.flush)
+            asyncio.get_running_loop().call_soon(self._flush_unless_asking)
         self._lines.append(line)
+
+    def _flush_unless_asking(self) -> None:
+        if is_asking() and self.stream.isatty():
+            asyncio.get_running_loop().call_later(_RETRY_S, self._flush_unless_asking)
+        else:
+            self.flush()
 
     def flush(self) -> None:
         """Write the waiting lines now."""
@@ -102,16 +109,16 @@ class ProgressLine:
 
     def show(self, text: str) -> None:
         """Replace the line."""
-        if self._is_terminal and text != self._shown:
+        if self._is_terminal and text != self._shown and not is_asking():
             self._shown = text
-            self._stream.write(_CLEAR_LINE + escaped(text))
+            self._stream.write(CLEAR_LINE + escaped(text))
             self._stream.flush()
 
     def clear(self) -> None:
         """Remove the line, so that the next message stands alone."""
         if self._shown:
             self._shown = ""
-            self._stream.write(_CLEAR_LINE)
+            self._stream.write(CLEAR_LINE)
             self._stream.flush()
 
 

@@ -6,6 +6,7 @@ from typing import Final, TextIO
 from helios_desktop.cli.event_lines import line_start
 from helios_desktop.cli.live_cluster import Listener, print_live
 from helios_desktop.cli.output import Output
+from helios_desktop.cli.prompt import is_asking
 from helios_desktop.core.cluster.health import ClusterHealth, Health, MemberHealth
 from helios_desktop.core.cluster.replication import IN_FLIGHT_LAG
 from helios_desktop.core.cluster.state import ClusterState
@@ -47,7 +48,7 @@ async def show_overview(monitor: Monitor, *, out: TextIO, err: TextIO, colour: b
                 for event in events
                 if isinstance(event.body, Incident)
             )
-            if observation.kind is not Kind.TICK:
+            if observation.kind is not Kind.TICK or (is_terminal and is_asking()):
                 return
             state = monitor.state
             health = state.health

@@ -23,15 +23,13 @@ from helios_desktop.core.sources.address_parser import parse_addresses, parse_se
 from helios_desktop.core.sources.credentials import Credentials, clean_token
 from helios_desktop.core.sources.failures import explain
 from helios_desktop.core.sources.registry import source_of_scheme
+from helios_desktop.core.sources.source import Ask, Question
 from helios_desktop.core.sources.tls import Tls, TrustError
 from helios_desktop.core.system.root import open_secret
 
 _PASSWORD_VARIABLE: Final = "HELIOS_PASSWORD"  # noqa: S105 - the variable's name
 _TOKEN_VARIABLE: Final = "HELIOS_TOKEN"  # noqa: S105 - the variable's name
 _MAX_SECRET_BYTES: Final = 64 * 1024
-
-Prompt = Callable[[str], str]
-"""Asks the user a question, and returns the answer, which is not shown."""
 
 
 @dataclass(frozen=True)
@@ -77,14 +75,15 @@ async def resolve_cluster(
     saved_clusters: SavedClusters,
     secrets: Secrets,
     environment: Mapping[str, str],
-    prompt: Prompt | None,
+    prompt: Ask | None,
     allows_anonymous: bool = False,
 ) -> ClusterConfig:
     """Return the addresses and credentials of `source`, which is not the demo.
 
     Secrets are looked up in files on the command line, in the environment, and in the keyring (for a saved cluster). If
-    there is none, `prompt` asks for the password; it is None without a terminal. That comes last, when nothing else can
-    fail. With `allows_anonymous`, no secret is needed if there is no username. Raises `ResolveError`.
+    there is none, `prompt` asks for the password; it is None without a user. That comes last, when nothing else can
+    fail. It also gets the questions of SSH later. With `allows_anonymous`, no secret is needed if there is no username.
+    Raises `ResolveError`.
     """
     saved_cluster = _saved_cluster(source.name, saved_clusters)
     if saved_cluster is None:
@@ -104,13 +103,14 @@ async def resolve_cluster(
         credentials = await load_credentials(saved_cluster, secrets)
     if credentials is None:
         is_anonymous = (allows_anonymous or not needs_login(addresses)) and not username
-        credentials = Credentials() if is_anonymous else _ask_password(username, short_name(addresses), prompt)
+        credentials = Credentials() if is_anonymous else await _ask_password(username, short_name(addresses), prompt)
     config = ClusterConfig(
         short_name(addresses),
         addresses,
         credentials,
         tls=tls,
         allows_plain_text=allows_plain_text,
+        ask=prompt,
     )
     if saved_cluster is None:
         return config
@@ -243,7 +243,7 @@ def _given_credentials(source: SourceOptions, username: str, environment: Mappin
     return Credentials(username if password is not None else "", password or "", token or "")
 
 
-def _ask_password(username: str, address: str, prompt: Prompt | None) -> Credentials:
+async def _ask_password(username: str, address: str, prompt: Ask | None) -> Credentials:
     if not username:
         sentence = f"No credentials for {address}: add --user NAME, or a token with {_TOKEN_VARIABLE} or --token-file."
         raise MissingLoginError(sentence)
@@ -252,10 +252,10 @@ def _ask_password(username: str, address: str, prompt: Prompt | None) -> Credent
             f"No password for {username}, and no terminal to ask for it: "
             f"set {_PASSWORD_VARIABLE}, or use --password-file."
         )
-    try:
-        return Credentials(username, prompt(f"Password for {username} at {address}: "))
-    except EOFError:
-        raise InvalidSourceError("No password entered, so nothing was sent.") from None
+    password = await prompt(Question(address, f"Password for {username} at {address}:", is_secret=True))
+    if password is None:
+        raise InvalidSourceError("No password entered, so nothing was sent.")
+    return Credentials(username, password)
 
 
 def _first_line(text: str) -> str:

@@ -28,6 +28,7 @@ from helios_desktop.core.journal.retention import RetentionLimits
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.sources.source import Question
 from helios_desktop.core.system.atomic_file import AtomicFile
 from helios_desktop.core.system.process import exit_signals
 from helios_desktop.core.system.root import resolve_output
@@ -128,6 +129,8 @@ async def _main(
         session = SessionRestore(program, SessionFile(journals.parent / SESSION_FILE))
         host = WindowHost(app, program, session, layout, settings, theme)
         window = host.window
+        if not is_offscreen:
+            program.ask_for = window.questions.ask_for
         notifications = AlertController(app, program, window, settings)
         asyncio.get_running_loop().set_exception_handler(ErrorReporter(window.say).handle_loop_error)
         requests = Tasks()
@@ -202,7 +205,7 @@ async def _open_request(request: OpenRequest, program: Program, host: WindowHost
                 saved_clusters=program.saved_clusters,
                 secrets=program.secrets,
                 environment={},
-                prompt=lambda _question: "",
+                prompt=_leave_empty,
                 allows_anonymous=True,
             )
             if config.lacks_login:
@@ -216,6 +219,10 @@ async def _open_request(request: OpenRequest, program: Program, host: WindowHost
     except (ResolveError, RecordingError) as error:
         window.say(str(error))
     window.bring_to_front()
+
+
+async def _leave_empty(_question: Question) -> str:
+    return ""
 
 
 async def _replay(path: Path, host: WindowHost) -> None:

@@ -2,6 +2,7 @@
 
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
+from dataclasses import replace
 from pathlib import Path
 
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
@@ -14,6 +15,7 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.recorded import watch
 from helios_desktop.core.recordings.opening import Opener
 from helios_desktop.core.recordings.replay import Replay
+from helios_desktop.core.sources.source import Ask
 from helios_gateway.demo.demo_cluster import DemoOptions, demo_cluster
 
 
@@ -42,6 +44,8 @@ class Program:
         self.fleet = Fleet(self._watch, self._serve_demo)
         self.demo_options = demo_options
         self.journals = journals
+        self.ask_for: Callable[[str], Ask] | None = None
+        """Returns how to ask the user on behalf of a cluster, by its name. None leaves that to its configuration."""
         self._limits = limits
         self._opener = Opener(scratch)
 
@@ -54,6 +58,8 @@ class Program:
             remember_login_path(monitor, self.saved_clusters)
             show(monitor)
 
+        if self.ask_for is not None:
+            config = replace(config, ask=self.ask_for(config.name))
         await watch(config, self.journals, self.now_ns, show_monitor, say, self._limits, self.fleet.refused)
 
     @asynccontextmanager

@@ -1,6 +1,7 @@
 """Opens the connection that the user chose, asks for what is missing, and changes the one that is open."""
 
-from collections.abc import Callable, Coroutine, Sequence
+import dataclasses
+from collections.abc import AsyncIterator, Callable, Coroutine, Sequence
 from functools import partial
 from typing import Any
 
@@ -11,13 +12,16 @@ from shiboken6 import isValid
 from helios_desktop.core.config.cluster_config import ClusterConfig, load_credentials
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.sources.address import AddressError
+from helios_desktop.core.sources.address import Address, AddressError
 from helios_desktop.core.sources.address_parser import parse_addresses
+from helios_desktop.core.sources.check_results import CheckResult
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_connection, needs_data_hashes
 from helios_desktop.qt.connect.compare_dialog import CompareDialog
 from helios_desktop.qt.connect.connect_dialog import Answer, ConnectDialog
+from helios_desktop.qt.connect.connection_test import check_briefly
+from helios_desktop.qt.connect.question_dialog import Questions
 from helios_desktop.qt.connect.targets import TargetError, make_config, unsaved_cluster
 from helios_desktop.qt.host import AppInterface
 from helios_desktop.qt.widgets.dialogs import show_dialog
@@ -51,6 +55,7 @@ class ConnectController:
         self._show_busy = show_busy
         self._list_saved_clusters = list_saved_clusters
         self._is_busy = False
+        self.questions = Questions(window)
 
     def create_actions(self) -> tuple[Action, ...]:
         """Return the actions that do not need a cluster."""
@@ -157,8 +162,7 @@ class ConnectController:
         return " ".join(sentence for sentence in sentences if sentence) or None
 
     async def _ask_and_connect(self, known: SavedCluster | None, reason: str = "") -> str | None:
-        dialog = ConnectDialog(self._host.saved_clusters, self._window, self._tasks, known=known, reason=reason)
-        answer = await self._run_dialog(dialog)
+        answer = await self._run_dialog(known, reason)
         if answer is None:
             return None
         if answer.saved_id:
@@ -178,10 +182,7 @@ class ConnectController:
             await secrets.delete(saved_id, "token")
 
     async def _edit(self, saved_cluster: SavedCluster) -> str | None:
-        dialog = ConnectDialog(
-            self._host.saved_clusters, self._window, self._tasks, known=saved_cluster, only_saves=True
-        )
-        answer = await self._run_dialog(dialog)
+        answer = await self._run_dialog(saved_cluster, only_saves=True)
         if answer is None:
             return None
         typed = answer.config.credentials
@@ -190,13 +191,27 @@ class ConnectController:
         self._list_saved_clusters()
         return None
 
-    async def _run_dialog(self, dialog: ConnectDialog) -> Answer | None:
+    async def _run_dialog(
+        self, known: SavedCluster | None, reason: str = "", *, only_saves: bool = False
+    ) -> Answer | None:
+        dialog = ConnectDialog(
+            self._host.saved_clusters,
+            self._window,
+            self._tasks,
+            known=known,
+            reason=reason,
+            only_saves=only_saves,
+            check_one=self._check,
+        )
         self._tasks.start(self._show_secret_store(dialog))
         try:
             await show_dialog(dialog)
         finally:
             dialog.deleteLater()
         return dialog.answer
+
+    def _check(self, config: ClusterConfig, address: Address) -> AsyncIterator[CheckResult]:
+        return check_briefly(dataclasses.replace(config, ask=self.questions.ask_for(config.name)), address)
 
     async def _show_secret_store(self, dialog: ConnectDialog) -> None:
         secrets = self._host.secrets

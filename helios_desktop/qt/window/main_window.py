@@ -111,6 +111,7 @@ class MainWindow(QMainWindow):
         self.settings_controller = SettingsController(
             host, self, self._tasks, theme, self._connect_controller, self._list_saved_clusters, self.say
         )
+        self.questions = self._connect_controller.questions
         self._connection_actions = ConnectionActions(self._connect_controller, self.pacer.refresh)
         self.history_controller = HistoryController(
             host,

@@ -9,11 +9,12 @@ import trustme
 from msgspec.structs import replace
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.config.resolve import InvalidSourceError, Prompt, ResolveError, SourceOptions, resolve_cluster
+from helios_desktop.core.config.resolve import InvalidSourceError, ResolveError, SourceOptions, resolve_cluster
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.source import Question
 
 PROD = SavedCluster(
     id="prod",
@@ -37,14 +38,14 @@ class User:
         self.has_terminal = True
         self.allows_anonymous = False
 
-    def answer(self, question: str) -> str:
+    async def answer(self, question: Question) -> str | None:
         """Answer a prompt."""
-        self.questions.append(question)
+        self.questions.append(question.text)
         return "typed"
 
     async def find(self, name: str = "", **options: Any) -> ClusterConfig:
         """Return the target of a source."""
-        prompt: Prompt | None = self.answer if self.has_terminal else None
+        prompt = self.answer if self.has_terminal else None
         return await resolve_cluster(
             SourceOptions(name=name, **options),
             saved_clusters=self.saved_clusters,
@@ -72,7 +73,7 @@ async def test_url_with_username_prompts_for_password(user: User) -> None:
     assert found.name == "localhost:8080"
     assert found.address.http_url("") == "http://localhost:8080"
     assert (found.credentials.username, found.credentials.password) == ("ops", "typed")
-    assert user.questions == ["Password for ops at localhost:8080: "]
+    assert user.questions == ["Password for ops at localhost:8080:"]
 
 
 async def test_saved_cluster_provides_settings_and_password(user: User) -> None:
@@ -262,8 +263,8 @@ async def test_ca_file_replaces_system_certificates(user: User, tmp_path: Path) 
 
 
 async def test_end_of_input_at_the_prompt_is_a_usage_error(user: User, monkeypatch: pytest.MonkeyPatch) -> None:
-    def end(_question: str) -> str:
-        raise EOFError
+    async def end(_question: Question) -> None:
+        return None
 
     monkeypatch.setattr(user, "answer", end)
     assert isinstance((await user.refusal("localhost:8080", username="ops")), InvalidSourceError)
@@ -276,7 +277,7 @@ async def test_several_gateways_in_one_source(user: User) -> None:
     found = await user.find("localhost:8080,localhost:8081,https://b.example.com", username="ops")
     assert [address.name for address in found.addresses] == ["localhost:8080", "localhost:8081", "b.example.com:443"]
     assert found.name == "localhost:8080 + 2"
-    assert user.questions == ["Password for ops at localhost:8080 + 2: "]
+    assert user.questions == ["Password for ops at localhost:8080 + 2:"]
     assert found.saved_id == ""
 
 

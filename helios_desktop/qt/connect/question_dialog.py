@@ -1,0 +1,91 @@
+"""Asks what SSH needs to know: whether to trust a new host key, or a passphrase or password."""
+
+import asyncio
+from functools import partial
+from typing import Final
+
+from PySide6.QtWidgets import QApplication, QDialog, QLineEdit, QPushButton, QWidget
+
+from helios_desktop.core.sources.source import Ask, Question
+from helios_desktop.qt.style.style_sheet import PAD
+from helios_desktop.qt.widgets.dialogs import ModalDialog, show_dialog
+from helios_desktop.qt.widgets.labels import make_note
+
+_WIDTH_PX: Final = 600
+
+
+class QuestionDialog(ModalDialog):
+    """A question above `window`, or above the dialog that is open in it.
+
+    Enter alone never answers: it cancels a confirmation, and an empty secret cannot be sent.
+    """
+
+    def __init__(self, window: QWidget, cluster: str, question: Question) -> None:
+        below = QApplication.activeModalWidget()
+        title = "SSH needs a password" if question.is_secret else "SSH needs a confirmation"
+        super().__init__(title, below if isinstance(below, ModalDialog) else window, _WIDTH_PX)
+        if isinstance(below, ModalDialog):
+            below.finished.connect(self._move_to_window)
+        self._window = window
+        self._is_secret = question.is_secret
+        of_cluster = "" if cluster == question.host else f" of the cluster {cluster}"
+        self.origin = make_note(f"To connect to {question.host}{of_cluster}")
+        self.text = make_note(question.text.strip(), kind="")
+        self.secret = QLineEdit()
+        self.cancel = QPushButton("Cancel")
+        self.accept_button = QPushButton("Continue" if question.is_secret else "Yes, connect")
+        self.body.setSpacing(PAD)
+        self.body.addWidget(self.origin)
+        self.body.addWidget(self.text)
+        self.cancel.clicked.connect(self.reject)
+        self.accept_button.clicked.connect(self.accept)
+        if question.is_secret:
+            self._add_secret()
+        else:
+            self.add_buttons(self.accept_button, self.cancel)
+            self.cancel.setFocus()
+
+    @property
+    def answer(self) -> str:
+        """The answer, if the dialog is accepted."""
+        return self.secret.text() if self._is_secret else "yes"
+
+    def _move_to_window(self) -> None:
+        """Stay open, although the dialog below this one is about to be deleted with its children."""
+        was_visible = self.isVisible()
+        self.setParent(self._window, self.windowFlags())
+        if was_visible:
+            self.open()
+
+    def _add_secret(self) -> None:
+        self.secret.setEchoMode(QLineEdit.EchoMode.Password)
+        self.secret.setAccessibleName(self.text.text())
+        self.secret.textChanged.connect(lambda text: self.accept_button.setEnabled(bool(text)))
+        self.accept_button.setEnabled(False)
+        self.body.addWidget(self.secret)
+        self.add_buttons(self.cancel, self.accept_button, left=(make_note("It is not saved.", kind="faint"),))
+        self.secret.setFocus()
+
+
+class Questions:
+    """Shows the questions of all clusters above `window` and its dialogs, one at a time."""
+
+    def __init__(self, window: QWidget) -> None:
+        self._window = window
+        self._turn = asyncio.Lock()
+
+    def ask_for(self, cluster: str) -> Ask:
+        """Return the function that asks on behalf of the cluster with this name."""
+        return partial(self._ask, cluster)
+
+    async def _ask(self, cluster: str, question: Question) -> str | None:
+        async with self._turn:
+            if not self._window.isVisible():
+                return None  # the program is about to exit
+            dialog = QuestionDialog(self._window, cluster, question)
+            QApplication.alert(self._window)
+            try:
+                return dialog.answer if await show_dialog(dialog) == QDialog.DialogCode.Accepted else None
+            finally:
+                dialog.secret.clear()
+                dialog.deleteLater()

@@ -1,0 +1,104 @@
+"""Questions of SSH in the window: safe defaults, one at a time, and above other dialogs."""
+
+import asyncio
+from collections.abc import Iterator
+
+import pytest
+from PySide6.QtCore import Qt
+from PySide6.QtTest import QTest
+from PySide6.QtWidgets import QApplication, QLineEdit, QWidget
+
+from helios_desktop.core.sources.source import Question
+from helios_desktop.qt.connect.question_dialog import QuestionDialog, Questions
+from helios_desktop.qt.widgets.dialogs import ModalDialog
+from tests.qt.recordings import Until
+
+pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
+
+PASSWORD = Question("cp1", "[sudo] password for ada:", is_secret=True)
+HOST_KEY = Question("cp2", "<b>ED25519</b> key fingerprint is SHA256:abc.\nContinue?", is_secret=False)
+
+
+class Asking:
+    """A window with questions."""
+
+    def __init__(self, until: Until) -> None:
+        self.window = QWidget()
+        self.window.show()
+        self._questions = Questions(self.window)
+        self._until = until
+
+    def ask(self, question: Question) -> asyncio.Future[str | None]:
+        """Start to ask for the cluster “shop”."""
+        return asyncio.ensure_future(self._questions.ask_for("shop")(question))
+
+    def shown(self) -> list[QuestionDialog]:
+        """Return the visible questions."""
+        return [dialog for dialog in self.window.findChildren(QuestionDialog) if dialog.isVisible()]
+
+    async def dialog(self) -> QuestionDialog:
+        """Wait for the only visible question."""
+        await self._until(lambda: bool(self.shown()))
+        (dialog,) = self.shown()
+        return dialog
+
+
+@pytest.fixture
+def asking(qapp: QApplication, until: Until) -> Iterator[Asking]:
+    made = Asking(until)
+    yield made
+    made.window.close()
+    made.window.deleteLater()
+
+
+async def test_enter_cancels_a_new_host_key_and_only_its_button_accepts_it(asking: Asking) -> None:
+    first, second = asking.ask(HOST_KEY), asking.ask(HOST_KEY)
+    dialog = await asking.dialog()
+    assert dialog.origin.text() == "To connect to cp2 of the cluster shop"
+    assert dialog.text.textFormat() is Qt.TextFormat.PlainText
+    assert dialog.text.textInteractionFlags() & Qt.TextInteractionFlag.TextSelectableByMouse
+    QTest.keyClick(dialog.focusWidget(), Qt.Key.Key_Return)
+    assert await first is None
+    (await asking.dialog()).accept_button.click()
+    assert await second == "yes"
+
+
+async def test_a_secret_is_hidden_and_never_empty(asking: Asking) -> None:
+    answer = asking.ask(PASSWORD)
+    dialog = await asking.dialog()
+    assert dialog.secret.echoMode() is QLineEdit.EchoMode.Password
+    QTest.keyClick(dialog.focusWidget(), Qt.Key.Key_Return)
+    assert dialog.isVisible()
+    QTest.keyClicks(dialog.focusWidget(), " hunter2")
+    QTest.keyClick(dialog.focusWidget(), Qt.Key.Key_Return)
+    assert await answer == " hunter2"
+
+
+async def test_a_withdrawn_question_makes_room_for_the_next(asking: Asking) -> None:
+    withdrawn, waiting = asking.ask(PASSWORD), asking.ask(HOST_KEY)
+    await asking.dialog()
+    withdrawn.cancel()
+    await asyncio.wait({withdrawn})
+    dialog = await asking.dialog()
+    assert "cp2" in dialog.origin.text()
+    dialog.reject()
+    assert await waiting is None
+
+
+async def test_a_question_is_above_an_open_dialog_and_outlives_it(asking: Asking, until: Until) -> None:
+    below = ModalDialog("Connect", asking.window)
+    below.finished.connect(below.deleteLater)
+    below.open()
+    answer = asking.ask(HOST_KEY)
+    dialog = await asking.dialog()
+    assert dialog.parentWidget() is below
+    below.reject()
+    await until(lambda: asking.window.findChildren(ModalDialog) == [dialog])
+    assert QApplication.activeModalWidget() is dialog
+    dialog.accept_button.click()
+    assert await answer == "yes"
+
+
+async def test_a_closed_window_asks_nothing(asking: Asking) -> None:
+    asking.window.close()
+    assert await asking.ask(PASSWORD) is None
