@@ -99,7 +99,9 @@ def needs_login(addresses: Sequence[Address]) -> bool:
 
 def with_tls(addresses: Iterable[Address], tls: Tls) -> tuple[Address, ...]:
     """Return the addresses, with TLS if there are settings for it. Addresses of Helios gateways keep their scheme."""
-    return tuple(replace(one, scheme="https") if tls.is_requested and one.source else one for one in addresses)
+    return tuple(
+        replace(one, scheme="https") if tls.is_requested and one.source and not one.is_ssh else one for one in addresses
+    )
 
 
 def check_tls_files(addresses: Iterable[Address], tls: Tls) -> None:
