@@ -1,7 +1,6 @@
 """Runs real etcd members under faults, and judges what the product says: `make lab`. See docs/contributing.md."""
 
 import argparse
-import os
 import sys
 import time
 from collections.abc import Sequence
@@ -9,9 +8,10 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from tests.tools.lab.catalogue import FAULTS
-from tests.tools.lab.cluster import find_program, has_prometheus
+from tests.tools.lab.cluster import FAULT_S, find_program, has_prometheus
+from tests.tools.lab.machines import LAYOUTS
 from tests.tools.lab.replay import SUFFIX, keep, read_run, replay
-from tests.tools.lab.run import PROGRAMS, run_isolated
+from tests.tools.lab.run import require_programs, run_isolated
 from tests.tools.lab.table import course, result_of, table
 
 
@@ -19,7 +19,8 @@ def _arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m tests.tools.lab", description=__doc__)
     parser.add_argument("faults", nargs="*", metavar="FAULT", help=f"by default all: {', '.join(FAULTS)}")
     parser.add_argument("--jobs", type=int, default=4, metavar="N", help="faults at a time (default: 4)")
-    parser.add_argument("--fault-s", type=float, default=40, metavar="S", help="how long one lasts (default: 40)")
+    parser.add_argument("--fault-s", type=float, default=FAULT_S, metavar="S", help=f"of a fault (default: {FAULT_S})")
+    parser.add_argument("--ssh", choices=LAYOUTS, help="connect over SSH to one node, which has this layout")
     parser.add_argument("--course", action="store_true", help="also print each run in order of time")
     folders = parser.add_mutually_exclusive_group()
     folders.add_argument("--out", type=Path, metavar="DIR", help="for the runs (default: a new folder in build/lab)")
@@ -31,14 +32,11 @@ def _arguments() -> argparse.Namespace:
     return arguments
 
 
-def _run_all(names: Sequence[str], folder: Path, jobs: int, fault_s: float) -> None:
-    if sys.platform != "linux" or os.geteuid() != 0:
-        sys.exit("The lab makes network namespaces and mounts. Run it as root, on Linux.")
-    if missing := [program for program in PROGRAMS if not find_program(program)]:
-        sys.exit(f"The lab needs {', '.join(missing)}. Run `make etcd`, and install iproute2, nftables and util-linux.")
+def _run_all(names: Sequence[str], folder: Path, jobs: int, fault_s: float, layout: str) -> None:
+    require_programs(over_ssh=bool(layout))
     if used := [name for name in names if (folder / name).exists()]:
         sys.exit(f"{folder / used[0]} exists already. Delete it, or choose another --out.")
-    if not has_prometheus():
+    if not has_prometheus() and not layout:
         print("Prometheus is left out: it is not installed, or PROMETHEUS_RULES is not set.", file=sys.stderr)
     print(f"The runs are written to {folder}", file=sys.stderr)
 
@@ -46,7 +44,8 @@ def _run_all(names: Sequence[str], folder: Path, jobs: int, fault_s: float) -> N
         if missing := [program for program in FAULTS[name].needs if not find_program(program)]:
             print(f"{name}: skipped, because it needs {', '.join(missing)}", file=sys.stderr)
         else:
-            print(f"{name}: {run_isolated(name, folder / name, fault_s) or 'done'}", file=sys.stderr)
+            error = run_isolated("tests.tools.lab.run", folder / name, name, fault_s, layout)
+            print(f"{name}: {error or 'done'}", file=sys.stderr)
 
     with ThreadPoolExecutor(jobs) as pool:
         list(pool.map(run, names))
@@ -59,7 +58,7 @@ def main() -> int:
     folder = arguments.judge or arguments.keep
     if folder is None:
         folder = arguments.out or Path("build/lab", time.strftime("%Y%m%d-%H%M%S"))
-        _run_all(names, folder, arguments.jobs, arguments.fault_s)
+        _run_all(names, folder, arguments.jobs, arguments.fault_s, arguments.ssh or "")
     paths = [path for name in names for path in (folder / name, folder / f"{name}{SUFFIX}") if path.exists()]
     results = []
     for path in paths:

@@ -19,15 +19,15 @@ from typing import Any, Final
 import aiohttp
 import trustme
 
-from tests.tools.lab.network import MONITOR, add_bridge, add_host, address_of, firewall, shell
+from tests.tools.lab.machines import Laptop, Layout, Server
+from tests.tools.lab.network import BRIDGE, LAPTOP, MONITOR, PRIVATE, add_bridge, add_host, address_of, firewall, shell
 
-PRIVATE: Final = Path("/run/lab")
-"""In memory, and visible only to this run."""
 PKI: Final = PRIVATE / "pki"
 CALM_S: Final = 15
 AFTER_S: Final = 15
 PROBE_PERIOD_S: Final = 0.5
 PROBE_TIMEOUT_S: Final = 5.0
+FAULT_S: Final = 40
 MAX_RUN_S: Final = 1500
 Json = dict[str, Any]
 
@@ -49,7 +49,7 @@ def b64(data: str | bytes) -> str:
 
 def issue(authority: trustme.CA, name: str, address: str, expires: datetime | None = None) -> None:
     """Write a certificate and its key to `PKI`."""
-    issued = authority.issue_cert(address, "127.0.0.1", not_after=expires)
+    issued = authority.issue_cert(address, "127.0.0.1", BRIDGE, not_after=expires)
     issued.cert_chain_pems[0].write_to_path(PKI / f"{name}.crt")
     issued.private_key_pem.write_to_path(PKI / f"{name}.key")
 
@@ -58,6 +58,8 @@ class Member:
     """An etcd member in a network namespace of its own. Its disk is in memory."""
 
     process: subprocess.Popen[bytes]
+    node: Server
+    """Its machine, if the lab has a layout. etcd shares only its network, as in a container."""
 
     def __init__(self, lab: "Lab", number: int) -> None:
         self.lab = lab
@@ -65,6 +67,8 @@ class Member:
         self.ip = address_of(self.name)
         scheme = "https" if lab.has_tls else "http"
         self.url = f"{scheme}://{self.ip}:2379"
+        self.json_url = f"{scheme}://{self.ip}:2390" if lab.is_grpc_only else self.url
+        """For the probe. The product has no reason to try this port."""
         self.peer_url = self.advertised_peer_url = f"{scheme}://{self.ip}:2380"
         self.mount = PRIVATE / self.name
         self.data = self.mount / "data"
@@ -82,6 +86,33 @@ class Member:
         if lab.has_tls:
             issue(lab.authority, self.name, self.ip, lab.certificates_expire)
             issue(lab.authority, f"{self.name}-peer", self.ip)
+        if lab.layout:
+            self.node = Server(self.name, self.name, lab.laptop, lab.folder)
+            self._install(lab.layout)
+
+    def _install(self, layout: Layout) -> None:
+        """Put the files of a distribution on its node, where only root can read them."""
+        client = self.lab.authority.issue_cert(self.name, common_name=layout.client)
+        for name, content in (
+            (f"{layout.ca}.crt", self.lab.authority.cert_pem),
+            (f"{layout.client}.crt", client.cert_chain_pems[0]),
+            (f"{layout.client}.key", client.private_key_pem),
+        ):
+            self.node.write(f"{layout.folder}/{name}", content.bytes().decode(), 0o600)
+        self.node.path(layout.folder).chmod(0o700)
+        if etcdctl := find_program("etcdctl"):
+            shell(f"install '{etcdctl}' {self.node.path('/usr/local/bin')}")
+
+    def _listeners(self) -> list[str]:
+        loopback = self.url.replace(self.ip, "127.0.0.1")
+        if self.lab.layout:
+            flags = [f"--listen-client-urls={loopback},{self.url}", "--listen-metrics-urls=http://127.0.0.1:2381"]
+        else:
+            flags = [f"--listen-client-urls={self.url}", f"--listen-metrics-urls=http://{self.ip}:2381"]
+            flags.append("--metrics=extensive")
+        if self.lab.is_grpc_only:
+            flags.append(f"--listen-client-http-urls={loopback.replace(':2379', ':2382')},{self.json_url}")
+        return flags
 
     def __str__(self) -> str:
         return self.name
@@ -93,14 +124,13 @@ class Member:
             f"--name={self.name}",
             f"--data-dir={self.data}",
             "--logger=zap",
-            "--metrics=extensive",
-            f"--listen-client-urls={self.url}",
+            *self._listeners(),
             f"--advertise-client-urls={self.url}",
             f"--listen-peer-urls={self.peer_url}",
             f"--initial-advertise-peer-urls={self.advertised_peer_url}",
-            f"--listen-metrics-urls=http://{self.ip}:2381",
             f"--initial-cluster={self.lab.initial_cluster()}",
             f"--initial-cluster-state={state}",
+            *(self.lab.layout.flags if self.lab.layout else ()),
             *self.lab.flags,
             *flags,
         ]
@@ -121,42 +151,60 @@ class Member:
         await self.stop(signal.SIGKILL)
 
     async def power_off(self) -> None:
-        """End its process so that its connections are not even closed."""
+        """End its process, and those of its node, so that their connections are not even closed."""
         firewall(self.name, ["drop"], ["drop"])
+        if self.lab.layout:
+            self.node.power_off()
         await self.kill()
 
     def power_on(self) -> None:
         """Undo `power_off`."""
         firewall(self.name)
+        if self.lab.layout:
+            self.node.power_on()
         self.start()
 
 
 class Lab:
     """One run. Everything is written to `folder`, the truth to `truth.jsonl`. A fault lasts for `fault_s`.
 
-    A fault sets the attributes up to `probe_period_s` before it calls `build`.
+    A fault sets the attributes up to `probe_period_s` before it calls `build`. With a `layout`, each member has a
+    node, and the product runs on `laptop` and connects over SSH.
     """
 
-    def __init__(self, folder: Path, fault_s: float, http: aiohttp.ClientSession) -> None:
+    laptop: Laptop
+    jump: Server
+
+    def __init__(self, folder: Path, http: aiohttp.ClientSession, layout: Layout | None) -> None:
         self.program = find_program("etcd")
         self.flags: Sequence[str] = ()
         self.threads = 1
         self.has_ext4 = False
-        self.has_tls = False
+        self.has_tls = layout is not None
+        self.is_grpc_only = layout is not None and layout.is_grpc_only
         self.certificates_expire: datetime | None = None
         self.probe_period_s: float | None = PROBE_PERIOD_S
         """None for a cluster without writes."""
         self.folder = folder
-        self.fault_s = fault_s
+        self.fault_s: float = FAULT_S
+        self.layout = layout
         self.http = http
         self.authority = trustme.CA()
         self.members: list[Member] = []
-        self._tls: ssl.SSLContext | bool = True
+
         self._tasks: list[asyncio.Task[object]] = []
         self._processes: list[subprocess.Popen[bytes]] = []
         self._recorders: list[subprocess.Popen[bytes]] = []
         add_bridge()
         add_host(MONITOR)
+        PKI.mkdir()
+        self.authority.cert_pem.write_to_path(PKI / "ca.crt")
+        issue(self.authority, "client", address_of(MONITOR))
+        self.tls = ssl.create_default_context(cafile=PKI / "ca.crt")
+        self.tls.load_cert_chain(PKI / "client.crt", PKI / "client.key")
+        if layout:
+            self.laptop = Laptop(folder)
+            self.jump = Server("jump", MONITOR, self.laptop, folder)
 
     # The truth
 
@@ -203,16 +251,10 @@ class Lab:
 
     async def build(self, size: int = 3) -> None:
         """Start Prometheus, the probe and the members, which are created unless the fault has done that."""
-        if self.has_tls:
-            PKI.mkdir()
-            self.authority.cert_pem.write_to_path(PKI / "ca.crt")
-            issue(self.authority, "client", address_of(MONITOR))
-            self._tls = ssl.create_default_context(cafile=PKI / "ca.crt")
-            self._tls.load_cert_chain(PKI / "client.crt", PKI / "client.key")
         self.members = self.members or [Member(self, number) for number in range(1, size + 1)]
         for member in self.members:
             member.start(state="new")
-        if has_prometheus():
+        if has_prometheus() and not self.layout:  # a node serves its metrics only on loopback
             self._start_prometheus()
         for member in self.members:
             await self.wait_for_writes(member)
@@ -222,9 +264,13 @@ class Lab:
 
     async def watch(self, calm_s: float = CALM_S) -> list[Member]:
         """Start the product with one address, and let it see a calm cluster. Returns the members, the leader first."""
-        settings = PRIVATE / ".config/helios-desktop/settings.toml"
-        settings.parent.mkdir(parents=True)
-        settings.write_text(f"[alerts]\ncommand = \"tee -a '{self.folder}/alerts.json'\"\n")
+        name = ".config/helios-desktop/settings.toml"
+        settings = f"[alerts]\ncommand = \"tee -a '{self.folder}/alerts.json'\"\n"
+        if self.layout:
+            self.laptop.write_own(name, settings)
+        else:
+            (PRIVATE / name).parent.mkdir(parents=True)
+            (PRIVATE / name).write_text(settings)
         recorder = self._record(self.members[0], "product", "--notify")
         while "connected; recording" not in (self.folder / "product.log").read_text():
             if recorder.poll() is not None:
@@ -257,10 +303,14 @@ class Lab:
         await self.repaired("the network is healthy again")
 
     def _record(self, member: Member, name: str, *options: str) -> subprocess.Popen[bytes]:
-        command = [sys.executable, "-m", "helios_desktop", "record", f"etcd://{member.ip}:2379", *options]
-        if self.has_tls:
-            command += [f"--cacert={PKI}/ca.crt", f"--cert={PKI}/client.crt", f"--key={PKI}/client.key"]
-        self._recorders.append(self.spawn(MONITOR, [*command, f"--out={self.folder}/{name}.helios"], f"{name}.log"))
+        command = [sys.executable, "-m", "helios_desktop", "record", f"--out={self.folder}/{name}.helios", *options]
+        if self.layout:
+            host, command = LAPTOP, self.laptop.as_user([*command, f"ssh://{member}"])
+        else:
+            host, command = MONITOR, [*command, f"etcd://{member.ip}:2379"]
+            if self.has_tls:
+                command += [f"--cacert={PKI}/ca.crt", f"--cert={PKI}/client.crt", f"--key={PKI}/client.key"]
+        self._recorders.append(self.spawn(host, command, f"{name}.log"))
         return self._recorders[-1]
 
     def _start_prometheus(self) -> None:
@@ -304,7 +354,7 @@ class Lab:
         # With TLS each call is a new client, so that the probe notices an expired certificate.
         headers = {"Connection": "close"} if self.has_tls else {}
         try:
-            request = self.http.post(f"{member.url}/v3/{path}", json=body, ssl=self._tls, headers=headers)
+            request = self.http.post(f"{member.json_url}/v3/{path}", json=body, ssl=self.tls, headers=headers)
             async with asyncio.timeout(timeout_s), request as response:
                 result: Json | None = await response.json(content_type=None)
                 return {"message": "empty response"} if result is None else result

@@ -14,9 +14,9 @@ from typing import Final
 
 import trustme
 
-from tests.tools.lab.cluster import AFTER_S, CALM_S, PRIVATE, Lab, Member, b64, find_program, issue
+from tests.tools.lab.cluster import AFTER_S, CALM_S, Lab, Member, b64, find_program, issue
 from tests.tools.lab.declaration import Expected, fault
-from tests.tools.lab.network import MONITOR, address_of, cut, firewall, shell
+from tests.tools.lab.network import MONITOR, PRIVATE, address_of, cut, firewall, shell
 
 HEALTHY: Final = Expected(level="healthy", incidents=0)
 GONE: Final = ("stopped", "unreachable")
@@ -423,7 +423,7 @@ async def force_new_cluster_in_partition(lab: Lab) -> None:
 @fault(Expected(("data_lost",), side_effects=GONE, level="critical", incidents=2), needs=("etcdutl",))
 async def snapshot_restore(lab: Lab) -> None:
     await lab.build()
-    async with lab.http.post(f"{lab.members[0].url}/v3/maintenance/snapshot", json={}) as response:
+    async with lab.http.post(f"{lab.members[0].json_url}/v3/maintenance/snapshot", json={}, ssl=lab.tls) as response:
         parts = [json.loads(line)["result"]["blob"] for line in (await response.read()).splitlines()]
     backup = PRIVATE / "backup.db"
     backup.write_bytes(b"".join(map(base64.b64decode, parts)))

@@ -9,9 +9,9 @@ from asyncio import StreamReader, StreamWriter, sleep
 from collections.abc import AsyncIterator
 from functools import partial
 
-from tests.tools.lab.cluster import PRIVATE, Lab, Member, b64
+from tests.tools.lab.cluster import Lab, Member, b64
 from tests.tools.lab.declaration import Expected, fault
-from tests.tools.lab.network import BRIDGE, firewall
+from tests.tools.lab.network import BRIDGE, PRIVATE, firewall
 
 
 @contextlib.asynccontextmanager
@@ -64,7 +64,7 @@ async def slow_links(lab: Lab) -> None:
     lab.members = [Member(lab, number) for number in (1, 2, 3)]
     for port, member in enumerate(lab.members, 3000):
         await asyncio.start_server(partial(relay.serve, member), BRIDGE, port)
-        member.advertised_peer_url = f"http://{BRIDGE}:{port}"
+        member.advertised_peer_url = member.peer_url.replace(f"{member.ip}:2380", f"{BRIDGE}:{port}")
     await lab.build()
     leader, *_ = await lab.watch()
     lab.begin("all data between members is delayed by 350 ms each way", involved=lab.members)

@@ -1,47 +1,86 @@
-"""Runs one fault in private namespaces, so that no network, mount or process is left when it ends. Needs root."""
+"""Runs one script in private namespaces, so that no network, mount or process is left when it ends. Needs root."""
 
 import asyncio
 import os
 import subprocess
 import sys
+from collections.abc import Awaitable, Callable
 from pathlib import Path
-from typing import Final
+from typing import Final, TypeVar
 
 import aiohttp
 
+from tests.tools.lab import machines
 from tests.tools.lab.catalogue import FAULTS
-from tests.tools.lab.cluster import MAX_RUN_S, PRIVATE, Lab
-from tests.tools.lab.network import shell
+from tests.tools.lab.cluster import MAX_RUN_S, Lab, find_program
+from tests.tools.lab.machines import LAYOUTS, Layout
+from tests.tools.lab.network import PRIVATE, shell
 
 PROGRAMS: Final = ("etcd", "unshare", "ip", "nft")
 """What every fault needs."""
+_Result = TypeVar("_Result")
 
 
-def run_isolated(name: str, folder: Path, fault_s: float) -> str:
-    """Run a fault, which writes to the new `folder`. Returns the last line of its error; "" if it had none."""
-    folder.mkdir(parents=True)
+def require_programs(*, over_ssh: bool) -> None:
+    """Exit with a message unless the lab can run here."""
+    if sys.platform != "linux" or os.geteuid() != 0:
+        sys.exit("The lab makes network namespaces and mounts. Run it as root, on Linux.")
+    if missing := [program for program in PROGRAMS if not find_program(program)]:
+        sys.exit(f"The lab needs {', '.join(missing)}. Run `make etcd`, and install iproute2, nftables and util-linux.")
+    if over_ssh and (missing := [program for program in machines.PROGRAMS if not find_program(program)]):
+        sys.exit(f"The lab needs {', '.join(missing)}. Install openssh-server, openssh-client, sudo and openssl.")
+
+
+def isolated(module: str, *arguments: object) -> list[str]:
+    """Return the command that runs a module in private namespaces."""
     unshare = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
-    command = [*unshare, sys.executable, "-m", __name__, name, str(folder.resolve()), str(fault_s)]
+    return [*unshare, sys.executable, "-m", module, *map(str, arguments)]
+
+
+def is_isolated() -> bool:
+    """Return whether this process was started by `isolated`, and so is the first of its PID namespace."""
+    return os.getpid() == 1
+
+
+def run_isolated(module: str, folder: Path, *arguments: object) -> str:
+    """Run a module, with the new `folder` as its first argument. Returns the last line of its error; "" if none."""
+    folder.mkdir(parents=True)
     log = folder / "lab.log"
     with log.open("w") as out:
+        command = isolated(module, folder.resolve(), *arguments)
         code = subprocess.run(command, stdin=subprocess.DEVNULL, stdout=out, stderr=out).returncode
     return (log.read_text().strip().rpartition("\n")[2] or f"exit code {code}") if code else ""
 
 
-async def _run(name: str, folder: Path, fault_s: float) -> None:
-    async with aiohttp.ClientSession(connector=aiohttp.TCPConnector(limit=0)) as http:
-        lab = Lab(folder, fault_s, http)
+def run_script(script: Callable[[Lab], Awaitable[_Result]], folder: Path, layout: Layout | None) -> _Result:
+    """Run a script with a new lab, which writes to `folder`."""
+
+    async def run() -> _Result:
+        async with aiohttp.ClientSession(connector=aiohttp.TCPConnector(limit=0)) as http:
+            lab = Lab(folder, http, layout)
+            try:
+                result = await script(lab)
+            finally:
+                await lab.close()
+            lab.note("complete")
+            return result
+
+    if not is_isolated():
+        sys.exit("This would change the network and the mounts of the machine. Use `make lab`.")
+    os.umask(0o022)
+    shell(f"mount -t tmpfs -o size=3g tmpfs /run; mkdir /run/netns {PRIVATE}")
+    return asyncio.run(run())
+
+
+def _run_fault(folder: str, name: str, fault_s: str, layout: str) -> None:
+    async def script(lab: Lab) -> None:
+        lab.fault_s = float(fault_s)
         lab.note("fault", name=name)
-        try:
-            async with asyncio.timeout(MAX_RUN_S):
-                await FAULTS[name].script(lab)
-        finally:
-            await lab.close()
-        lab.note("complete")
+        async with asyncio.timeout(MAX_RUN_S):
+            await FAULTS[name].script(lab)
+
+    run_script(script, Path(folder), LAYOUTS.get(layout))
 
 
 if __name__ == "__main__":
-    if os.getpid() != 1:
-        sys.exit("This would change the network and the mounts of the machine. Use `make lab`.")
-    shell(f"mount -t tmpfs -o size=3g tmpfs /run; mkdir /run/netns {PRIVATE}")
-    asyncio.run(_run(sys.argv[1], Path(sys.argv[2]), float(sys.argv[3])))
+    _run_fault(*sys.argv[1:])
