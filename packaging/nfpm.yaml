@@ -54,12 +54,12 @@ overrides:
   deb:
     depends:
       - libc6 (>= 2.36)
-    # For the window only. A server can omit them with --no-install-recommends.
-    recommends: [libgl1, libegl1, libxcb1, fontconfig-config, shared-mime-info, desktop-file-utils]
+    # For ssh:// and for the window. A server can omit them with --no-install-recommends.
+    recommends: [openssh-client, libgl1, libegl1, libxcb1, fontconfig-config, shared-mime-info, desktop-file-utils]
   rpm:
     depends:
       - glibc >= 2.36
-    recommends: [libglvnd-glx, libglvnd-egl, libxcb, fontconfig, shared-mime-info, desktop-file-utils]
+    recommends: [openssh-clients, libglvnd-glx, libglvnd-egl, libxcb, fontconfig, shared-mime-info, desktop-file-utils]
 
 deb:
   compression: zstd

@@ -45,6 +45,9 @@ _OPTIONAL: Final = frozenset({"gui", "uvloop"})
 """Optional dependencies that the program can use."""
 _PACKAGE_NAME: Final = re.compile(r"[A-Za-z0-9._-]+")
 _EXTRA: Final = re.compile(r"extra == ['\"](\w+)['\"]")
+_OPENSSH: Final = re.compile(rb"OpenSSH_\D*(\d+)\.(\d+)")
+_MIN_OPENSSH: Final = (8, 4)
+"""The first version with SSH_ASKPASS_REQUIRE."""
 _TIME_ERROR: Final = 5
 """The result of `adjtimex` on Linux if the clock is not synchronised."""
 _TIMEX_BYTES: Final = 512
@@ -61,6 +64,7 @@ class DiagnosticStep(StrEnum):
     FONTS = "fonts"
     DRAWING = "drawing"
     KEYRING = "keyring"
+    SSH = "ssh"
     SETTINGS = "settings"
     FOLDERS = "folders"
     DISK = "disk"
@@ -145,7 +149,7 @@ class Machine(Struct, frozen=True):
 
 def step_name(step: DiagnosticStep) -> str:
     """Return the name of a check."""
-    return step.name.capitalize()
+    return step.name if step is DiagnosticStep.SSH else step.name.capitalize()
 
 
 async def examine(machine: Machine) -> AsyncIterator[DiagnosticResult]:
@@ -163,6 +167,7 @@ async def examine(machine: Machine) -> AsyncIterator[DiagnosticResult]:
         DiagnosticStep.FONTS: lambda: _check_fonts(facts[0]),
         DiagnosticStep.DRAWING: lambda: _check_drawing(facts[0]),
         DiagnosticStep.KEYRING: lambda: _check_keyring(machine.secrets),
+        DiagnosticStep.SSH: lambda: asyncio.to_thread(_check_ssh),
         DiagnosticStep.SETTINGS: lambda: _check_settings(machine.settings, machine.saved_clusters),
         DiagnosticStep.FOLDERS: lambda: _check_folders(machine),
         DiagnosticStep.DISK: lambda: _check_disk(machine),
@@ -298,6 +303,21 @@ async def _check_keyring(secrets: Secrets) -> Verdict:
     return note(
         secrets.where, "Install and unlock one (GNOME Keyring, KWallet), or use --password-file or --token-file."
     )
+
+
+def _check_ssh() -> Verdict:
+    try:
+        done = subprocess.run(["ssh", "-V"], capture_output=True, timeout=PROBE_TIMEOUT_S, check=False)  # noqa: S607 - the user's own
+    except (OSError, subprocess.TimeoutExpired):
+        done = None
+    found = None if done is None else _OPENSSH.match(done.stderr)
+    if found is None:
+        return note("OpenSSH is not installed. Only ssh:// needs it.", "On Debian or Ubuntu: sudo apt install openssh-client")
+    major, minor = int(found[1]), int(found[2])
+    if (major, minor) < _MIN_OPENSSH:
+        advice = "For ssh://, use a known host and a key in ssh-agent, or install OpenSSH 8.4 or later."
+        return note(f"OpenSSH {major}.{minor} may be unable to pass its questions to this program.", advice)
+    return ok(f"OpenSSH {major}.{minor}.")
 
 
 def _check_settings(file: SettingsFile, saved_clusters: SavedClusters) -> Verdict:

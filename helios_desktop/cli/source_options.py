@@ -25,7 +25,9 @@ from helios_desktop.core.sources.address_parser import is_link
 from helios_gateway.demo.demo_cluster import DemoOptions, demo_cluster
 
 SOURCE_HELP: Final = (
-    "SOURCE is a URL like localhost:8080, several separated by commas, or the name of a saved cluster. A password "
+    "SOURCE is ssh://[USER@]HOST for the etcd on a machine that your ssh can log in to, “etcd” for the one on this "
+    "machine, an address like etcd://10.0.0.1:2379 or that of a gateway like localhost:8080, several of them separated "
+    "by commas, or the name of a saved cluster. A password "
     "comes from HELIOS_PASSWORD, a file, the keyring or a prompt; a token from HELIOS_TOKEN, a file or the keyring."
 )
 RECORDING_HELP: Final = "SOURCE can also be a recording: a name that ends in .helios, or any existing file."
@@ -197,7 +199,7 @@ def _require_source(source: GivenSource) -> None:
         )
     if not source.is_given:
         raise click.UsageError(
-            "no cluster given: use --demo, a URL like localhost:8080, or the name of a saved cluster."
+            "no cluster given: use --demo, an address like ssh://cp1 or localhost:8080, or the name of a saved cluster."
         )
 
 

@@ -1,7 +1,10 @@
 """The script that PyInstaller turns into the program `helios-gateway`."""
 
+import os
 import sys
 
+from helios_desktop.core.system.process import restore_library_path
 from helios_gateway.__main__ import main
 
+restore_library_path(os.environ)
 sys.exit(main())

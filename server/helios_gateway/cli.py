@@ -68,7 +68,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     "--cluster",
     multiple=True,
     metavar="SOURCE",
-    help="A real cluster: an address such as etcd://10.0.0.1:2379, or the name of a saved cluster. Can be repeated.",
+    help="A real cluster: ssh://cp1, etcd://10.0.0.1:2379, or the name of a saved cluster. Can be repeated.",
 )
 @click.option("--nats", metavar="ADDRESS", help="Share observations with other gateways, over NATS JetStream.")
 @click.option("--host", metavar="HOST", help="Address to listen on (default: 127.0.0.1).")

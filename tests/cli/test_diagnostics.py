@@ -30,6 +30,7 @@ async def test_all_checks_run_in_order_and_have_names(machine: Machine, monkeypa
     results = await results_by_step(machine)
     assert list(results) == list(DiagnosticStep)
     assert all(step_name(step) for step in DiagnosticStep)
+    del results[DiagnosticStep.SSH]  # it depends on this machine
     assert {step for step, result in results.items() if result.outcome is not Outcome.OK} == {DiagnosticStep.KEYRING}
     assert results[DiagnosticStep.DISPLAY].text == "2 screens: 1920×1080 @ 2, 1280×800 @ 1."
 
@@ -56,6 +57,26 @@ async def test_qt_problem_has_a_next_step(
     result = (await results_by_step(with_windows(facts)))[step]
     assert result.outcome is outcome
     assert word in result.advice
+
+
+@pytest.mark.parametrize(
+    ("version", "outcome", "text"),
+    [
+        ("OpenSSH_10.0p2 Debian-7, OpenSSL 3.5.1", Outcome.OK, "OpenSSH 10.0."),
+        ("OpenSSH_8.0p1, OpenSSL 1.1.1k", Outcome.NOTE, "questions"),
+        ("", Outcome.NOTE, "not installed"),
+    ],
+)
+async def test_missing_or_old_ssh_is_a_note(
+    machine: Machine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, version: str, outcome: Outcome, text: str
+) -> None:
+    if version:
+        (tmp_path / "ssh").write_text(f"#!/bin/sh\necho '{version}' >&2\n")
+        (tmp_path / "ssh").chmod(0o700)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    result = (await results_by_step(machine))[DiagnosticStep.SSH]
+    assert result.outcome is outcome
+    assert text in result.text
 
 
 async def test_missing_package_is_named(machine: Machine) -> None:

@@ -28,14 +28,14 @@ def steps(cause: str, nodes: Sequence[str], since_text: str, state: ClusterState
         return []
     hosts = _find_hosts(state)
     node = nodes[0] if nodes else ""
-    own = observers_by_node(state.observers.values()).get(node)
     peers = [hosts.get(one, one) for one in state.members if one not in nodes]
     values = {
         "nodes": members_text(nodes),
         "node": node,
         "host": hosts.get(node, node),
         "member_id": state.members[node].member_id if node in state.members else "",
-        "endpoint": "" if own is None else own.name,
+        # Not the address of our connection, which can be that of a tunnel or an SSH server.
+        "endpoint": state.members[node].address if node in state.members else "",
         "peers": members_text(peers),
         "at": since_text,
     }

@@ -80,9 +80,12 @@ class ClusterConfig:
 
 
 async def load_credentials(saved_cluster: SavedCluster, secrets: Secrets) -> Credentials | None:
-    """Load the saved credentials of a cluster; None if none are saved, although they are needed."""
-    token = await secrets.get(saved_cluster.id, "token")
-    password = await secrets.get(saved_cluster.id, "password") if saved_cluster.username else None
+    """Load the saved credentials of a cluster; None if none are saved, although they are needed.
+
+    A cluster without an ID has none.
+    """
+    token = await secrets.get(saved_cluster.id, "token") if saved_cluster.id else None
+    password = await secrets.get(saved_cluster.id, "password") if saved_cluster.id and saved_cluster.username else None
     if password is None and token is None:
         with suppress(AddressError):
             if not (saved_cluster.username or needs_login(parse_addresses("\n".join(saved_cluster.addresses)))):

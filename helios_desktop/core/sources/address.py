@@ -166,7 +166,10 @@ def split_location(text: str) -> tuple[str, int | None, str]:
     except ValueError:
         raise AddressError(_INVALID) from None
     if has_user:
-        raise AddressError("An address must not contain a username or password: remove everything up to the “@”.")
+        raise AddressError(
+            "An address must not contain a username or password: remove everything up to the “@”. "
+            "To log in with SSH, begin it with ssh://."
+        )
     if parts.query or parts.fragment:
         raise AddressError("An address must not contain a query: remove everything from “?” or “#” on.")
     host = (parts.hostname or "").replace("%25", "%")  # the separator of a zone is escaped in a URL (RFC 6874)

@@ -53,7 +53,7 @@ def parse_address(text: str) -> Address:
         return ssh_address(text[explicit.end() :], _SSH_SOURCE)
     source = source_of_scheme(name)
     if name and name not in _SCHEMES and source is None:
-        raise AddressError(f"Unsupported scheme “{name}”: use http, https, ws or wss.")
+        raise AddressError(f"Unsupported scheme “{name}”: use ssh, etcd, http, https, ws or wss.")
     if _SECRET_KEY.search(text) is not None:
         raise AddressError("An address must not contain a token or password: remove it, and sign in instead.")
     host, port, path = split_location(text[explicit.end() :] if explicit is not None else _bracketed(text))

@@ -18,6 +18,19 @@ def take_secrets(environment: MutableMapping[str, str]) -> dict[str, str]:
     return {name: environment.pop(name) for name in list(environment) if _SECRET_VARIABLE.fullmatch(name)}
 
 
+def restore_library_path(environment: MutableMapping[str, str]) -> None:
+    """Undo what PyInstaller has changed, so that `ssh` and other child processes load the system's libraries.
+
+    This process is not affected: the dynamic linker has read the variable at the start.
+    """
+    if (original := environment.pop("LD_LIBRARY_PATH_ORIG", None)) is None:
+        environment.pop("LD_LIBRARY_PATH", None)
+    else:
+        environment["LD_LIBRARY_PATH"] = original
+    # If this program starts itself, the new process has to set the path again.
+    environment["PYINSTALLER_RESET_ENVIRONMENT"] = "1"
+
+
 SWITCH_INTERVAL_S: Final = 0.001
 """How long a thread keeps the interpreter while others wait. With Python's default of 5 ms, the event loop waits for
 the thread that writes the recording so often that it handles a quarter fewer messages."""

@@ -138,7 +138,7 @@ class SessionRestore:
             saved = self._program.saved_clusters.by_id(saved_cluster.id) if saved_cluster.id else saved_cluster
             if saved is None:
                 return  # the user has deleted it
-            credentials = await load_credentials(saved, self._program.secrets) if saved.id else None
+            credentials = await load_credentials(saved, self._program.secrets)
             config = None if credentials is None else make_config(saved, credentials)
         except (SavedClusterError, TargetError):
             config = None

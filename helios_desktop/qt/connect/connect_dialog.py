@@ -207,7 +207,10 @@ class ConnectDialog(ModalDialog):
 
     def _address_changed(self) -> None:
         self.address_error.setVisible(False)
-        plain = [address for address in self._read_addresses() if not (address.is_encrypted or address.is_loopback)]
+        addresses = self._read_addresses()
+        is_ssh = any(address.is_ssh for address in addresses)
+        self.username.setPlaceholderText("Only if etcd has users; not for SSH" if is_ssh else "admin")
+        plain = [address for address in addresses if not (address.is_encrypted or address.is_loopback)]
         self.plain_text.setVisible(bool(plain))
         self.plain_text_error.setVisible(bool(plain))
         if plain:
@@ -277,7 +280,6 @@ class ConnectDialog(ModalDialog):
             field.selectAll()
 
     def _build(self) -> None:
-        self.username.setPlaceholderText("admin")
         self.password.setEchoMode(QLineEdit.EchoMode.Password)
         self.name.setPlaceholderText("Leave blank not to save this cluster")
         self.keep.setChecked(True)

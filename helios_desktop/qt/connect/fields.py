@@ -39,7 +39,7 @@ class AddressField(QPlainTextEdit):
         self.setLineWrapMode(QPlainTextEdit.LineWrapMode.NoWrap)
         self.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
         self.document().setDocumentMargin(2)
-        self.setPlaceholderText("https://node1.example.com:8443\nhttps://node2.example.com:8443")
+        self.setPlaceholderText("ssh://admin@cp1\netcd://10.0.0.1:2379\nhttps://gateway.example.com:8443")
         self.setToolTip("Addresses of one cluster: one per line (Shift+Enter), or separated by commas")
         self.textChanged.connect(self._fit)
         self._fit()

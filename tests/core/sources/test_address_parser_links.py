@@ -39,6 +39,9 @@ def test_link_contains_an_address(link: str, address: str) -> None:
         "helios://%67w:8443",
         "helios://[::1%25eth0]:8443",
         "helios://https://gw:8443",
+        "helios://ssh://cp1:22",
+        "helios:ssh://cp1:22",
+        "helios://gw:8443,ssh://cp1:22",
     ],
 )
 def test_invalid_links_are_rejected_without_repeating_them(link: str) -> None:

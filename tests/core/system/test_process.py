@@ -1,10 +1,10 @@
-"""Signals that ask the program to exit."""
+"""Signals that ask the program to exit, and the environment of child processes."""
 
 import signal
 
 import pytest
 
-from helios_desktop.core.system.process import exit_signals
+from helios_desktop.core.system.process import exit_signals, restore_library_path
 
 
 @pytest.mark.skipif(not hasattr(signal, "SIGHUP"), reason="Windows has no hangup")
@@ -16,3 +16,10 @@ def test_hangup_exits_except_with_nohup() -> None:
         assert signal.SIGHUP not in exit_signals()
     finally:
         signal.signal(signal.SIGHUP, before)
+
+
+@pytest.mark.parametrize("original", [None, "/opt/lib"])
+def test_child_processes_do_not_get_the_libraries_of_the_package(original: str | None) -> None:
+    environment = {"LD_LIBRARY_PATH": "/package/_internal"} | ({"LD_LIBRARY_PATH_ORIG": original} if original else {})
+    restore_library_path(environment)
+    assert environment.get("LD_LIBRARY_PATH") == original

@@ -94,6 +94,14 @@ async def test_the_session_is_restored_with_the_shown_cluster_first(home: Home) 
     assert home.messages == []
 
 
+async def test_an_unsaved_cluster_that_needs_no_login_is_restored_without_asking(home: Home) -> None:
+    async with home.run() as (program, _session):
+        await program.fleet.open(ClusterConfig("127.0.0.1:9", (parse_address("etcd://127.0.0.1:9"),), Credentials()))
+    async with home.run() as (program, session):
+        await until(lambda: bool(names(program) or session.waiting))
+        assert names(program) == ["127.0.0.1:9"]
+
+
 async def test_a_cluster_without_a_saved_password_waits_for_the_user(home: Home) -> None:
     home.file.write(LastSession((LastCluster(PROD, is_shown=True), LastCluster(STAGE))))
     for _start in range(2):
