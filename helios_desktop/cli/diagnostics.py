@@ -312,7 +312,9 @@ def _check_ssh() -> Verdict:
         done = None
     found = None if done is None else _OPENSSH.match(done.stderr)
     if found is None:
-        return note("OpenSSH is not installed. Only ssh:// needs it.", "On Debian or Ubuntu: sudo apt install openssh-client")
+        return note(
+            "OpenSSH is not installed. Only ssh:// needs it.", "On Debian or Ubuntu: sudo apt install openssh-client"
+        )
     major, minor = int(found[1]), int(found[2])
     if (major, minor) < _MIN_OPENSSH:
         advice = "For ssh://, use a known host and a key in ssh-agent, or install OpenSSH 8.4 or later."

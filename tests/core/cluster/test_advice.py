@@ -34,6 +34,12 @@ def test_address_from_a_server_cannot_change_a_command(host: str, command: str) 
     assert steps("lost_packets", ["b"], "10:31", state)[-1].command == command
 
 
+def test_command_has_the_members_own_address_not_that_of_a_tunnel_or_of_ssh() -> None:
+    state = PolledCluster(calm_s=1).state
+    state = replace(state, members={"b": replace(state.members["b"], address="10.0.0.2:2379")})
+    assert "--endpoints=10.0.0.2:2379 " in steps("starved", ["b"], "10:31", state)[-1].command
+
+
 def test_cause_of_another_version_has_no_advice() -> None:
     assert steps("new_rule", ["b"], "10:31", three_live().state) == []
 
