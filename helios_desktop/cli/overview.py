@@ -16,7 +16,7 @@ from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.system.terminal import escaped, printable, unescaped
+from helios_desktop.core.system.terminal import escaped, escaped_line, printable, unescaped
 
 MAX_INCIDENTS: Final = 10
 _CLEAR: Final = "\x1b[H\x1b[2J"
@@ -69,8 +69,8 @@ async def show_overview(monitor: Monitor, *, out: TextIO, err: TextIO, colour: b
 
 
 def _headline(health: ClusterHealth, *, is_coloured: bool) -> tuple[str, ...]:
-    headline = escaped(health.headline)
-    return f"{_COLOURS[health.level]}{headline}{_RESET}" if is_coloured else headline, escaped(health.detail), ""
+    headline = escaped_line(health.headline)
+    return f"{_COLOURS[health.level]}{headline}{_RESET}" if is_coloured else headline, escaped_line(health.detail), ""
 
 
 def _members(health: ClusterHealth, state: ClusterState) -> list[str]:

@@ -64,6 +64,7 @@ GROUPS: Final[dict[str, tuple[str, tuple[Cause, ...]]]] = {
             Cause.TOO_SLOW,
             Cause.TOO_MANY,
             Cause.MESSAGE_TOO_BIG,
+            Cause.TOO_MUCH_DATA,
             Cause.SERVER_ERROR,
             Cause.SLEPT,
             Cause.INTERNAL_ERROR,

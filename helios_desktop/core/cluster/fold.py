@@ -3,10 +3,11 @@
 Whatever its source, an observation passes these stages, in this order:
 
 1. read it into the report of its member              the `Reader` of its source
-2. count it, and find gaps in the messages            `connection_stats`
-3. infer events from what changed in the report       `inferred_events`
-4. deduplicate events that were reported twice        `deduplicate`
-5. update the one view of the cluster                 `view`
+2. limit its lists, and make its names safe           `report_limits`
+3. count it, and find gaps in the messages            `connection_stats`
+4. infer events from what changed in the report       `inferred_events`
+5. deduplicate events that were reported twice        `deduplicate`
+6. update the one view of the cluster                 `view`
 
 The fold is pure and total: the same observations give the same states and events, live and in a replay, and no
 observation raises an exception. A part of the state that did not change stays the same object.
@@ -28,10 +29,11 @@ from helios_desktop.core.cluster.connection_stats import (
 )
 from helios_desktop.core.cluster.deduplicate import complete_pushes, fill_push, merge_duplicate, remember_events
 from helios_desktop.core.cluster.membership import after_peer_change
+from helios_desktop.core.cluster.report_limits import limit_reading
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.model.event import ConnectionEvent, Event
 from helios_desktop.core.model.json_codec import DECODE_ERRORS
-from helios_desktop.core.model.messages import PUSHED, DecodedFrame, Malformed, PeerChange
+from helios_desktop.core.model.messages import MAX_MEMBERS, PUSHED, DecodedFrame, Malformed, PeerChange
 from helios_desktop.core.model.observation import (
     CONNECTED,
     RECEIVING,
@@ -46,6 +48,8 @@ from helios_desktop.core.model.report import MemberReport, Sourced
 from helios_desktop.core.sources.reader import Reading
 from helios_desktop.core.sources.registry import SOURCES
 
+MAX_OBSERVERS: Final = MAX_MEMBERS + 32
+"""Beyond this, the observers of removed members are forgotten."""
 _REJECTED_WHILE_LIVE: Final = frozenset({Cause.BAD_CREDENTIALS, Cause.REST_REFUSED})
 
 Step = tuple[ClusterState, tuple[Event, ...]]
@@ -60,9 +64,12 @@ def fold(state: ClusterState, observation: Observation) -> Step:
         change = connection_change(observation) if observation.kind is Kind.CONNECTION else None
     except DECODE_ERRORS:
         return state, ()
+    if len(state.observers) >= MAX_OBSERVERS and observation.observer not in state.observers:
+        state = _forget_oldest_closed(state)
     before = _observer(state, observation.observer, "" if change is None else change.source)
     others = [one.memory for one in state.observers.values() if one.source == before.source and one.name != before.name]
     reading = SOURCES[before.source].reader.read(before.memory, before.report, observation, others)
+    reading = limit_reading(before.report, reading)
     if reading.ended_simulation:
         state = _reset_simulation(state)
         before = _without_report(before)
@@ -93,6 +100,13 @@ def fold(state: ClusterState, observation: Observation) -> Step:
     if stepped.members is not state.members:
         stepped = _end_gaps(stepped, frozenset(state.members.keys() - stepped.members.keys()))
     return _remember(stepped, events + found, after.name, missing)
+
+
+def _forget_oldest_closed(state: ClusterState) -> ClusterState:
+    """Forget the observer that was closed first. Member lists that keep changing would add observers without end."""
+    closed = (one for one in state.observers.values() if one.phase is Phase.CLOSED)
+    oldest = min(closed, key=lambda one: (one.since_ns or 0, one.name), default=None)
+    return replace(state, observers={name: one for name, one in state.observers.items() if one is not oldest})
 
 
 def _observer(state: ClusterState, name: str, announced: str) -> ObserverState:

@@ -103,6 +103,7 @@ class Cause(StrEnum):
     STATUS_BY_REST = "status_by_rest"  # pongs, but a status only over REST
     SOCKET_BLOCKED = "socket_blocked"  # REST works, but a proxy blocks WebSockets
     MESSAGE_TOO_BIG = "message_too_big"  # a message exceeded our size limit
+    TOO_MUCH_DATA = "too_much_data"  # the server exceeded what it can add to the journal per minute
     SLEPT = "slept"  # this machine was asleep, or the program was frozen
     INTERNAL_ERROR = "internal_error"  # an unexpected exception in this program
 

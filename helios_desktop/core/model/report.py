@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.model.messages import (
     LAST_TIME_S,
+    MAX_TEXT,
     BoundedInt,
     CustomMetrics,
     Latency,
@@ -50,6 +51,16 @@ _ROLES: Final = {role.value: role for role in Role}
 def role_of(name: str | None) -> Role:
     """Return the role with this name, in any case."""
     return _ROLES.get((name or "").lower(), Role.UNKNOWN)
+
+
+def safe_name(name: str) -> str:
+    """Return a name on one line, with escapes for what is not printable, and cut off after `MAX_TEXT` characters.
+
+    A name that is safe already is returned itself. The fold applies this to all names in a report.
+    """
+    if len(name) <= MAX_TEXT and name.isprintable():
+        return name
+    return "".join(one if one.isprintable() else ascii(one)[1:-1] for one in name[:MAX_TEXT])[:MAX_TEXT]
 
 
 class Sourced(Struct, Generic[T], frozen=True, gc=False):

@@ -20,6 +20,7 @@ import asyncio
 import logging
 import random
 from collections.abc import Awaitable, Callable, Container, Coroutine, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
 
@@ -38,6 +39,7 @@ from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.journal.writer import Checkpoint
 from helios_desktop.core.journal.writer_thread import RecordingStatus
 from helios_desktop.core.model.event import RecordedObservation
+from helios_desktop.core.model.formatting import size_text
 from helios_desktop.core.model.observation import (
     RECEIVING,
     Cause,
@@ -50,8 +52,10 @@ from helios_desktop.core.model.observation import (
     connection_observation,
     tick,
 )
+from helios_desktop.core.model.report import safe_name
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
+from helios_desktop.core.monitor.allowance import FULL_ALLOWANCES, NEW_SESSIONS_PER_MINUTE, Allowance, journal_bytes
 from helios_desktop.core.monitor.clock import shifted
 from helios_desktop.core.monitor.data_comparison import ComparisonResult, compare_data
 from helios_desktop.core.monitor.polling import messages_to_poll
@@ -83,6 +87,10 @@ Raises `CallError`, `RecordingError`, and `sqlite3.Error` or OSError.
 """
 
 _log = logging.getLogger(__name__)
+
+
+class _TooMuchDataError(Exception):
+    """A server has exceeded what it can add to the journal per minute."""
 
 
 class Monitor:
@@ -136,6 +144,9 @@ class Monitor:
         self._sessions: dict[str, SourceSession] = {}
         self._fold_errors: dict[str, asyncio.Future[Exception]] = {}
         """By session: it fails with the first exception that one of its observations raises."""
+        self._allowances: dict[str, Allowance] = {}
+        """By session: how many bytes it can add to the journal."""
+        self._new_sessions = Allowance(NEW_SESSIONS_PER_MINUTE)
         self._discovered: dict[str, str] = {}
         """The members that a source has discovered, by session. An address may have belonged to another member."""
         self._group: asyncio.TaskGroup | None = None
@@ -278,28 +289,39 @@ class Monitor:
         return await compare_data(sessions, lambda: self.state)
 
     def _start_session(self, group: asyncio.TaskGroup, name: str, address: Address, node: str | None) -> None:
-        """Run a session. If it raises an exception, that is a problem of its connection, and a new one replaces it."""
+        """Run a session. If it raises an exception or sends too much, a new one replaces it after a pause."""
         session = self._sessions[name] = self._open_session(name, address, node)
 
         async def run() -> None:
-            if self._sessions.get(name) is not session:
-                return  # its member was removed
-            await run_until_first_end(session.run(), _raise_result(self._fold_errors[name]))
+            while self._sessions.get(name) is session:  # otherwise its member was removed
+                allowance = self._allowances[name]
+                with suppress(_TooMuchDataError):
+                    await run_until_first_end(session.run(), _raise_result(self._fold_errors[name]))
+                    return
+                _log.warning("%s: sent more than the limit; disconnected for %.0f s", name, allowance.pause_s)
+                detail = f"{size_text(allowance.per_minute)} per minute"
+                retry_at_ns = self._steady_ns() + round(allowance.pause_s * NS)
+                replace_session(ConnectionChange(Phase.BACKOFF, Cause.TOO_MUCH_DATA, detail, 1, retry_at_ns))
+                await asyncio.sleep(allowance.pause_s)
 
         def on_failure(error: Exception, pause_s: float) -> None:
+            replace_session(internal_error(error, self._steady_ns(), pause_s))
+
+        def replace_session(change: ConnectionChange) -> None:
             nonlocal session
             if self._sessions.get(name) is not session:
                 return
             # Replaced before the pause, so that the new one gets what the user asks for meanwhile.
             session = self._sessions[name] = self._open_session(name, address, node)
             before, now_ns = self.state.observers.get(name) or ObserverState(name), self._steady_ns()
-            change = replace(internal_error(error, now_ns, pause_s), source=address.source)
+            change = replace(change, source=address.source)
             self._on_observation(connection_observation(name, before.epoch, now_ns, change))
 
         group.create_task(keep_running(run, f"the session with {name}", on_failure), name=f"session {name}")
 
     def _open_session(self, name: str, address: Address, node: str | None) -> SourceSession:
         self._fold_errors[name] = asyncio.get_running_loop().create_future()
+        self._allowances[name] = Allowance(SOURCES[address.source].max_bytes_per_minute)
         before = self.state.observers.get(name)
         options = SessionOptions(
             name,
@@ -317,15 +339,31 @@ class Monitor:
         )
         return SOURCES[address.source].open_session(self.config.endpoint(address), options)
 
+    def _stop_session(self, name: str) -> None:
+        self._sessions.pop(name).stop()
+        for by_session in (self._discovered, self._fold_errors, self._allowances):
+            by_session.pop(name, None)
+
+    def _may_start_session(self, name: str) -> bool:
+        """Count a session that a member list asks for. One that is refused is asked for again later."""
+        if safe_name(name) != name:
+            return False
+        is_first_refusal = not self._new_sessions.is_exceeded
+        is_allowed = self._new_sessions.spend(1, self._steady_ns())
+        if not is_allowed and is_first_refusal:
+            _log.warning("more than %d new members in one minute; the others must wait", NEW_SESSIONS_PER_MINUTE)
+        return is_allowed
+
     def _update_sessions(self) -> None:
         """Start a session for each new member of the cluster, and stop those of removed members."""
         members = self.state.nodes.keys()
         if not members or self._group is None:
             return
         for member in sorted(members - self._sessions.keys()):
-            self._start_session(self._group, member, self.config.address, member)
+            if self._may_start_session(member):
+                self._start_session(self._group, member, self.config.address, member)
         for removed in self._sessions.keys() - members:
-            self._sessions.pop(removed).stop()
+            self._stop_session(removed)
 
     def _watch_members(self, members: Mapping[str, Address]) -> None:
         """Open a session for each new member that a source has found, and stop those of removed members."""
@@ -337,11 +375,10 @@ class Monitor:
         }
         for name, node in nodes.items():
             if node and node not in self.state.members:
-                self._discovered.pop(name, None)
-                self._sessions.pop(name).stop()
+                self._stop_session(name)
         for node in sorted((members.keys() & self.state.members.keys()) - set(nodes.values())):
             address = members[node]
-            if address.name not in self._sessions:
+            if address.name not in self._sessions and self._may_start_session(address.name):
                 self._discovered[address.name] = node
                 self._start_session(self._group, address.name, address, None)
 
@@ -398,6 +435,16 @@ class Monitor:
                     raise
         return applied
 
+    def _spend(self, applied: Sequence[RecordedObservation]) -> None:
+        """Count what was added to the journal, and end each session that has exceeded its allowance."""
+        now_ns, share = self._steady_ns(), max(1.0, len(self._sessions) / FULL_ALLOWANCES)
+        relay = next(iter(self._sessions), None) if self._is_relayed else None
+        for observer, size in journal_bytes(applied).items():
+            name = relay or observer
+            is_exceeded = name in self._allowances and not self._allowances[name].spend(size * share, now_ns)
+            if is_exceeded and not self._fold_errors[name].done():
+                self._fold_errors[name].set_result(_TooMuchDataError())
+
     def _apply(self, *further: Observation) -> None:
         """Apply the observations that are pending, and then `further` ones."""
         observations, self._pending = (*self._pending, *further), []
@@ -406,6 +453,7 @@ class Monitor:
         projection = self._projection
         nodes = projection.state.nodes
         applied = self._fold(observations)
+        self._spend(applied)
         try:
             if self._journal is not None and self.is_recording and not self._is_cut_off:
                 self._journal.record(applied)

@@ -102,6 +102,10 @@ _MESSAGES: Final[dict[Cause, tuple[str, str]]] = {
         "The {server} sent a message that is too large; it was ignored.",
         "Turn off subscriptions you do not need, and check the {server} for unusually many members or metrics.",
     ),
+    Cause.TOO_MUCH_DATA: (
+        "Disconnected: the {server} sent more data than the limit.",
+        "It reconnects after a pause. No working {server} sends that much: check its log, and who controls it.",
+    ),
     Cause.SLEPT: (
         "Disconnected: this machine was asleep or frozen.",
         "It reconnects by itself; the missing time shows as a gap.",

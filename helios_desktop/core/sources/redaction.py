@@ -15,6 +15,8 @@ _MAX_REMEMBERED: Final = 16
 """Pending responses cannot contain an older token than the last 16."""
 _MAX_SEARCHED_CHARACTERS: Final = 4_096
 """How much of an error is searched for secrets. Far less is shown."""
+_MAX_MATCHED_CHARACTERS: Final = 100_000
+"""A server chooses both its tokens and its errors, and can make them match at each position."""
 _MIN_CHARACTERS: Final = 4
 _MIN_PREFIX_CHARACTERS: Final = 8
 """A matching prefix of this length is hidden, whatever follows it."""
@@ -40,10 +42,14 @@ class Redactor:
         """Return an error text on one short line, without secrets, also if only their beginning is in it."""
         text = text[:_MAX_SEARCHED_CHARACTERS]
         hidden: set[int] = set()
+        matched = 0
         for secret in self._all():
             start = -1
             while (start := text.find(secret[:_MIN_CHARACTERS], start + 1)) >= 0:
                 length = len(commonprefix([secret, text[start : start + len(secret)]]))  # noqa: RUF071 - no paths
+                matched += length
+                if matched > _MAX_MATCHED_CHARACTERS:
+                    return "…"
                 if length >= min(len(secret), _MIN_PREFIX_CHARACTERS) or _CUT_OFF.match(text, start + length):
                     hidden.update(range(start, start + length))
         runs = groupby(range(len(text)), hidden.__contains__)

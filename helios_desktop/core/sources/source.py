@@ -167,6 +167,7 @@ class Source:
     needs_login:   whether nothing works without a password or token
     local_access:  takes the environment, and whether to search the files of this machine, too
     compares_data: its sessions are `ComparingSession`s
+    max_bytes_per_minute: what one server can add to the journal. An etcd member in an incident adds a tenth of this
     """
 
     name: str
@@ -179,3 +180,4 @@ class Source:
     needs_login: bool = True
     local_access: Callable[[Mapping[str, str], bool], LocalAccess] | None = None
     compares_data: bool = False
+    max_bytes_per_minute: int = 2_000_000

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.model.messages import MAX_INT64, MAX_MEMBERS, MAX_TEXT, BoundedInt, Text
-from helios_desktop.core.model.report import Alarm, Role
+from helios_desktop.core.model.report import Alarm, Role, safe_name
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.etcd.metrics import Amount
 
@@ -79,9 +79,9 @@ class MemberList(Struct, frozen=True, gc=False):
         return next((member for member in self.members if member.id == member_id), None)
 
     def names(self) -> Mapping[str, str]:
-        """Return the name of each member by its id; without a unique name, the id as `etcdctl` prints it."""
+        """Return the name of each member by its id; without a unique and safe name, the id as `etcdctl` prints it."""
         count = Counter(member.name for member in self.members)
-        usable = {name for name, times in count.items() if times == 1 and 0 < len(name) <= MAX_TEXT}
+        usable = {name for name, times in count.items() if times == 1 and name and safe_name(name) == name}
         return {
             member.id: member.node_id or (member.name if member.name in usable else hexadecimal(member.id))
             for member in self.members
@@ -92,12 +92,8 @@ class MemberList(Struct, frozen=True, gc=False):
 
         Otherwise, a leader would become another node as soon as a member with the same name is added or removed.
         """
-        kept = {
-            member.id: known.node_id
-            for member in self.members
-            for known in before.members
-            if known.node_id and (known.id, known.name) == (member.id, member.name)
-        }
+        known = {(member.id, member.name): member.node_id for member in before.members if member.node_id}
+        kept = {member.id: node for member in self.members if (node := known.get((member.id, member.name)))}
         names, taken = self.names(), set(kept.values())
         return replace(
             self,

@@ -37,4 +37,5 @@ HELIOS: Final = Source(
     api_paths=(SOCKET_PATH, *LOGIN_PATHS, *RestCall),
     check_steps=_check_steps,
     open_download=_open_download,
+    max_bytes_per_minute=500_000_000,  # 5 000 messages per second are less than half of that
 )

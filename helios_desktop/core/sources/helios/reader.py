@@ -35,7 +35,14 @@ from helios_desktop.core.model.observation import (
     Phase,
     connection_change,
 )
-from helios_desktop.core.model.report import RESTART_TOLERANCE_NS, Capabilities, MemberReport, Restart, Sourced
+from helios_desktop.core.model.report import (
+    RESTART_TOLERANCE_NS,
+    Capabilities,
+    MemberReport,
+    Restart,
+    Sourced,
+    safe_name,
+)
 from helios_desktop.core.model.timestamps import NS, parse_duration, parse_timestamp
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.helios.apply_message import (
@@ -349,7 +356,7 @@ def _apply(
 def _apply_status(
     memory: Memory, before: MemberReport, status: Status, observation: Observation, timestamp: str
 ) -> tuple[Memory, MemberReport]:
-    if before.node not in {None, status.node_id}:
+    if before.node not in {None, safe_name(status.node_id)}:
         before = MemberReport()
     now_ns, sent_ns = observation.received_ns, parse_timestamp(timestamp)
     after_ns, offset_ns = _earliest_ns(memory, sent_ns, now_ns), _offset_ns(memory, sent_ns, now_ns)

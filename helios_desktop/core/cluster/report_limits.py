@@ -1,0 +1,98 @@
+"""The stage of the fold that limits what a server reports, whatever its source.
+
+Names enter the state only here. So every sentence, table and command that has one stays on its line, and has no escape
+sequence. The observation keeps the original text.
+"""
+
+from collections.abc import Mapping
+from typing import Any, Final, TypeVar
+
+from msgspec.structs import replace
+
+from helios_desktop.core.model.messages import MAX_MEMBERS, PeerChange
+from helios_desktop.core.model.report import Alarm, ListedMember, MemberReport, MemberStatus, Sourced, safe_name
+from helios_desktop.core.sources.reader import Reading
+
+MAX_ALARMS: Final = 2 * MAX_MEMBERS
+"""Each member can raise both kinds."""
+
+T = TypeVar("T")
+
+
+def limit_reading(before: MemberReport, reading: Reading[Any]) -> Reading[Any]:
+    """Return the reading with safe names. If it has too many members or alarms, it is malformed, and is ignored."""
+    frame, report = reading.frame, reading.report
+    if frame is not None and type(change := frame.body) is PeerChange:
+        address = change.peer_address and safe_name(change.peer_address)
+        change = replace(change, peer_id=safe_name(change.peer_id), peer_address=address)
+        reading = replace(reading, frame=replace(frame, body=change))
+    if report is before:
+        return reading
+    if _has_too_many(report):
+        return replace(reading, report=before, is_malformed=True)
+    if all(safe_name(name) is name for name in _new_names(before, report)):
+        return reading
+    return replace(reading, report=_with_safe_names(before, report))
+
+
+def _has_too_many(report: MemberReport) -> bool:
+    if report.status is not None:
+        status = report.status.value
+        if len(status.alarms) > MAX_ALARMS or len(status.match_indices) > MAX_MEMBERS:
+            return True
+    return any(part is not None and len(part.value) > MAX_MEMBERS for part in (report.members, report.contacts))
+
+
+def _new_names(before: MemberReport, report: MemberReport) -> list[str]:
+    names = [report.node or "", report.cluster_id]
+    if report.status is not None and report.status is not before.status:
+        status = report.status.value
+        names += (status.leader or "", status.version, *status.match_indices)
+        for alarm in status.alarms:
+            names += (alarm.kind, alarm.node)
+    if report.members is not None and report.members is not before.members:
+        for member in report.members.value:
+            names += (member.id, member.address, member.member_id)
+    if report.contacts is not None and report.contacts is not before.contacts:
+        names += report.contacts.value
+    if report.latency is not None and report.latency is not before.latency:
+        names += report.latency.value.peers or ()
+    return names
+
+
+def _with_safe_names(before: MemberReport, report: MemberReport) -> MemberReport:
+    report = replace(report, node=report.node and safe_name(report.node), cluster_id=safe_name(report.cluster_id))
+    if report.status is not None and report.status is not before.status:
+        status = _safe_status(report.status.value)
+        report = replace(report, status=replace(report.status, value=status), statuses=(*report.statuses[:-1], status))
+    if report.members is not None and report.members is not before.members:
+        members = tuple(sorted(map(_safe_member, report.members.value), key=lambda member: member.id))
+        known, observation = before.members, report.members.observation
+        is_known = known is not None and (known.value, known.observation.epoch) == (members, observation.epoch)
+        report = replace(report, members=known if is_known else Sourced(members, observation))
+    if report.contacts is not None and report.contacts is not before.contacts:
+        report = replace(report, contacts=replace(report.contacts, value=_safe_keys(report.contacts.value)))
+    if report.latency is not None and report.latency is not before.latency and report.latency.value.peers:
+        latency = replace(report.latency.value, peers=_safe_keys(report.latency.value.peers))
+        report = replace(report, latency=replace(report.latency, value=latency))
+    return report
+
+
+def _safe_status(status: MemberStatus) -> MemberStatus:
+    return replace(
+        status,
+        leader=status.leader and safe_name(status.leader),
+        version=safe_name(status.version),
+        match_indices=_safe_keys(status.match_indices),
+        alarms=tuple(Alarm(safe_name(alarm.kind), safe_name(alarm.node)) for alarm in status.alarms),
+    )
+
+
+def _safe_member(member: ListedMember) -> ListedMember:
+    return replace(
+        member, id=safe_name(member.id), address=safe_name(member.address), member_id=safe_name(member.member_id)
+    )
+
+
+def _safe_keys(by_name: Mapping[str, T]) -> dict[str, T]:
+    return {safe_name(name): value for name, value in by_name.items()}

@@ -1,0 +1,61 @@
+"""How much the servers of a cluster can make a monitor do per minute. Pure."""
+
+from collections import Counter
+from collections.abc import Iterable
+from typing import Final
+
+from helios_desktop.core.journal.events import MAX_COPIED_CHARACTERS, is_periodic
+from helios_desktop.core.model.event import RecordedObservation
+from helios_desktop.core.model.messages import MAX_MEMBERS
+from helios_desktop.core.model.observation import MONITOR
+from helios_desktop.core.model.timestamps import NS
+
+MINUTE_NS: Final = 60 * NS
+NEW_SESSIONS_PER_MINUTE: Final = MAX_MEMBERS
+FULL_ALLOWANCES: Final = 16
+"""More sessions than this share so many allowances, since one server can list itself as many members."""
+_LINE_BYTES: Final = 100
+_ROW_BYTES: Final = 400
+"""About what the journal stores for an observation and for an event, apart from the texts."""
+
+
+class Allowance:
+    """An amount that can be spent in each minute."""
+
+    def __init__(self, per_minute: int) -> None:
+        self.per_minute = per_minute
+        self._since_ns = 0
+        self._spent = 0.0
+
+    def spend(self, amount: float, now_ns: int) -> bool:
+        """Count an amount. Return whether this minute is still within the allowance."""
+        if now_ns - self._since_ns >= MINUTE_NS:
+            self._since_ns, self._spent = now_ns, 0.0
+        self._spent += amount
+        return not self.is_exceeded
+
+    @property
+    def is_exceeded(self) -> bool:
+        """Whether too much was spent in the last minute in which anything was."""
+        return self._spent > self.per_minute
+
+    @property
+    def pause_s(self) -> float:
+        """How long to spend nothing after exceeding it, so that the average is within it: at least a minute."""
+        return max(1.0, self._spent / self.per_minute) * MINUTE_NS / NS
+
+
+def journal_bytes(applied: Iterable[RecordedObservation]) -> Counter[str]:
+    """Return what observations and their events add to a journal before compression, by the observer that causes it.
+
+    The events of a tick are caused by the observers of their evidence.
+    """
+    sizes = Counter[str]()
+    for recorded in applied:
+        observation = recorded.observation
+        sizes[observation.observer] += _LINE_BYTES + len(observation.text)
+        for event in recorded.events:
+            for seen in () if is_periodic(event) else event.evidence or (observation,):
+                observer = seen.observer if observation.observer == MONITOR else observation.observer
+                sizes[observer] += _ROW_BYTES + min(len(seen.text), MAX_COPIED_CHARACTERS)
+    return sizes
