@@ -52,6 +52,14 @@ async def test_program_reads_health_and_incidents(nodes: Nodes, monkeypatch: pyt
         await until(lambda: cluster.health.level is Health.DEGRADED)
 
 
+async def test_program_is_asked_for_what_is_missing(nodes: Nodes) -> None:
+    async def ask(question: api.Question) -> str | None:
+        return "admin123" if question.is_secret else None
+
+    async with connect(nodes.addresses, username="admin", ask=ask) as cluster:
+        assert cluster.health.members
+
+
 async def test_health_is_unknown_at_first_if_members_do_not_report(
     nodes: Nodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
