@@ -1,51 +1,60 @@
-"""Only `client.py` can send a request to etcd, and only one of those that it lists."""
+"""In the whole program, only one function can call etcd, and only the methods of one closed list.
+
+`tests/e2e/etcd/test_read_only.py` checks that against the counters of a real etcd.
+"""
 
 import ast
+import re
 from pathlib import Path
 
-from helios_desktop.core.sources import etcd
-from helios_desktop.core.sources.etcd.client import Request
+import helios_desktop
+import helios_gateway
+from helios_desktop.core.sources.etcd.calls import Call
 
-FOLDER = Path(etcd.__file__).parent
-NETWORK = frozenset({"aiohttp", "http", "requests", "socket", "subprocess", "urllib"})
-
-
-def network_uses(text: str) -> list[str]:
-    """Return the network modules that a module imports, and the calls that send something."""
-    found = []
-    for node in ast.walk(ast.parse(text)):
-        if isinstance(node, ast.Import):
-            found += [name.name for name in node.names if name.name.partition(".")[0] in NETWORK]
-        elif isinstance(node, ast.ImportFrom) and not NETWORK.isdisjoint((node.module or "").split(".")):
-            found += [name.name for name in node.names]
-        elif (isinstance(node, ast.Attribute) and ast.unparse(node.value).endswith("_http")) or (
-            isinstance(node, ast.Attribute) and node.attr in {"open_connection", "create_connection"}
-        ):
-            found.append(node.attr)
-    return found
+SOURCES = {
+    path.relative_to(folder.parent).as_posix(): path.read_text("utf-8")
+    for folder in (Path(helios_desktop.__file__).parent, Path(helios_gateway.__file__).parent)
+    for path in folder.rglob("*.py")
+}
+ETCD = "helios_desktop/core/sources/etcd"
 
 
-def test_only_one_call_sends_requests() -> None:
-    uses = {path.name: network_uses(path.read_text("utf-8")) for path in FOLDER.glob("*.py")}
-    assert {name: found for name, found in uses.items() if found} == {
-        # The two connections are only for handshakes, which show the round trip and the certificate.
-        "client.py": [
-            *("HttpClient", "failure_of_error", "parse_date", "proxy_of", "read_body", "redactor", "close", "request"),
-            *("open_connection", "open_connection"),
-        ],
+def files_with(pattern: str) -> set[str]:
+    return {name for name, text in SOURCES.items() if re.search(pattern, text, re.MULTILINE)}
+
+
+def calls_of(text: str, *names: str) -> list[str]:
+    """Return the calls of functions and methods with one of these names."""
+    calls = (node for node in ast.walk(ast.parse(text)) if isinstance(node, ast.Call))
+    return [ast.unparse(call) for call in calls if ast.unparse(call.func).rpartition(".")[2] in names]
+
+
+def test_list_of_calls_is_read_only() -> None:
+    assert {call.value for call in Call} == {
+        "/etcdserverpb.Maintenance/Status",
+        "/etcdserverpb.Cluster/MemberList",
+        "/etcdserverpb.Maintenance/HashKV",
+        "/etcdserverpb.Auth/Authenticate",
     }
+    assert files_with(r"etcdserverpb\.|v3(lock|election)pb") == {f"{ETCD}/calls.py"}
 
 
-def test_planted_request_is_found() -> None:
-    assert network_uses("async def put(self): await self._http.post('/v3/kv/put')") == ["post"]
-    assert network_uses("import socket\nfrom aiohttp import request") == ["socket", "request"]
+def test_only_one_function_makes_grpc_calls() -> None:
+    assert files_with(r"^\s*(import (grpc|h2)|from (grpc|h2)(?!lib\.(const|exceptions) ))") == {f"{ETCD}/channel.py"}
+    methods = (f"{one}{other}Method" for one in ("Unary", "Stream") for other in ("Unary", "Stream"))
+    assert calls_of(SOURCES[f"{ETCD}/channel.py"], *methods, "request", "write", "create_stream") == [
+        "UnaryUnaryMethod(self, call.value, call.request, call.response)"
+    ]
 
 
-def test_list_of_requests_is_read_only() -> None:
-    assert {request.value[0] for request in Request} == {
-        "POST /v3/maintenance/status",
-        "POST /v3/cluster/member/list",
-        "GET /metrics",
-        "POST /v3/maintenance/hashkv",
-        "POST /v3/auth/authenticate",
+def test_only_http_request_to_etcd_is_for_its_metrics() -> None:
+    assert {name for name in files_with(r"(import|from) aiohttp|HttpClient|urlopen") if name.startswith(ETCD)} == {
+        f"{ETCD}/scraper.py"
     }
+    sent = calls_of(SOURCES[f"{ETCD}/scraper.py"], "request", "get", "post", "put", "patch", "delete")
+    assert [call for call in sent if ".headers." not in call] == ["http.get('/metrics', allow_redirects=False)"]
+    assert files_with(r"/v[23]/") == {f"{ETCD}/responses.py"}  # the names of observations
+
+
+def test_planted_call_is_found() -> None:
+    assert calls_of("async def put(http): await http.post('/v3/kv/put')", "post") == ["http.post('/v3/kv/put')"]

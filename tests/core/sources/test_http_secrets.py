@@ -7,12 +7,13 @@ import tomllib
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from pathlib import Path
-from typing import Any
 from urllib.parse import quote
 
 import pytest
 from aiohttp import web
 from aiohttp.test_utils import TestServer
+from grpclib.const import Status
+from grpclib.exceptions import GRPCError
 from packaging.requirements import Requirement
 
 from helios_desktop.core.config.resolve import SourceOptions, resolve_cluster
@@ -21,48 +22,49 @@ from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.credentials import Credentials
-from helios_desktop.core.sources.etcd.client import EtcdClient, Request
+from helios_desktop.core.sources.etcd.calls import Call
 from helios_desktop.core.sources.failures import MAX_DETAIL_CHARACTERS, CallError, Failure
 from helios_desktop.core.sources.helios.client import GatewayClient
 from helios_desktop.core.sources.helios.rest import LOGIN_PATHS
 from helios_desktop.core.sources.source import Endpoint
 from helios_desktop.core.system.process import take_secrets
+from tests.core.sources.etcd.fake_member import TOKEN, FakeMember, Reply, client_of
 
 PASSWORD = 'Zq7x"w<\\ü  Kv9j&Yp3m'
-TOKEN = "AbCdEfGhIjKlMnOp.12"
 OTHER_MACHINE = "0.0.0.0"
 SOURCES = pytest.mark.parametrize("source", ["helios", "etcd"])
 
 
 @asynccontextmanager
-async def serving(respond: Callable[[str], str] = str) -> AsyncIterator[tuple[int, list[str]]]:
+async def serving(source: str, respond: Callable[[str], str] = str) -> AsyncIterator[tuple[int, list[str]]]:
     """Serve an error for a login, made from its body. Yield the port, and the bodies of all logins."""
     logins: list[str] = []
 
     async def handle(request: web.Request) -> web.Response:
-        if "password" not in await request.text():
-            return web.Response(status=401, text="user name is empty")
         logins.append(await request.text())
         return web.Response(status=502, text=respond(logins[-1]))
 
-    app = web.Application()
+    class Repeating(FakeMember):
+        def reply(self, call: Call, token: object) -> Reply:
+            if call is not Call.LOGIN:
+                return super().reply(call, token)
+            logins.append(json.dumps(self.calls[-1][1], ensure_ascii=False))
+            return GRPCError(Status.UNAVAILABLE, f"502 {respond(logins[-1])}")
+
+    app, member = web.Application(), Repeating()
     app.router.add_route("*", "/{path:.*}", handle)
-    async with TestServer(app, host="127.0.0.1") as server:
-        yield server.port or 0, logins
+    member.has_users = True
+    async with TestServer(app, host="127.0.0.1") as server, member.serving():
+        yield member.port if source == "etcd" else server.port or 0, logins
 
 
 async def failure_of_login(source: str, host: str, port: int, *, allows_plain_text: bool = False) -> Failure:
     endpoint = Endpoint(Address("http", host, port), Credentials("root", PASSWORD), allows_plain_text=allows_plain_text)
-    client: EtcdClient | GatewayClient
-    if source == "etcd":
-        client = EtcdClient(endpoint)
-        login: Any = client.read(Request.STATUS)
-    else:
-        client = GatewayClient(endpoint)
-        login = client.log_in(LOGIN_PATHS[0])
-    with pytest.raises(CallError) as raised:
-        await login
-    await client.close()
+    gateway = GatewayClient(endpoint)
+    async with client_of(endpoint) as member:
+        with pytest.raises(CallError) as raised:
+            await (member.read(Call.STATUS) if source == "etcd" else gateway.log_in(LOGIN_PATHS[0]))
+    await gateway.close()
     return raised.value.failure
 
 
@@ -73,20 +75,20 @@ async def test_password_goes_unencrypted_to_another_machine_only_if_allowed(
 ) -> None:
     resolve = socket.getaddrinfo
     monkeypatch.setattr(socket, "getaddrinfo", lambda _host, *rest, **more: resolve(OTHER_MACHINE, *rest, **more))
+    monkeypatch.setattr(socket.socket, "getpeername", lambda _socket: (OTHER_MACHINE, 1))
     monkeypatch.setenv("no_proxy", "*")
-    async with serving() as (port, logins):
+    async with serving(source) as (port, logins):
         assert (await failure_of_login(source, host, port)).cause is Cause.PLAIN_TEXT
         assert logins == []
         await failure_of_login(source, host, port, allows_plain_text=True)
         assert len(logins) == 1
 
 
-@SOURCES
-async def test_password_is_not_sent_unencrypted_to_a_proxy(source: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    async with serving() as (port, logins):
+async def test_password_is_not_sent_unencrypted_to_a_proxy(monkeypatch: pytest.MonkeyPatch) -> None:
+    async with serving("helios") as (port, logins):
         monkeypatch.setenv("http_proxy", f"http://127.0.0.1:{port}")
         monkeypatch.setenv("no_proxy", "example.com")
-        assert (await failure_of_login(source, "192.0.2.7", 2379)).cause is Cause.PLAIN_TEXT
+        assert (await failure_of_login("helios", "192.0.2.7", 2379)).cause is Cause.PLAIN_TEXT
     assert logins == []
 
 
@@ -105,7 +107,7 @@ async def test_password_is_not_sent_unencrypted_to_a_proxy(source: str, monkeypa
     ],
 )
 async def test_password_that_a_server_repeats_is_redacted(source: str, repeat: Callable[[str], str]) -> None:
-    async with serving(repeat) as (port, _logins):
+    async with serving(source, repeat) as (port, _logins):
         detail = (await failure_of_login(source, "127.0.0.1", port)).detail
     assert detail.startswith("502 ")
     assert "…" in detail
@@ -113,22 +115,12 @@ async def test_password_that_a_server_repeats_is_redacted(source: str, repeat: C
 
 
 async def test_token_that_a_member_repeats_is_redacted() -> None:
-    async def handle(request: web.Request) -> web.Response:
-        if request.path.endswith("authenticate"):
-            return web.json_response({"token": TOKEN})
-        token = request.headers.get("Authorization")
-        status = 401 if token is None else 500 if request.path == "/metrics" else 200
-        return web.Response(status=status, text=f"got {token}" if token else "user name is empty")
-
-    app = web.Application()
-    app.router.add_route("*", "/{path:.*}", handle)
-    async with TestServer(app, host="127.0.0.1") as server:
-        address = Address("http", "127.0.0.1", server.port or 0)
-        client = EtcdClient(Endpoint(address, Credentials("root")))
-        assert await client.read(Request.STATUS) == "got …"
-        with pytest.raises(CallError, match="500 got …"):
-            await client.read(Request.METRICS)
-        await client.close()
+    member = FakeMember({"version": f"got {TOKEN}"}, GRPCError(Status.INTERNAL, f"got {TOKEN}"))
+    member.has_users = True
+    async with member.serving(), client_of(member.endpoint(Credentials("root"))) as client:
+        assert await client.read(Call.STATUS) == '{"version":"got …"}'
+        with pytest.raises(CallError, match="got …"):
+            await client.read(Call.STATUS)
 
 
 @pytest.mark.parametrize("login", [{"ETCDCTL_USER": "root:pw"}, {"ETCDCTL_USER": "root", "ETCDCTL_PASSWORD": "pw"}])

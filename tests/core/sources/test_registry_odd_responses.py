@@ -2,6 +2,7 @@
 
 import json
 from collections.abc import Iterable, Iterator
+from contextlib import aclosing
 from itertools import count
 from typing import Any, Final
 from unittest.mock import patch
@@ -17,7 +18,7 @@ from helios_desktop.core.cluster.series import new_samples, restore_series
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import summary
 from helios_desktop.core.model.messages import LAST_TIME_S
-from helios_desktop.core.model.observation import Kind, Observation, tick
+from helios_desktop.core.model.observation import Cause, Kind, Observation, tick
 from helios_desktop.core.model.report import Certificate
 from helios_desktop.core.model.timestamps import NS, format_timestamp
 from helios_desktop.core.monitor.clock import shifted
@@ -26,9 +27,12 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.etcd import metrics as metrics_of
 from helios_desktop.core.sources.etcd import session as etcd_session
-from helios_desktop.core.sources.etcd.client import EtcdClient, Request
+from helios_desktop.core.sources.etcd.calls import Call
+from helios_desktop.core.sources.etcd.client import EtcdClient
+from helios_desktop.core.sources.etcd.direct import DirectRoute
 from helios_desktop.core.sources.etcd.responses import CERTIFICATE, DATA_HASH, MEMBER_LIST, METRICS, STATUS
-from helios_desktop.core.sources.failures import CallError
+from helios_desktop.core.sources.etcd.scraper import MetricsResponse, Scraper
+from helios_desktop.core.sources.failures import CallError, Failure
 from helios_desktop.core.sources.source import Endpoint, SessionOptions
 from helios_gateway.recorder.overview import Overview
 from tests.core.cluster.test_checkpoint import CAPTURES, seen, without_completed
@@ -43,8 +47,8 @@ ODD_VALUES: Final[tuple[Any, ...]] = (
     *("9999-12-31T23:59:59Z", "0001-01-02T00:00:00Z", "2562047h", "999999h", "memberID:2 alarm:NOSPACE"),
     *(0, -1, 2**63 - 1, -(2**63 - 1), 2**64, 10**400, 1.7e308, -1.7e308, 5e-324, None, True, [], {}),
 )
-ETCD: Final[dict[Request, Any]] = {
-    Request.STATUS: {
+ETCD: Final[dict[Call, Any]] = {
+    Call.STATUS: {
         "header": {"member_id": "1", "cluster_id": "9", "revision": "3"},
         "leader": "1",
         "raftTerm": "2",
@@ -53,14 +57,13 @@ ETCD: Final[dict[Request, Any]] = {
         "version": "3.5.16",
         "errors": ["x"],
     },
-    Request.MEMBER_LIST: {
+    Call.MEMBER_LIST: {
         "header": {"member_id": "1", "cluster_id": "9"},
         "members": [
             {"ID": str(n), "name": f"n{n}", "clientURLs": [f"http://127.0.0.1:{n}"], "peerURLs": ["http://a:1"]}
             for n in (1, 2)
         ],
     },
-    Request.LOGIN: {"token": "abc.1"},
 }
 _BUCKET: Final = 'etcd_disk_wal_fsync_duration_seconds_bucket{{le="{}"}}'
 _LIMITS: Final = ("0.001", "0.256", "+Inf", "0", ".", "1.2.3", "9" * 400)
@@ -104,59 +107,63 @@ def check(observations: Iterable[Observation]) -> ClusterState:
     return state
 
 
-async def observe(rounds: list[dict[Request, tuple[int, str]]]) -> tuple[list[Observation], dict[str, Address]]:
+async def observe(rounds: list[dict[Any, str]]) -> tuple[list[Observation], dict[str, Address]]:
     """Return what a session observes of a member with these responses, and the addresses that it finds."""
     observations: list[Observation] = []
-    members: dict[str, Address] = {}
     clock, waiting = count(START_NS, NS // 100), list(rounds)
 
-    async def send(client: EtcdClient, request: Request, *_others: object, **_options: object) -> tuple[int, str]:
-        assert client._token.isprintable()
-        return waiting[0][request] if client._token or request is Request.LOGIN else (401, "user name is empty")
+    async def read(_client: EtcdClient, call: Call, *_timeout: float) -> str:
+        return waiting[0][call]
 
+    async def scrape(_scraper: Scraper, _member_id: str) -> MetricsResponse:
+        try:
+            text = f'etcd_server_id{{server_id="1"}} 1\n{waiting[0][METRICS]}'
+            return MetricsResponse(metrics_of.read_metrics(text), 0.001, None)
+        except ValueError:
+            raise CallError(Failure(Cause.NOT_FOUND)) from None
+
+    endpoint = Endpoint(parse_address("etcd://127.0.0.1:1"), Credentials())
     session = etcd_session.EtcdSession(
-        Endpoint(parse_address("etcd://127.0.0.1:1"), Credentials("root", "secret")),
-        SessionOptions("127.0.0.1:1", observations.append, lambda: next(clock), on_members=members.update),
+        endpoint, SessionOptions("127.0.0.1:1", observations.append, lambda: next(clock))
     )
-    client = EtcdClient(session._endpoint)
-    with patch.object(EtcdClient, "_send", send), patch.object(EtcdClient, "measure_connect", return_value=0.001):
-        while waiting:
-            try:
-                await session._poll_status(client)
-            except CallError as error:
-                session._on_failure(error.failure)
-            await session._read_metrics(client)
-            del waiting[0]
-    await client.close()
-    return observations, members
+    with (
+        patch.object(EtcdClient, "read", read),
+        patch.object(Scraper, "read", scrape),
+        patch.object(DirectRoute, "measure_connect", return_value=0.001),
+    ):
+        async with aclosing(etcd_session._Link(endpoint)) as link:
+            while waiting:
+                try:
+                    await session._poll_status(link)
+                except CallError as error:
+                    session._on_failure(error.failure)
+                await session._read_metrics(link)
+                found = await link.finder.find(session._members, "1", is_front=False)
+                del waiting[0]
+    return observations, {f"n{member_id}": address for member_id, address in found.items()}
 
 
-USUAL: Final = {request: (200, json.dumps(body)) for request, body in ETCD.items()} | {Request.METRICS: (200, "")}
-responses = st.fixed_dictionaries(
-    {request: st.tuples(st.sampled_from([200] * 9 + [500]), odd(USUAL[request][1])) for request in ETCD}
-    | {Request.METRICS: st.tuples(st.just(200), metrics)}
-)
+USUAL: Final[dict[Any, str]] = {METRICS: "", **{call: json.dumps(body) for call, body in ETCD.items()}}
+responses = st.fixed_dictionaries({METRICS: metrics, **{call: odd(USUAL[call]) for call in ETCD}})
 
 
 @examples(50)
 @given(st.lists(responses, min_size=1, max_size=5), st.booleans())
-async def test_odd_responses_of_etcd_raise_no_exception(
-    rounds: list[dict[Request, tuple[int, str]]], has_worked: bool
-) -> None:
+async def test_odd_responses_of_etcd_raise_no_exception(rounds: list[dict[Any, str]], has_worked: bool) -> None:
     observations, _members = await observe([USUAL] * has_worked + rounds)
     check(observations)
 
 
 async def test_each_odd_value_in_each_place_of_a_member_list_or_status_is_harmless() -> None:
     (*usual, _status), _members = await observe([USUAL])
-    for request in (Request.STATUS, Request.MEMBER_LIST):
-        body = json.loads(USUAL[request][1])
+    for request in (Call.STATUS, Call.MEMBER_LIST):
+        body = json.loads(USUAL[request])
         for container, key in list(places(body)):
             before = container[key]
             for container[key] in ODD_VALUES:
-                texts = USUAL | {request: (200, json.dumps(body))}
-                timed = f'{{"took_ms":1,"response":{texts[Request.STATUS][1]}}}'
-                check([*usual, rest(MEMBER_LIST, texts[Request.MEMBER_LIST][1]), rest(STATUS, timed)])
+                texts = USUAL | {request: json.dumps(body)}
+                timed = f'{{"took_ms":1,"response":{texts[Call.STATUS]}}}'
+                check([*usual, rest(MEMBER_LIST, texts[Call.MEMBER_LIST]), rest(STATUS, timed)])
             container[key] = before
 
 
@@ -164,7 +171,7 @@ async def test_each_odd_number_in_a_recorded_scrape_or_status_is_harmless() -> N
     usual, _members = await observe([USUAL])
     names = (*_GAUGES, *map(_BUCKET.format, _LIMITS[:3]), metrics_of.SYNCS, metrics_of.PENDING, metrics_of.USED)
     scrape = {"took_ms": 1, "interval_ms": 2000, "uptime_s": 9, "values": dict.fromkeys(names, 1)}
-    timed = {"took_ms": 1, "connect_ms": 1, "response": ETCD[Request.STATUS]}
+    timed = {"took_ms": 1, "connect_ms": 1, "response": ETCD[Call.STATUS]}
     for source, body in ((METRICS, scrape), (STATUS, timed)):
         for container, key in list(places(body)):
             before = container[key]
@@ -178,8 +185,8 @@ def rest(source: str, text: str) -> Observation:
 
 
 async def test_ipv4_address_in_brackets_is_watched() -> None:
-    listed = USUAL[Request.MEMBER_LIST][1].replace("127.0.0.1:2", "[127.0.0.1]:2")
-    observations, members = await observe([USUAL | {Request.MEMBER_LIST: (200, listed)}] * 2)
+    listed = USUAL[Call.MEMBER_LIST].replace("127.0.0.1:2", "[127.0.0.1]:2")
+    observations, members = await observe([USUAL | {Call.MEMBER_LIST: listed}] * 2)
     assert check(observations).nodes["n2"].address == members["n2"].name == "127.0.0.1:2"
 
 
@@ -203,7 +210,7 @@ async def test_certificate_that_is_valid_until_9999_survives_a_checkpoint_and_a_
 
 async def test_state_with_huge_responses_is_restored(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(checkpoint, "MAX_STATE_BYTES", 1_000_000)
-    observations, _members = await observe([USUAL | {Request.STATUS: (200, USUAL[Request.STATUS][1] + " " * 10**6)}])
+    observations, _members = await observe([USUAL | {Call.STATUS: USUAL[Call.STATUS] + " " * 10**6}])
     projection = blank_projection(START_NS)
     for observation in observations:
         projection.apply(observation)

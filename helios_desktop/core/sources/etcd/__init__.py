@@ -1,8 +1,9 @@
-"""etcd, over the JSON gateway on its client port."""
+"""etcd, over gRPC on its client port."""
 
 from typing import Final
 
-from helios_desktop.core.sources.etcd.access import DEFAULT_PORT, local_access
+from helios_desktop.core.sources.etcd.access import local_access
+from helios_desktop.core.sources.etcd.distributions import DEFAULT_PORT
 from helios_desktop.core.sources.etcd.reader import READER
 from helios_desktop.core.sources.source import Endpoint, SessionOptions, Source, SourceSession
 

@@ -5,9 +5,9 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Final
 
+from helios_desktop.core.sources.etcd.distributions import DEFAULT_PORT
 from helios_desktop.core.sources.source import LocalAccess
 
-DEFAULT_PORT: Final = 2379
 _ENDPOINT: Final = f"127.0.0.1:{DEFAULT_PORT}"
 _KUBEADM: Final = "/etc/kubernetes/pki/etcd"
 _K3S: Final = "/var/lib/rancher/k3s/server/tls/etcd"

@@ -1,25 +1,21 @@
-"""Sends requests to one etcd member. `Request` lists everything that this program ever sends to etcd.
-
-A client certificate often grants full access, in a Kubernetes cluster to every secret. So nothing else in this package
-can send a request, and none of these reads a key or changes anything. Only a login is written to the Raft log.
-"""
+"""Makes the calls of `calls.py` to one etcd member, and logs in if the member requires that."""
 
 import asyncio
-import contextlib
 import re
-import ssl
 import time
-from enum import Enum
-from typing import Annotated, Final
+from typing import Any, Final
 
 import msgspec
+from google.protobuf.json_format import MessageToDict
+from google.protobuf.message import Message
+from grpclib.const import Status
+from grpclib.exceptions import GRPCError
 
-from helios_desktop.core.model.formatting import size_text
-from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.sources.etcd.responses import DATA_HASH, MEMBER_LIST, METRICS, STATUS
+from helios_desktop.core.sources.etcd.calls import Call
+from helios_desktop.core.sources.etcd.channel import Connection
+from helios_desktop.core.sources.etcd.route import Route
 from helios_desktop.core.sources.failures import CallError, Failure
-from helios_desktop.core.sources.http import HttpClient, failure_of_error, parse_date, proxy_of, read_body
 from helios_desktop.core.sources.redaction import Redactor
 from helios_desktop.core.sources.source import Endpoint
 
@@ -27,98 +23,64 @@ STATUS_TIMEOUT_S: Final = 3.0
 LOGIN_TIMEOUT_S: Final = 10.0
 """Longer than etcd's own limit of 7 s, after which it says that there is no quorum."""
 LOGIN_PAUSE_S: Final = 60.0
-MAX_RESPONSE_BYTES: Final = 256 * 1024
-"""A status has 300 bytes, and a member list 200 per member."""
-MAX_METRICS_BYTES: Final = 8 * 1024 * 1024
-"""The metrics usually have 160 kB."""
-_LOGIN_ERRORS: Final = re.compile("user name is empty|invalid auth token|permission denied")
-
-
-class Request(Enum):
-    """Method and path, and the body."""
-
-    STATUS = (STATUS, "{}")
-    MEMBER_LIST = (MEMBER_LIST, '{"linearizable":false}')
-    METRICS = (METRICS, "")
-    DATA_HASH = (DATA_HASH, "")  # the body has the revision. Only if the user asks, since it reads the whole database
-    LOGIN = ("POST /v3/auth/authenticate", "")  # the body has the name and the password
-
-
-class _Error(msgspec.Struct):
-    message: str = ""
-
-
-class _Token(msgspec.Struct):
-    token: Annotated[str, msgspec.Meta(pattern=r"\A[!-~]+\Z")]  # it is sent in a header
+_TOKEN: Final = re.compile("[!-~]+")
+"""It is sent in a header."""
+# Only the text identifies an error: some have the code UNKNOWN.
+_NEEDS_LOGIN: Final = re.compile("user name is empty|invalid auth token|revision of auth store is old")
+_NO_ROLE: Final = "permission denied"
+_WRONG_PASSWORD: Final = "authentication failed"  # noqa: S105 - an error message
 
 
 class EtcdClient:
-    """Sends requests to one member. Create it on a running event loop, and `close` it.
+    """Makes calls to one member. Create it on a running event loop, and `close` it, which leaves the route open.
 
-    The member's connection stays open, since a TLS handshake costs it more than all requests of a second.
-
-    server_time_s: the member's clock at its last response, in whole seconds since the epoch; None if it sent none
+    Its connection stays open, since a TLS handshake costs the member more than all calls of a second.
     """
 
-    def __init__(self, endpoint: Endpoint) -> None:
+    def __init__(self, endpoint: Endpoint, route: Route) -> None:
         self._endpoint = endpoint
+        self._route = route
         self._credentials = endpoint.credentials
+        self._redactor = Redactor(endpoint.credentials.password)
         self._token = ""
         self._next_login_s = 0.0
-        self.server_time_s: int | None = None
-        self._http = HttpClient(endpoint, reuses_connections=True)
-        self._redactor = self._http.redactor
+        self._opening: asyncio.Task[Connection] | None = None
 
     async def close(self) -> None:
-        """Close all connections."""
-        await self._http.close()
+        """Close the connection. A later call opens a new one."""
+        opening, self._opening = self._opening, None
+        if opening is not None:
+            opening.cancel()
+            await asyncio.wait({opening})
+            if not opening.cancelled() and opening.exception() is None:
+                opening.result().close()
 
-    async def read(self, request: Request, timeout_s: float = STATUS_TIMEOUT_S, body: bytes = b"") -> str:
-        """Return the response as text. Raises `CallError`.
+    def with_own_connection(self) -> "EtcdClient":
+        """Return a client with the same login, for a long call that must outlast a timeout of the others."""
+        other = EtcdClient(self._endpoint, self._route)
+        other._token = self._token
+        other._redactor = self._redactor
+        return other
 
-        If the member requires a login, log in once, and keep the token.
-        """
-        status, text = await self._send(request, timeout_s, body)
-        if _needs_login(status, text) and self._credentials.has_login:
-            await self._log_in()
-            status, text = await self._send(request, timeout_s, body)
-        if status != 200:
-            raise CallError(_failure(status, text, self._redactor))
+    async def read(self, call: Call, timeout_s: float = STATUS_TIMEOUT_S, **fields: Any) -> str:
+        """Return the response in the JSON mapping of protobuf, as etcd's own JSON API has it. Raises `CallError`."""
+        request = call.request(**fields)
+        try:
+            try:
+                response = await self._call(call, request, timeout_s)
+            except GRPCError as error:
+                if not (self._credentials.has_login and self._may_login_help(error.message or "")):
+                    raise
+                await self._log_in()
+                response = await self._call(call, request, timeout_s)
+        except GRPCError as error:
+            raise CallError(self._failure(error)) from None
+        text = msgspec.json.encode(MessageToDict(response, preserving_proto_field_name=True)).decode()
         return self._redactor.data(text)
 
-    async def measure_connect(self, timeout_s: float) -> float | None:
-        """Return how many seconds a TCP handshake takes; None through a proxy. Raises `CallError`.
-
-        The system completes it without the member's process, so it shows the state of the network and the machine.
-        """
-        address = self._endpoint.address
-        if proxy_of(address) is not None:
-            return None
-        since_s = time.monotonic()
-        try:
-            async with asyncio.timeout(timeout_s):
-                _reader, writer = await asyncio.open_connection(address.host, address.port)
-        except (OSError, UnicodeError) as error:
-            raise CallError(failure_of_error(error, address)) from None
-        writer.transport.abort()
-        return time.monotonic() - since_s
-
-    async def read_certificate_expiry(self) -> int | None:
-        """Return when the member's certificate expires, in seconds since the epoch; None if it has none.
-
-        This takes a handshake of its own, because the connection for requests can be older than the certificate.
-        """
-        address, tls = self._endpoint.address, self._endpoint.tls
-        if not address.is_encrypted or proxy_of(address) is not None:
-            return None
-        server_name = tls.name_of(address)
-        async with asyncio.timeout(STATUS_TIMEOUT_S):
-            _reader, writer = await asyncio.open_connection(
-                address.host, address.port, ssl=tls.context(), server_hostname=server_name
-            )
-        certificate = writer.get_extra_info("ssl_object").getpeercert()
-        writer.transport.abort()
-        return int(ssl.cert_time_to_seconds(certificate["notAfter"])) if certificate else None
+    def _may_login_help(self, error: str) -> bool:
+        # Without a token, the user is the one in the client certificate.
+        return _NEEDS_LOGIN.search(error) is not None or (_NO_ROLE in error and not self._token)
 
     async def _log_in(self) -> None:
         # Each login is an entry in the Raft log, and without a quorum it fails.
@@ -126,47 +88,60 @@ class EtcdClient:
             raise CallError(Failure(Cause.SERVER_ERROR, "the last login failed; the next attempt is within a minute"))
         self._next_login_s = time.monotonic() + LOGIN_PAUSE_S
         self._token = ""
-        body = {"name": self._credentials.username, "password": self._credentials.password}
-        status, text = await self._send(Request.LOGIN, LOGIN_TIMEOUT_S, msgspec.json.encode(body))
-        if status != 200:
-            cause = Cause.BAD_CREDENTIALS if status in {400, 401, 403} else Cause.SERVER_ERROR
-            raise CallError(Failure(cause, _failure(status, text, self._redactor).detail))
+        request = Call.LOGIN.request(name=self._credentials.username, password=self._credentials.password)
         try:
-            self._token = msgspec.json.decode(text, type=_Token).token
-        except DECODE_ERRORS:
-            raise CallError(Failure(Cause.NOT_FOUND, "the response to the login has no valid token")) from None
+            token = MessageToDict(await self._call(Call.LOGIN, request, LOGIN_TIMEOUT_S)).get("token", "")
+        except CallError as error:
+            if error.failure.cause is Cause.PLAIN_TEXT:
+                self._next_login_s = 0.0  # nothing was sent
+            raise
+        if _TOKEN.fullmatch(token) is None:
+            raise CallError(Failure(Cause.SERVER_ERROR, "the response to the login has no valid token"))
+        self._token = token
+        self._redactor.remember(token)
+        # A member forgets its tokens when it restarts, which can happen at any time.
+        self._next_login_s -= LOGIN_PAUSE_S - LOGIN_TIMEOUT_S
 
-    async def _send(self, request: Request, timeout_s: float, body: bytes = b"") -> tuple[int, str]:
-        source, fixed_body = request.value
-        method, path = source.split()
-        limit = MAX_METRICS_BYTES if request is Request.METRICS else MAX_RESPONSE_BYTES
-        self._redactor.remember(self._token)
-        async with self._http.request(
-            method,
-            path,
-            timeout_s,
-            has_secret=request is Request.LOGIN or bool(self._token),
-            data=body or fixed_body.encode(),
-            headers={"Authorization": self._token} if self._token else None,
-            skip_auto_headers=("Accept-Encoding",),
-            auto_decompress=False,  # a few kilobytes can expand to gigabytes
-        ) as response:
-            content = await read_body(response, limit + 1)
-        self.server_time_s = parse_date(response.headers)
-        if len(content) > limit:
-            raise CallError(Failure(Cause.SERVER_ERROR, f"the response has more than {size_text(limit)}"))
-        return response.status, content.decode(errors="replace")
+    async def _call(self, call: Call, request: Message, timeout_s: float) -> Message:
+        try:
+            async with asyncio.timeout(timeout_s):
+                connection = await self._connect()
+                return await connection.call(call, request, self._token)
+        except TimeoutError:
+            if not self._route.keeps_streams:
+                await self.close()
+            raise CallError(Failure(Cause.TIMEOUT, f"{self._endpoint.address.name}: no response in time")) from None
 
+    async def _connect(self) -> Connection:
+        """Return the open connection, or a new one. A timeout of the caller does not end the attempt."""
+        opening = self._opening
+        if opening is not None and opening.done() and (opening.exception() or opening.result().is_lost):
+            await self.close()
+        opening = self._opening = self._opening or asyncio.create_task(self._open(), name="connect to etcd")
+        await asyncio.wait({opening})
+        if opening.cancelled():
+            raise TimeoutError  # that of another call
+        return opening.result()
 
-def _needs_login(status: int, text: str) -> bool:
-    return status in {400, 401, 403} and _LOGIN_ERRORS.search(text) is not None
+    async def _open(self) -> Connection:
+        address = self._endpoint.address
+        connection = Connection(
+            address.host_and_port.encode("ascii", "replace").decode(), is_encrypted=address.is_encrypted
+        )
+        try:
+            await connection.open(self._route)
+        except BaseException:
+            connection.close()
+            raise
+        return connection
 
-
-def _failure(status: int, text: str, redactor: Redactor) -> Failure:
-    with contextlib.suppress(*DECODE_ERRORS):
-        text = msgspec.json.decode(text, type=_Error).message or text
-    if _needs_login(status, text):
-        return Failure(Cause.BAD_CREDENTIALS, redactor.detail(f"{status} {text}"))
-    if status in {404, 405, 501}:  # the last two are how web servers refuse a POST
-        return Failure(Cause.NOT_FOUND, f"{status}: no etcd API on this port; the client port is 2379 by default")
-    return Failure(Cause.SERVER_ERROR, redactor.detail(f"{status} {text}"))
+    def _failure(self, error: GRPCError) -> Failure:
+        text = error.message or error.status.name
+        detail = self._redactor.detail(text)
+        if _NEEDS_LOGIN.search(text) or _WRONG_PASSWORD in text:
+            return Failure(Cause.BAD_CREDENTIALS, detail)
+        if _NO_ROLE in text:
+            return Failure(Cause.NOT_ADMIN, detail)
+        if error.status is Status.UNIMPLEMENTED or "content-type" in text:
+            return Failure(Cause.NOT_FOUND, detail)
+        return Failure(Cause.SERVER_ERROR, detail)

@@ -49,6 +49,8 @@ class DirectRoute:
     def metrics_ports(self) -> Sequence[Address]:
         """Return the client port, and the metrics ports of all distributions."""
         address = self._endpoint.address
+        if self._endpoint.metrics_port:
+            return (replace(address, port=self._endpoint.metrics_port),)
         others = (replace(address, scheme="https" if tls else "http", port=port) for port, tls in METRICS_PORTS)
         return (address, *(other for other in others if address.is_encrypted or not other.is_encrypted))
 

@@ -87,8 +87,13 @@ class Scrape(Struct, frozen=True, gc=False, omit_defaults=True):
         return {key.split('"')[1]: round(value) for key, value in self.values.items() if key.startswith(name + "{")}
 
 
-def read_metrics(text: str) -> Metrics:
-    """Return the metrics that are used. Raises `ValueError` if a value is not an amount, or if there are none."""
+def read_metrics(text: str, member_id: str = "") -> Metrics:
+    """Return the metrics that are used. `member_id` is hexadecimal, "" for any member.
+
+    Raises `ValueError` if they are not those of this member, or if a value is not an amount.
+    """
+    if '\netcd_server_id{server_id="' + (f'{member_id}"' if member_id else "") not in f"\n{text}":
+        raise ValueError("no metrics of this etcd member")
     found = {name: float(value) for name, value in _USED_LINE.findall(f"\n{text}\n")}
     if not all(0 <= value < MAX_INT64 for value in found.values()) or not 0 < len(found) <= _MAX_USED:
         raise ValueError("no metrics of etcd")

@@ -19,6 +19,7 @@ from helios_desktop.core.model.report import Alarm, Role, safe_name
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.etcd.metrics import Amount
 
+# The observations of the calls are named after their paths in etcd's JSON API, which has the same form.
 STATUS: Final = "POST /v3/maintenance/status"
 MEMBER_LIST: Final = "POST /v3/cluster/member/list"
 METRICS: Final = "GET /metrics"
@@ -157,7 +158,7 @@ class TimedStatus(Struct, frozen=True, gc=False):
 class DataHashResult(Struct, frozen=True, gc=False):
     """The response to `DATA_HASH`."""
 
-    hash: BoundedInt
+    hash: BoundedInt = 0
     compact_revision: Text = "0"
     header: ResponseHeader = ResponseHeader()
 
@@ -176,6 +177,15 @@ def parse(kind: type[T], text: str) -> T | None:
         return msgspec.json.decode(text, type=kind)
     except DECODE_ERRORS:
         return None
+
+
+class _Sent(Struct, frozen=True, gc=False):
+    header: ResponseHeader = ResponseHeader()
+
+
+def sender_of(text: str) -> str:
+    """Return the id of the member that sent a response; "" if it names none."""
+    return (parse(_Sent, text) or _Sent()).header.member_id.lstrip("0")
 
 
 def split_url(url: str) -> tuple[str, str]:

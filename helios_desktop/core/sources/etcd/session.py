@@ -7,8 +7,6 @@ whether the machine is there.
 import asyncio
 import contextlib
 import logging
-import ssl
-from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
 from typing import Final
@@ -26,10 +24,11 @@ from helios_desktop.core.model.observation import (
 )
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
-from helios_desktop.core.sources.address import Address, AddressError, split_location
-from helios_desktop.core.sources.etcd.access import DEFAULT_PORT
-from helios_desktop.core.sources.etcd.client import EtcdClient, Request
-from helios_desktop.core.sources.etcd.metrics import Metrics, read_metrics, scrape_of
+from helios_desktop.core.sources.etcd.calls import Call
+from helios_desktop.core.sources.etcd.client import STATUS_TIMEOUT_S, EtcdClient
+from helios_desktop.core.sources.etcd.front import member_behind, read_from
+from helios_desktop.core.sources.etcd.members import MemberFinder
+from helios_desktop.core.sources.etcd.metrics import Metrics, scrape_of
 from helios_desktop.core.sources.etcd.responses import (
     CERTIFICATE,
     DATA_HASH,
@@ -40,9 +39,12 @@ from helios_desktop.core.sources.etcd.responses import (
     STATUS_PERIOD_NS,
     MemberList,
     StatusResponse,
+    hexadecimal,
     parse,
-    split_url,
+    sender_of,
 )
+from helios_desktop.core.sources.etcd.routes import open_route
+from helios_desktop.core.sources.etcd.scraper import Scraper
 from helios_desktop.core.sources.failures import CallError, Failure
 from helios_desktop.core.sources.retry import needs_user
 from helios_desktop.core.sources.source import Endpoint, SessionOptions
@@ -62,12 +64,28 @@ SLOW_MS: Final = 100.0
 """If a status takes this much longer than two handshakes, the network is measured again."""
 MEASURE_PERIOD_NS: Final = 10 * NS
 """A member with TLS logs each handshake that is not completed."""
-NO_METRICS_PERIOD_NS: Final = 60 * NS
-"""How often a member that does not serve its metrics is asked again."""
-_X509_EXPIRED: Final = 10
+FIRST_SEARCH_PAUSE_NS: Final = 2 * NS
+MAX_SEARCH_PAUSE_NS: Final = 3_600 * NS
+"""If no port has the metrics, the pause until they are searched again doubles up to this. A member logs each try."""
 _PASSING: Final = frozenset({Cause.TIMEOUT, Cause.UNREACHABLE, Cause.REFUSED})
+_MAY_HAVE_METRICS: Final = frozenset({Cause.NONE, Cause.ASKED, Cause.TIMEOUT, Cause.NO_RESPONSE})
 
 _log = logging.getLogger(__name__)
+
+
+class _Link:
+    """All that is connected to one address."""
+
+    def __init__(self, endpoint: Endpoint) -> None:
+        self.route = open_route(endpoint)
+        self.client = EtcdClient(endpoint, self.route)
+        self.scraper = Scraper(self.route)
+        self.finder = MemberFinder(endpoint, self.route)
+
+    async def aclose(self) -> None:
+        await self.client.close()
+        await self.scraper.close()
+        await self.route.close()
 
 
 class EtcdSession:
@@ -76,7 +94,6 @@ class EtcdSession:
     def __init__(self, endpoint: Endpoint, options: SessionOptions) -> None:
         """Prepare a session; `run` connects."""
         self._name = options.name
-        self._address = endpoint.address
         self._endpoint = endpoint
         self._on_observation = options.on_observation
         self._on_members = options.on_members
@@ -88,8 +105,12 @@ class EtcdSession:
         self._has_worked = False
         self._has_status = False
         """Whether the last request for a status got a response."""
+        self._is_prepared = False
+        self._member_id = member_behind(endpoint.address)
+        """Of the member that responded last, "" before that."""
+        self._is_behind_front = bool(self._member_id)
         self._members = MemberList()
-        self._members_text = ""
+        self._members_text: str | None = None
         self._listed_index = ""
         self._metrics: Metrics | None = None
         self._metrics_ns = 0
@@ -97,49 +118,57 @@ class EtcdSession:
         self._responded_ns = 0
         """When a request for metrics last got a response, even if it was not observed."""
         self._next_metrics_ns = 0
+        self._search_pause_ns = FIRST_SEARCH_PAUSE_NS
         self._next_certificate_ns = 0
         self._connect_ms: float | None = None
         self._measured_ns = 0
-        self._client: EtcdClient | None = None
-        self._is_tunnelled: bool | None = None
+        self._link: _Link | None = None
+        self._is_settled = asyncio.Event()
+        """Set after each status but the first of a connection: other servers that the user named may be members."""
         self._is_stopping = False
         self._wake_up = asyncio.Event()
 
     async def run(self) -> None:
         """Poll until cancelled or stopped."""
-        client = self._client = EtcdClient(self._endpoint)
-        try:
-            if self._phase is Phase.IDLE:
-                self._announce(Phase.CONNECTING)
-            await run_until_first_end(self._poll_statuses(client), self._poll_metrics(client))
-        finally:
-            self._client = None
-            await client.close()
+        if self._phase is Phase.IDLE:
+            self._announce(Phase.CONNECTING)
+        while not self._is_stopping:
+            async with contextlib.aclosing(_Link(self._endpoint)) as link:
+                self._link = link
+                try:
+                    await run_until_first_end(
+                        self._poll_statuses(link), self._poll_metrics(link), self._find_members(link)
+                    )
+                finally:
+                    self._link = None
 
     async def read_revision(self) -> int:
         """Return the latest revision of the member's data. Raises `CallError`."""
-        return int(_parsed_status(await self._live_client().read(Request.STATUS)).header.revision)
+        return int(_parsed_status(await self._live_client().read(Call.STATUS)).header.revision)
 
     async def read_data_hash(self, revision: int, comparison: int) -> None:
         """Observe the hash of all data at a revision, or at the latest one if that has been compacted.
 
         The member reads its whole database for that. Raises `CallError`.
         """
-        body = f'{{"revision":{revision}}}'.encode()
+        client = self._live_client().with_own_connection()
         try:
-            text = await self._live_client().read(Request.DATA_HASH, DATA_HASH_TIMEOUT_S, body)
+            text = await client.read(Call.DATA_HASH, DATA_HASH_TIMEOUT_S, revision=revision)
         except CallError as error:
             if not revision or "has been compacted" not in error.failure.detail:
                 raise
             # Before etcd 3.6, this is the only way to hash a database that was compacted at its latest revision.
-            await self.read_data_hash(0, comparison)
-        else:
-            self._observe(DATA_HASH, f'{{"revision":{revision},"comparison":{comparison},"response":{text}}}')
+            revision, text = 0, await client.read(Call.DATA_HASH, DATA_HASH_TIMEOUT_S)
+        finally:
+            await client.close()
+        self._observe(DATA_HASH, f'{{"revision":{revision},"comparison":{comparison},"response":{text}}}')
 
     def _live_client(self) -> EtcdClient:
-        if self._client is None or self._phase is not Phase.LIVE:
+        if self._link is None or self._phase is not Phase.LIVE:
             raise CallError(Failure(Cause.UNREACHABLE, "not connected"))
-        return self._client
+        if self._is_behind_front:
+            raise CallError(Failure(Cause.UNREACHABLE, "a load balancer or proxy chooses the member"))
+        return self._link.client
 
     def subscribe(self, topics: frozenset[Topic]) -> None:
         """Do nothing: etcd has no topics."""
@@ -179,11 +208,14 @@ class EtcdSession:
     def _ms_since(self, since_ns: int) -> float:
         return round((self._now_ns() - since_ns) / 1e6, 1)
 
-    async def _poll_statuses(self, client: EtcdClient) -> None:
+    async def _poll_statuses(self, link: _Link) -> None:
         while not self._is_stopping:
             if self._is_polling:
                 try:
-                    await self._poll_status(client)
+                    self._is_prepared = False
+                    await link.route.prepare()
+                    self._is_prepared = True
+                    await self._poll_status(link)
                 except CallError as error:
                     self._on_failure(error.failure)
             await self._wait_for_next_status()
@@ -194,46 +226,55 @@ class EtcdSession:
             async with asyncio.timeout(0 if self._is_stopping else self._until_next_s(STATUS_PERIOD_NS)):
                 await self._wake_up.wait()
 
-    async def _poll_status(self, client: EtcdClient) -> None:
-        since_ns, had_status = self._now_ns(), self._has_status
-        self._has_status = False
-        text = await self._read_status(client)
+    async def _poll_status(self, link: _Link) -> None:
+        had_status, self._has_status = self._has_status, False
+        text, took_ms = await self._read_status(link)
         status = None if text is None else _parsed_status(text)
-        took_ms, is_first = self._ms_since(since_ns), self._phase is not Phase.LIVE
+        is_first = self._phase is not Phase.LIVE
+        if status is not None:
+            self._member_id = status.header.member_id
         if is_first:
             # Each connection begins with the member list, which has the names.
-            self._members_text, self._next_certificate_ns, self._next_metrics_ns = "", 0, 0
-            members = await self._read_members(client, status)
+            since_ns = self._now_ns()
+            members = await self._read_first_members(link, status)
             if not self._is_polling:
                 return
             self._epoch += 1
             self._has_worked = True
             self._announce(Phase.LIVE)
             self._observe(MEMBER_LIST, members)
-            took_ms = self._ms_since(since_ns)
+            took_ms += self._ms_since(since_ns)
         response = "" if text is None else f',"response":{text}'
         network = "" if self._connect_ms is None else f',"connect_ms":{self._connect_ms}'
-        self._observe(STATUS, f'{{"took_ms":{took_ms}{network}{response}}}')
+        self._observe(STATUS, f'{{"took_ms":{round(took_ms, 1)}{network}{response}}}')
         self._has_status = status is not None
         if not is_first:
-            self._observe(MEMBER_LIST, await self._read_members(client, status))
-        # Not after the first status: other servers that the user named may be these members.
-        if self._members.members and (had_status or status is None) and not await self._is_tunnel():
-            self._on_members(self._addresses())
+            self._observe(MEMBER_LIST, await self._read_members(link, status))
+        if had_status or status is None:
+            self._is_settled.set()
         is_slow = took_ms > SLOW_MS + 2 * (self._connect_ms or 0)
         if is_slow and self._now_ns() - self._measured_ns > MEASURE_PERIOD_NS:
-            await self._probe(client)
-        if self._now_ns() >= self._next_certificate_ns:
-            await self._read_certificate(client)
+            await self._probe(link)
+        if self._now_ns() >= self._next_certificate_ns and not self._is_behind_front:
+            await self._read_certificate(link)
 
-    async def _read_status(self, client: EtcdClient) -> str | None:
-        """Return a status; None if it timed out although the metrics respond. Raises `CallError`."""
-        reading = asyncio.create_task(client.read(Request.STATUS))
+    async def _call(self, link: _Link, call: Call, timeout_s: float = STATUS_TIMEOUT_S) -> tuple[str, float]:
+        """Return the member's response, and how many milliseconds it took. Raises `CallError`."""
+        if self._is_behind_front:
+            text, took_s = await read_from(link.client, call, self._member_id)
+            return text, 1000 * took_s
+        since_ns = self._now_ns()
+        return await link.client.read(call, timeout_s), self._ms_since(since_ns)
+
+    async def _read_status(self, link: _Link) -> tuple[str | None, float]:
+        """Return a status as `_call` does; None if it timed out although the metrics respond."""
+        since_ns = self._now_ns()
+        reading = asyncio.create_task(self._call(link, Call.STATUS))
         connect_failure: Failure | None = None
         try:
             await asyncio.wait({reading}, timeout=PROBE_AFTER_S)
             if not reading.done() and not self._do_metrics_respond:
-                probing = asyncio.create_task(self._probe(client))
+                probing = asyncio.create_task(self._probe(link))
                 try:
                     await asyncio.wait({reading})
                     connect_failure = await probing if reading.exception() else None
@@ -243,86 +284,106 @@ class EtcdSession:
         except CallError as error:
             if error.failure.cause is Cause.UNREACHABLE and self._phase is Phase.LIVE:
                 # The member closed the connection. A new one shows whether it still runs.
-                return await client.read(Request.STATUS)
+                return await self._call(link, Call.STATUS)
             if error.failure.cause is not Cause.TIMEOUT:
                 raise
             if self._do_metrics_respond:
-                return None
-            raise CallError(connect_failure or await self._probe(client) or error.failure) from None
+                return None, self._ms_since(since_ns)
+            raise CallError(connect_failure or await self._probe(link) or error.failure) from None
         finally:
             reading.cancel()  # if this task was cancelled itself
-            await asyncio.wait({reading})
+            await asyncio.gather(reading, return_exceptions=True)
 
     @property
     def _do_metrics_respond(self) -> bool:
         return self._now_ns() - self._responded_ns < METRICS_PERIOD_NS + NS // 2
 
-    async def _probe(self, client: EtcdClient) -> Failure | None:
+    async def _probe(self, link: _Link) -> Failure | None:
         """Measure a handshake. Return what it means if the member does not respond; None if that is unknown."""
         self._measured_ns = self._now_ns()
         try:
-            took_s = await client.measure_connect(PROBE_TIMEOUT_S)
+            took_s = await link.route.measure_connect(PROBE_TIMEOUT_S)
         except CallError as error:
-            return error.failure
+            return None if self._is_behind_front else error.failure
         if took_s is None:
             return None
         self._connect_ms = round(1000 * took_s, 1)
-        return Failure(Cause.NO_RESPONSE, f"{self._address.host_and_port}: no response in time")
+        return Failure(Cause.NO_RESPONSE, f"{self._endpoint.address.name}: no response in time")
 
-    async def _poll_metrics(self, client: EtcdClient) -> None:
+    async def _poll_metrics(self, link: _Link) -> None:
         while True:
             await asyncio.sleep(self._until_next_s(METRICS_PERIOD_NS, METRICS_OFFSET_NS))
-            if self._is_polling and self._now_ns() >= self._next_metrics_ns:
-                await self._read_metrics(client)
+            is_due = self._now_ns() >= self._next_metrics_ns and self._cause in _MAY_HAVE_METRICS
+            if self._is_polling and self._is_prepared and is_due:
+                await self._read_metrics(link)
 
-    async def _read_metrics(self, client: EtcdClient) -> None:
-        since_ns = self._now_ns()
+    async def _read_metrics(self, link: _Link) -> None:
         try:
-            text = await client.read(Request.METRICS)
-            took_ms, metrics = self._ms_since(since_ns), read_metrics(text)
-        except (CallError, ValueError) as error:
-            # Some members need another certificate, or have another port for their metrics.
-            if self._has_status and (isinstance(error, ValueError) or error.failure.cause not in _PASSING):
+            # After a failure, another member may run at this address.
+            is_same_member = self._phase is Phase.LIVE or self._is_behind_front
+            response = await link.scraper.read(hexadecimal(self._member_id) if is_same_member else "")
+        except CallError as error:
+            if self._has_status and error.failure.cause is not Cause.TIMEOUT:
                 _log.info("%s: no metrics (%s)", self._name, error)
-                self._next_metrics_ns = since_ns + NO_METRICS_PERIOD_NS
+                await link.scraper.close()
+                self._next_metrics_ns = self._now_ns() + self._search_pause_ns
+                self._search_pause_ns = min(2 * self._search_pause_ns, MAX_SEARCH_PAUSE_NS)
             return
-        self._responded_ns = self._now_ns()
-        if self._phase is Phase.LIVE:
-            interval_ms, now_s = self._ms_since(self._metrics_ns), client.server_time_s
-            scrape = scrape_of(self._metrics, metrics, took_ms=took_ms, interval_ms=interval_ms, now_s=now_s)
-            self._metrics, self._metrics_ns = metrics, self._responded_ns
+        self._responded_ns, self._search_pause_ns = self._now_ns(), FIRST_SEARCH_PAUSE_NS
+        if self._phase is Phase.LIVE and is_same_member:
+            took_ms, interval_ms = round(1000 * response.took_s, 1), self._ms_since(self._metrics_ns)
+            scrape = scrape_of(
+                self._metrics, response.metrics, took_ms=took_ms, interval_ms=interval_ms, now_s=response.time_s
+            )
+            self._metrics, self._metrics_ns = response.metrics, self._responded_ns
             self._observe(METRICS, msgspec.json.encode(scrape).decode())
 
-    async def _read_certificate(self, client: EtcdClient) -> None:
+    async def _read_certificate(self, link: _Link) -> None:
         now_ns = self._now_ns()
         try:
-            expires_s = await client.read_certificate_expiry()
-        except (OSError, CallError) as error:  # a timeout is an OSError, too
+            expires_s = await link.route.read_certificate_expiry()
+        except CallError as error:
             _log.info("%s: no certificate (%s)", self._name, error)
-            has_expired = isinstance(error, ssl.SSLCertVerificationError) and error.verify_code == _X509_EXPIRED
-            self._next_certificate_ns = now_ns + (
-                EXPIRED_CERTIFICATE_PERIOD_NS if has_expired else RETRY_CERTIFICATE_NS
-            )
+            self._next_certificate_ns = now_ns + RETRY_CERTIFICATE_NS
             return
-        self._next_certificate_ns = now_ns + CERTIFICATE_PERIOD_NS
-        if expires_s is not None:
+        if expires_s is None:
+            self._next_certificate_ns = now_ns + CERTIFICATE_PERIOD_NS
+        elif expires_s * NS < now_ns:
+            self._next_certificate_ns = now_ns + EXPIRED_CERTIFICATE_PERIOD_NS
+        else:
             # It may be renewed just before it expires.
-            self._next_certificate_ns = min(self._next_certificate_ns, max(now_ns + NS, (expires_s - 2) * NS))
+            self._next_certificate_ns = min(now_ns + CERTIFICATE_PERIOD_NS, max(now_ns + NS, (expires_s - 2) * NS))
+        if expires_s:
             self._observe(CERTIFICATE, str(expires_s))
 
-    async def _read_members(self, client: EtcdClient, status: StatusResponse | None) -> str:
+    async def _read_first_members(self, link: _Link, status: StatusResponse | None) -> str:
+        """Return the member list at the beginning of a connection, and find out whether the address is a front."""
+        self._members_text, self._next_certificate_ns, self._next_metrics_ns = None, 0, 0
+        self._search_pause_ns = FIRST_SEARCH_PAUSE_NS
+        members = await self._read_members(link, status)
+        if status is None or self._is_behind_front or link.finder.is_own_address(self._members, self._member_id):
+            return members
+        self._is_behind_front = await link.finder.is_front(link.client)
+        if not self._is_behind_front:
+            return members
+        self._members_text = None
+        return await self._read_members(link, status)
+
+    async def _read_members(self, link: _Link, status: StatusResponse | None) -> str:
         """Return the member list if it has changed, otherwise "". Each change is an entry in the Raft log."""
         if status is not None and status.is_learner:
-            return ""  # it refuses this request
-        if self._members_text and (status is None or status.raft_applied_index == self._listed_index):
+            return ""  # it refuses this call
+        if self._members_text is not None and (status is None or status.raft_applied_index == self._listed_index):
             return ""
         try:
-            text = await client.read(Request.MEMBER_LIST, PROBE_TIMEOUT_S)
+            text, _took_ms = await self._call(link, Call.MEMBER_LIST, PROBE_TIMEOUT_S)
         except CallError as error:
-            if self._phase is Phase.LIVE and error.failure.cause in _PASSING:
+            if (self._phase is Phase.LIVE or status is None) and error.failure.cause in _PASSING:
                 return ""  # the next status shows whether the member is lost
             raise
         self._listed_index = "" if status is None else status.raft_applied_index
+        if not sender_of(text):
+            text = ""  # `etcd grpc-proxy` lists only itself, unless it has no `--advertise-client-url`
         self._members = parse(MemberList, text) or MemberList()
         # The header has the term, which changes; only the members matter.
         members = text.partition('"members"')[2]
@@ -330,37 +391,21 @@ class EtcdSession:
         self._members_text = members
         return text if is_new else ""
 
-    def _addresses(self) -> Mapping[str, Address]:
-        names = self._members.names()
-        found = {}
-        for member in self._members.members:
-            address = _address_of(member.client_urls)
-            # A member cannot turn TLS off. Without TLS, `HttpClient` decides where a secret can go.
-            if address is not None and address.is_encrypted is self._address.is_encrypted:
-                found[names[member.id]] = address
-        return found
-
-    async def _is_tunnel(self) -> bool:
-        """Return whether this machine cannot reach the member at the address that the member itself reports."""
-        if self._is_tunnelled is None:
-            own = self._members.find(self._members.header.member_id)
-            address = None if own is None else _address_of(own.client_urls)
-            if address is None or address.is_encrypted is not self._address.is_encrypted:
-                self._is_tunnelled = True
-            else:
-                self._is_tunnelled = address.name != self._address.name and not await self._is_reachable_at(address)
-        return self._is_tunnelled
-
-    async def _is_reachable_at(self, address: Address) -> bool:
-        client = EtcdClient(replace(self._endpoint, address=address))
-        try:
-            status = _parsed_status(await client.read(Request.STATUS, PROBE_TIMEOUT_S))
-        except CallError as error:
-            _log.info("%s: not reachable at its own address %s (%s)", self._name, address, error)
-            return False
-        finally:
-            await client.close()
-        return status.header.member_id == self._members.header.member_id
+    async def _find_members(self, link: _Link) -> None:
+        """Pass on the addresses of the members. Return when the session should move to the member's own address."""
+        while True:
+            await self._is_settled.wait()
+            self._is_settled.clear()
+            if member_behind(self._endpoint.address) or not (self._members.members or self._is_behind_front):
+                continue
+            own_id = self._member_id or self._members.header.member_id
+            found = await link.finder.find(self._members, own_id, is_front=self._is_behind_front)
+            names = self._members.names()
+            if found and self._phase is Phase.LIVE:
+                self._on_members({names.get(one) or hexadecimal(one): address for one, address in found.items()})
+            if self._is_behind_front and (own_address := link.finder.confirmed(own_id)) is not None:
+                self._endpoint, self._is_behind_front = replace(self._endpoint, address=own_address), False
+                return
 
     def _on_failure(self, failure: Failure) -> None:
         if not self._is_polling:
@@ -391,13 +436,3 @@ def _parsed_status(text: str) -> StatusResponse:
     if status is None or status.header.member_id == "0":
         raise CallError(Failure(Cause.NOT_FOUND, "the response is not a status of etcd"))
     return status
-
-
-def _address_of(client_urls: tuple[str, ...]) -> Address | None:
-    """Return the first client URL as an address; None if there is none."""
-    for url in client_urls:
-        scheme, host_and_port = split_url(url)
-        with contextlib.suppress(AddressError):
-            host, port, _path = split_location(host_and_port)
-            return Address("https" if scheme == "https" else "http", host, port or DEFAULT_PORT, source="etcd")
-    return None

@@ -17,6 +17,8 @@ from helios_desktop.core.sources.etcd.metrics import (
 
 STARTED = "process_start_time_seconds"
 
+ID = 'etcd_server_id{server_id="1"} 1\n'
+
 
 def between(before: Metrics | None, after: Metrics) -> Scrape:
     return scrape_of(before, after, took_ms=5, interval_ms=2000, now_s=1000)
@@ -27,7 +29,9 @@ def written_between(before: tuple[int, ...], after: tuple[int, ...]) -> Sequence
     name = "etcd_disk_wal_fsync_duration_seconds_bucket"
     limits = ("0.001", "0.002", "0.256", "+Inf")
     first, second = (
-        read_metrics("\n".join(f'{name}{{le="{limit}"}} {count}' for limit, count in zip(limits, one, strict=True)))
+        read_metrics(
+            ID + "\n".join(f'{name}{{le="{limit}"}} {count}' for limit, count in zip(limits, one, strict=True))
+        )
         for one in (before, after)
     )
     return disk_writes(between(first, second))
@@ -58,4 +62,4 @@ def test_clock_that_was_set_is_no_restart() -> None:
 @pytest.mark.parametrize("value", ["1e300", "-5", "NaN", "+Inf", "x"])
 def test_impossible_metrics_are_refused(value: str) -> None:
     with pytest.raises(ValueError, match=r"no metrics of etcd|could not convert"):
-        read_metrics(f"{QUOTA} 1\n{FAILED} {value}")
+        read_metrics(f"{ID}{QUOTA} 1\n{FAILED} {value}")

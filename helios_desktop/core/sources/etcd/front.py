@@ -1,0 +1,90 @@
+"""Reaches one member through a load balancer or `etcd grpc-proxy`.
+
+The first passes each connection to another member, and the second each call. Neither lets a client choose, so a call
+is repeated until the right member responds.
+"""
+
+import asyncio
+import contextlib
+import random
+import re
+import time
+from dataclasses import replace
+from typing import Final
+
+from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.sources.address import Address
+from helios_desktop.core.sources.etcd.calls import Call
+from helios_desktop.core.sources.etcd.client import STATUS_TIMEOUT_S, EtcdClient
+from helios_desktop.core.sources.etcd.responses import hexadecimal, sender_of
+from helios_desktop.core.sources.failures import CallError, Failure
+
+_SAMPLES: Final = 5
+_MAX_CALLS: Final = 60
+"""If a busy proxy passes calls to five members at random, that many miss one of them once a week."""
+_PATIENCE_S: Final = 0.1
+"""The next call does not wait longer for the last one, which may have gone to a frozen member."""
+_JITTER_S: Final = 0.002
+"""Sessions that call in step could get each other's members for ever."""
+_STICKY_CALLS: Final = 6
+"""If the same member responds that often, it is the connection that leads to it."""
+_PATH: Final = re.compile("/([0-9a-f]{1,16})")
+
+
+def through_front(front: Address, member_id: str) -> Address:
+    """Return the address of one member behind a front. `member_id` is decimal."""
+    return replace(front, path=f"/{hexadecimal(member_id)}")
+
+
+def member_behind(address: Address) -> str:
+    """Return the decimal id in an address of `through_front`, "" for any other."""
+    match = _PATH.fullmatch(address.path)
+    return "" if match is None else str(int(match[1], 16))
+
+
+async def sample_members(client: EtcdClient) -> set[str]:
+    """Return the ids of the members that respond on some new connections."""
+    found = set()
+    for _ in range(_SAMPLES):
+        await client.close()
+        with contextlib.suppress(CallError):
+            found.add(sender_of(await client.read(Call.STATUS, STATUS_TIMEOUT_S / _SAMPLES)))
+    return found - {""}
+
+
+async def read_from(client: EtcdClient, call: Call, member_id: str) -> tuple[str, float]:
+    """Return the response of this member or of the front itself, and how many seconds it took. Raises `CallError`."""
+
+    async def read() -> tuple[str, float]:
+        await asyncio.sleep(random.uniform(0, _JITTER_S))  # noqa: S311 - no secret
+        since_s = time.monotonic()
+        return await client.read(call), time.monotonic() - since_s
+
+    calls: list[asyncio.Task[tuple[str, float]]] = []
+    running: set[asyncio.Task[tuple[str, float]]] = set()
+    senders: list[str] = []
+    end_s = time.monotonic() + STATUS_TIMEOUT_S - _PATIENCE_S
+    try:
+        while len(calls) < _MAX_CALLS and time.monotonic() < end_s:
+            calls.append(asyncio.create_task(read()))
+            done, running = await asyncio.wait(
+                {*running, calls[-1]}, timeout=_PATIENCE_S, return_when=asyncio.FIRST_COMPLETED
+            )
+            for text, took_s in (one.result() for one in done):
+                senders.append(sender_of(text))
+                if senders[-1] in {member_id, ""}:
+                    return text, took_s
+            if not running and senders[-_STICKY_CALLS:] == senders[-1:] * _STICKY_CALLS:
+                senders.clear()
+                await client.close()
+    except CallError as error:
+        if error.failure.cause is not Cause.REFUSED:
+            raise
+        # It is the front that does not run.
+        raise CallError(Failure(Cause.UNREACHABLE, error.failure.detail)) from None
+    finally:
+        for one in calls:
+            one.cancel()
+        await asyncio.gather(*calls, return_exceptions=True)
+    await client.close()
+    raise CallError(Failure(Cause.UNREACHABLE, "no response through the load balancer or proxy"))

@@ -1,0 +1,120 @@
+"""Finds the address at which each etcd member can be watched.
+
+A member can advertise several URLs, of which some lead nowhere from this machine, or to another member. The address
+that the user has named can also be a tunnel, a load balancer or a proxy.
+"""
+
+import asyncio
+import logging
+import time
+from collections import Counter
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import replace
+from typing import Final
+
+from helios_desktop.core.sources.address import Address
+from helios_desktop.core.sources.etcd.calls import Call
+from helios_desktop.core.sources.etcd.client import EtcdClient
+from helios_desktop.core.sources.etcd.front import sample_members, through_front
+from helios_desktop.core.sources.etcd.responses import MemberList, sender_of, split_url
+from helios_desktop.core.sources.etcd.route import Route
+from helios_desktop.core.sources.etcd.routes import open_route
+from helios_desktop.core.sources.failures import CallError
+from helios_desktop.core.sources.source import Endpoint
+
+TRY_TIMEOUT_S: Final = 1.5
+RETRY_S: Final = 30.0
+"""How often the addresses of a member are tried while none of them leads to it."""
+_MAX_ADDRESSES: Final = 4
+"""Of one member."""
+
+_log = logging.getLogger(__name__)
+
+
+class MemberFinder:
+    """Finds the members that the server at one address lists. All ids are etcd's decimal ones."""
+
+    def __init__(self, endpoint: Endpoint, route: Route) -> None:
+        self._endpoint = endpoint
+        self._route = route
+        self._confirmed: dict[str, Address] = {}
+        self._behind_front: set[str] = set()
+        self._tried: Mapping[str, Sequence[Address]] | None = None
+        self._retry_s = 0.0
+
+    def is_own_address(self, listed: MemberList, member_id: str) -> bool:
+        """Return whether the address is known to lead to this member only."""
+        member = listed.find(member_id)
+        # Over SSH, a connection ends on the member's own machine.
+        return self._route.keeps_streams or (
+            member is not None and self._endpoint.address in self._route.addresses_of(member)
+        )
+
+    def confirmed(self, member_id: str) -> Address | None:
+        """Return the advertised address at which a member has responded; None if there is none."""
+        return self._confirmed.get(member_id)
+
+    async def is_front(self, client: EtcdClient) -> bool:
+        """Return whether several members respond at the address."""
+        self._behind_front |= await sample_members(client)
+        return len(self._behind_front) > 1
+
+    async def find(self, listed: MemberList, own_id: str, *, is_front: bool) -> Mapping[str, Address]:
+        """Return the addresses by id. A member that does not respond has one only if the others can be reached."""
+        candidates = self._candidates(listed)
+        self._confirmed = {one: at for one, at in self._confirmed.items() if at in candidates.get(one, ())}
+        if self._route.keeps_streams:
+            return {one: addresses[0] for one, addresses in candidates.items()}  # a try would be a login
+        if self._endpoint.address in candidates.get(own_id, ()):
+            self._confirmed[own_id] = self._endpoint.address
+        if candidates != self._tried or time.monotonic() >= self._retry_s:
+            self._tried, self._retry_s = candidates, time.monotonic() + RETRY_S
+            if own_id not in self._confirmed:
+                await self._confirm(own_id, candidates.get(own_id, ()))
+            has_doubt = {one: at for one, at in candidates.items() if len(at) > 1 or not self._confirmed}
+            await asyncio.gather(*(self._confirm(one, has_doubt[one]) for one in has_doubt.keys() - {own_id}))
+            if is_front and not self._confirmed:
+                await self._sample_front(listed.names().keys())
+        if self._confirmed:
+            return {one: self._confirmed.get(one, addresses[0]) for one, addresses in candidates.items()}
+        return {one: through_front(self._endpoint.address, one) for one in self._behind_front} if is_front else {}
+
+    def _candidates(self, listed: MemberList) -> Mapping[str, Sequence[Address]]:
+        """Return the addresses that can lead to each member, the most likely first."""
+        advertised = {member.id: dict.fromkeys(self._route.addresses_of(member)) for member in listed.members}
+        users = Counter(address for addresses in advertised.values() for address in addresses)
+        found = {}
+        for member in listed.members:
+            peer_hosts = {split_url(url)[1].rpartition(":")[0].strip("[]") for url in member.peer_urls}
+            own = [address for address in advertised[member.id] if users[address] == 1]
+            own.sort(key=lambda address: (address.host not in peer_hosts, address.is_loopback))
+            if own:
+                found[member.id] = own[:_MAX_ADDRESSES]
+        return found
+
+    async def _confirm(self, member_id: str, addresses: Sequence[Address]) -> None:
+        if member_id not in self._confirmed:
+            senders = await asyncio.gather(*map(self._sender_at, addresses))
+            if member_id in senders:
+                self._confirmed[member_id] = addresses[senders.index(member_id)]
+
+    async def _sender_at(self, address: Address) -> str:
+        endpoint = replace(self._endpoint, address=address)
+        route = open_route(endpoint)
+        client = EtcdClient(endpoint, route)
+        try:
+            return sender_of(await client.read(Call.STATUS, TRY_TIMEOUT_S))
+        except CallError as error:
+            _log.debug("no member at %s (%s)", address, error)
+            return ""
+        finally:
+            await client.close()
+            await route.close()
+
+    async def _sample_front(self, listed_ids: Collection[str]) -> None:
+        if not listed_ids or not self._behind_front.issuperset(listed_ids):
+            client = EtcdClient(self._endpoint, self._route)
+            try:
+                await self.is_front(client)
+            finally:
+                await client.close()

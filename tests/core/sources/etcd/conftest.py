@@ -1,0 +1,13 @@
+"""Sessions poll fast in these tests."""
+
+import pytest
+
+from helios_desktop.core.sources.etcd import session
+
+
+@pytest.fixture
+def short_periods(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Poll 50 times as often."""
+    monkeypatch.setattr(session, "STATUS_PERIOD_NS", 20_000_000)
+    monkeypatch.setattr(session, "METRICS_PERIOD_NS", 40_000_000)
+    monkeypatch.setattr(session, "FIRST_SEARCH_PAUSE_NS", 40_000_000)
