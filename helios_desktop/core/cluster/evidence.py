@@ -37,6 +37,7 @@ class Evidence:
     valid:        the observers of members whose last status or role is still current
     voters:       the members that vote
     quorum:       how many of them are a majority
+    is_partial:   there may be more members than are known
     cut_off_ns:   a peer that is silent, but still reports to the monitor, counts as slow until this time has passed
     """
 
@@ -58,6 +59,7 @@ class Evidence:
         dropped = {change.node for change in state.changes if change.kind == "dropped"}
         self.voters = frozenset(node for node, one in state.members.items() if not one.is_learner) - dropped
         self.quorum = quorum_of(len(self.voters))
+        self.is_partial = any(observer.report.hides_members for observer in self.observers.values())
         self._contacts: dict[str, Mapping[str, PeerContact]] = {}
 
     def _is_valid(self, observer: ObserverState) -> bool:

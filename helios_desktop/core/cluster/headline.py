@@ -15,6 +15,9 @@ from helios_desktop.core.model.timestamps import NS
 _JOINING_NS: Final = 2 * NS
 """For this long after a member was added, no report about it is expected."""
 _MAX_CAUSES: Final = 2
+_PARTIAL_LIST: Final = (
+    "The proxy hides the member list, so members that are down may be missing: connect to a member instead."
+)
 
 
 def sum_up(facts: Facts, findings: Sequence[Finding], tolerance: int | None) -> tuple[Health, str, str]:
@@ -83,9 +86,9 @@ def _without_problem(facts: Facts, tolerance: int | None) -> tuple[Health, str, 
     unseen = next((one for one in state.open_incidents if _may_go_on(one, facts)), None)
     if not unknown and unseen is not None:
         return Health.UNKNOWN, "Unknown", f"{leader} Whether this is over is unknown: {unseen.sentence}"
-    if not unknown and facts.writes.writes is not Writes.UNKNOWN:
+    if not unknown and facts.writes.writes is not Writes.UNKNOWN and not evidence.is_partial:
         return Health.HEALTHY, "Healthy", f"{leader} {_writes_text(facts, tolerance)}"
-    sentences = [leader]
+    sentences = [leader, _PARTIAL_LIST] if evidence.is_partial else [leader]
     if len(unknown) == 1 and unknown[0].reason is not None:
         sentences.append(unknown[0].reason.text)
     elif unknown:

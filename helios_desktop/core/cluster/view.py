@@ -231,7 +231,7 @@ def _health(facts: Facts, findings: list[Finding]) -> ClusterHealth:
     voters = [members[node].reachability for node in evidence.voters]
     left = sum(not members[node].is_lost for node in evidence.voters)
     most, least = (max(0, count - evidence.quorum) for count in (left, voters.count(Reachability.REACHABLE)))
-    tolerance = most if most == least and leadership.exists else None
+    tolerance = most if most == least and leadership.exists and not evidence.is_partial else None
     if facts.writes.writes is Writes.STOPPED and (leadership.gets_no_responses or left < evidence.quorum):
         tolerance = 0
     level, headline, detail = sum_up(facts, findings, tolerance)

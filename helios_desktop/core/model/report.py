@@ -268,6 +268,7 @@ class MemberReport(Struct, frozen=True, gc=False):
     members:      its member list, sorted by id, with the observation that showed it first on this connection. It has
                   the member itself, unless the member does not list itself
     lists_itself_twice: another member in its list has the same id
+    hides_members: a proxy does not pass on the list, so `members` has only those that have responded through it
     contacts:     by peer. A report from before its present role does not count
     measurements: the last `KEPT_MEASUREMENTS` of this process, oldest first; measured: the observation of the last
     growth:       how many bytes of the database had data, once per minute in the last hour: time, size
@@ -288,6 +289,7 @@ class MemberReport(Struct, frozen=True, gc=False):
     timed_out: Observation | None = None
     members: Sourced[tuple[ListedMember, ...]] | None = None
     lists_itself_twice: bool = False
+    hides_members: bool = False
     contacts: Sourced[Mapping[str, Contact]] | None = None
     measurements: tuple[Measurement, ...] = ()
     measured: Observation | None = None

@@ -5,18 +5,21 @@ is repeated until the right member responds.
 """
 
 import asyncio
-import contextlib
 import random
 import re
 import time
+from collections.abc import Iterable
 from dataclasses import replace
 from typing import Final
 
+import msgspec
+
+from helios_desktop.core.model.messages import MAX_MEMBERS
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.etcd.calls import Call
 from helios_desktop.core.sources.etcd.client import STATUS_TIMEOUT_S, EtcdClient
-from helios_desktop.core.sources.etcd.responses import hexadecimal, sender_of
+from helios_desktop.core.sources.etcd.responses import StatusResponse, hexadecimal, sender_of
 from helios_desktop.core.sources.failures import CallError, Failure
 
 _SAMPLES: Final = 5
@@ -42,13 +45,25 @@ def member_behind(address: Address) -> str:
     return "" if match is None else str(int(match[1], 16))
 
 
+def list_of_seen(status: StatusResponse, seen: Iterable[str]) -> str:
+    """Return a member list of those that have responded or lead, for a front that lists only itself.
+
+    `etcd grpc-proxy` does that, unless it is started with `--advertise-client-url ""`.
+    """
+    member_ids = sorted({*seen, status.header.member_id, status.leader} - {"0"})[:MAX_MEMBERS]
+    members = [{"ID": one, "name": hexadecimal(one)} for one in member_ids]
+    return msgspec.json.encode({"header": status.header, "is_partial": True, "members": members}).decode()
+
+
 async def sample_members(client: EtcdClient) -> set[str]:
-    """Return the ids of the members that respond on some new connections."""
+    """Return the ids of the members that respond to some calls on some new connections."""
     found = set()
     for _ in range(_SAMPLES):
         await client.close()
-        with contextlib.suppress(CallError):
-            found.add(sender_of(await client.read(Call.STATUS, STATUS_TIMEOUT_S / _SAMPLES)))
+        calls = (client.read(Call.STATUS, STATUS_TIMEOUT_S / _SAMPLES) for _ in range(_SAMPLES))
+        found |= {
+            sender_of(one) for one in await asyncio.gather(*calls, return_exceptions=True) if isinstance(one, str)
+        }
     return found - {""}
 
 

@@ -8,10 +8,11 @@ import asyncio
 import logging
 import time
 from collections import Counter
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Final
 
+from helios_desktop.core.model.messages import MAX_MEMBERS
 from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.etcd.calls import Call
 from helios_desktop.core.sources.etcd.client import EtcdClient
@@ -32,13 +33,16 @@ _log = logging.getLogger(__name__)
 
 
 class MemberFinder:
-    """Finds the members that the server at one address lists. All ids are etcd's decimal ones."""
+    """Finds the members that the server at one address lists. All ids are etcd's decimal ones.
+
+    seen: the members that have responded at the address, if that can be a front
+    """
 
     def __init__(self, endpoint: Endpoint, route: Route) -> None:
         self._endpoint = endpoint
         self._route = route
         self._confirmed: dict[str, Address] = {}
-        self._behind_front: set[str] = set()
+        self.seen: set[str] = set()
         self._tried: Mapping[str, Sequence[Address]] | None = None
         self._retry_s = 0.0
 
@@ -56,8 +60,8 @@ class MemberFinder:
 
     async def is_front(self, client: EtcdClient) -> bool:
         """Return whether several members respond at the address."""
-        self._behind_front |= await sample_members(client)
-        return len(self._behind_front) > 1
+        self.seen = await sample_members(client)
+        return len(self.seen) > 1
 
     async def find(self, listed: MemberList, own_id: str, *, is_front: bool) -> Mapping[str, Address]:
         """Return the addresses by id. A member that does not respond has one only if the others can be reached."""
@@ -74,10 +78,10 @@ class MemberFinder:
             has_doubt = {one: at for one, at in candidates.items() if len(at) > 1 or not self._confirmed}
             await asyncio.gather(*(self._confirm(one, has_doubt[one]) for one in has_doubt.keys() - {own_id}))
             if is_front and not self._confirmed:
-                await self._sample_front(listed.names().keys())
+                await self._sample_front(listed)
         if self._confirmed:
             return {one: self._confirmed.get(one, addresses[0]) for one, addresses in candidates.items()}
-        return {one: through_front(self._endpoint.address, one) for one in self._behind_front} if is_front else {}
+        return {one: through_front(self._endpoint.address, one) for one in self.seen} if is_front else {}
 
     def _candidates(self, listed: MemberList) -> Mapping[str, Sequence[Address]]:
         """Return the addresses that can lead to each member, the most likely first."""
@@ -111,10 +115,10 @@ class MemberFinder:
             await client.close()
             await route.close()
 
-    async def _sample_front(self, listed_ids: Collection[str]) -> None:
-        if not listed_ids or not self._behind_front.issuperset(listed_ids):
+    async def _sample_front(self, listed: MemberList) -> None:
+        if (listed.is_partial and len(self.seen) < MAX_MEMBERS) or not self.seen.issuperset(listed.names()):
             client = EtcdClient(self._endpoint, self._route)
             try:
-                await self.is_front(client)
+                self.seen |= await sample_members(client)
             finally:
                 await client.close()

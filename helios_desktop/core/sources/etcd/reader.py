@@ -122,6 +122,8 @@ def _read_member_list(
         ListedMember(one.node_id, one.address, hexadecimal(one.id), one.is_learner, one.is_started)
         for one in sorted(listed.members, key=lambda one: one.node_id)
     )
+    if report.hides_members is not listed.is_partial:
+        report = replace(report, hides_members=listed.is_partial)
     last = report.members
     is_known = last is not None and last.value == members and last.observation.epoch == observation.epoch
     return memory, report if is_known else replace(report, members=Sourced(members, observation))

@@ -70,10 +70,11 @@ class Member(Struct, frozen=True, gc=False):
 
 
 class MemberList(Struct, frozen=True, gc=False):
-    """The response to `MEMBER_LIST`."""
+    """The response to `MEMBER_LIST`. One that `is_partial` is not from etcd, but from `front.list_of_seen`."""
 
     header: ResponseHeader = ResponseHeader()
     members: Annotated[tuple[Member, ...], Meta(max_length=MAX_MEMBERS)] = ()
+    is_partial: bool = False
 
     def find(self, member_id: str) -> Member | None:
         """Return the member with this id; None if it is not listed."""

@@ -26,7 +26,7 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.etcd.calls import Call
 from helios_desktop.core.sources.etcd.client import STATUS_TIMEOUT_S, EtcdClient
-from helios_desktop.core.sources.etcd.front import member_behind, read_from
+from helios_desktop.core.sources.etcd.front import list_of_seen, member_behind, read_from
 from helios_desktop.core.sources.etcd.members import MemberFinder
 from helios_desktop.core.sources.etcd.metrics import Metrics, scrape_of
 from helios_desktop.core.sources.etcd.responses import (
@@ -382,8 +382,10 @@ class EtcdSession:
                 return ""  # the next status shows whether the member is lost
             raise
         self._listed_index = "" if status is None else status.raft_applied_index
-        if not sender_of(text):
-            text = ""  # `etcd grpc-proxy` lists only itself, unless it has no `--advertise-client-url`
+        if status is not None and not sender_of(text):
+            # What has been seen changes without an entry in the log. Only the first session knows it.
+            self._listed_index = ""
+            text = "" if member_behind(self._endpoint.address) else list_of_seen(status, link.finder.seen)
         self._members = parse(MemberList, text) or MemberList()
         # The header has the term, which changes; only the members matter.
         members = text.partition('"members"')[2]
@@ -396,7 +398,7 @@ class EtcdSession:
         while True:
             await self._is_settled.wait()
             self._is_settled.clear()
-            if member_behind(self._endpoint.address) or not (self._members.members or self._is_behind_front):
+            if member_behind(self._endpoint.address) or not self._members.members:
                 continue
             own_id = self._member_id or self._members.header.member_id
             found = await link.finder.find(self._members, own_id, is_front=self._is_behind_front)

@@ -1,0 +1,40 @@
+"""etcd's own counters show what the program has asked of it."""
+
+import re
+from collections import Counter
+from collections.abc import Callable
+
+import aiohttp
+
+from tests.e2e.etcd.cluster import Cluster, until
+from tests.e2e.etcd.test_problems import monitored
+
+_COUNTER = re.compile(
+    r'^(?:grpc_server_started_total\{grpc_method="(\w+)".*'
+    r"|(etcd_server_proposals_committed_total|etcd_mvcc_\w+_total)) (\S+)$",
+    re.MULTILINE,
+)
+
+
+async def counters(cluster: Cluster) -> Counter[str]:
+    """Return the calls by method, the entries of the Raft log, and the operations on keys, of all members."""
+    found: Counter[str] = Counter()
+    async with aiohttp.ClientSession() as http:
+        for member in cluster.members.values():
+            async with http.get(f"{member.url}/metrics") as response:
+                for method, name, value in _COUNTER.findall(await response.text()):
+                    found[method or name] += int(float(value))
+    return found
+
+
+async def test_monitor_reads_no_key_and_adds_nothing_to_the_log(create_cluster: Callable[..., Cluster]) -> None:
+    cluster = create_cluster(size=1)
+    await cluster.start()
+    await cluster.write()
+    before = await counters(cluster)
+    assert before["Put"] == before["etcd_mvcc_put_total"] == 1
+    async with monitored(cluster) as (monitor, _incidents):
+        await until(lambda: any(one.report.measured for one in monitor.state.observers.values()))
+        assert set(await counters(cluster) - before) == {"Status", "MemberList"}
+        await monitor.compare_data()
+    assert set(await counters(cluster) - before) <= {"Status", "MemberList", "HashKV"}
