@@ -22,7 +22,7 @@ from helios_desktop.cli.step_lines import step_lines, step_record
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.monitor.clock import make_clock
-from helios_desktop.core.monitor.connection_check import check
+from helios_desktop.core.monitor.connection_check import check, check_plan
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.check_results import (
     STATUS_WITHIN_S,
@@ -35,7 +35,6 @@ from helios_desktop.core.sources.check_results import (
 from helios_desktop.core.system.tasks import in_background
 from helios_desktop.core.system.terminal import printable
 
-_CHECK_NAME_WIDTH: Final = max(len(step_name(step)) for step in CheckStep)
 CLOSE_TIMEOUT_S: Final = 4.0
 """How long to wait until an interrupted check has closed its connection."""
 
@@ -112,9 +111,10 @@ async def _check_gateways(
     for address in config.addresses:
         if not options.as_json:
             output.write(printable(address.host_and_port))
+        width = max(len(step_name(step)) for step in check_plan(address))
         async with aclosing(check(config, address, now_ns=now_ns, watch_s=options.watch_s)) as results:
             async for result in results:
-                output.write(_check_line(result, output.stream, as_json=options.as_json))
+                output.write(_check_line(result, width, output.stream, as_json=options.as_json))
                 if result.outcome is Outcome.FAILED and code is ExitCode.SUCCESS:
                     # Whatever the cause is, the connection worked if only the status is missing.
                     is_connected = result.step is CheckStep.STATUS
@@ -160,8 +160,8 @@ async def _compare_data(monitor: Monitor, output: Output, *, as_json: bool) -> E
     return ExitCode.SUCCESS if result.is_same else ExitCode.FAILURE
 
 
-def _check_line(result: CheckResult, out: TextIO, *, as_json: bool) -> str:
+def _check_line(result: CheckResult, name_width: int, out: TextIO, *, as_json: bool) -> str:
     if as_json:
         record = {"type": "check", "gateway": result.gateway} | step_record(result) | {"cause": result.cause}
         return json_text(record, out)
-    return step_lines(step_name(result.step).ljust(_CHECK_NAME_WIDTH), result, out)
+    return step_lines(step_name(result.step).ljust(name_width), result, out)

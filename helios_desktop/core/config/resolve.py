@@ -246,6 +246,7 @@ def _given_credentials(source: SourceOptions, username: str, environment: Mappin
 async def _ask_password(username: str, address: str, prompt: Ask | None) -> Credentials:
     if not username:
         sentence = f"No credentials for {address}: add --user NAME, or a token with {_TOKEN_VARIABLE} or --token-file."
+        sentence += " For etcd, write etcd://HOST:PORT."
         raise MissingLoginError(sentence)
     if prompt is None:
         raise MissingLoginError(

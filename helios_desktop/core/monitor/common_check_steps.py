@@ -1,9 +1,8 @@
-"""The steps of the connection check that all sources share: address, TLS, and the first status of a session."""
+"""The steps of the connection check that any source can use: address, TLS, and what a session reports."""
 
 import asyncio
-import ssl
-from collections.abc import AsyncIterator, Callable, Iterator
-from contextlib import asynccontextmanager
+from collections.abc import AsyncIterator, Callable, Mapping
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from typing import Final
 
 from helios_desktop.core.cluster.fold import fold
@@ -20,146 +19,190 @@ from helios_desktop.core.sources.check_results import (
     CheckOptions,
     CheckStep,
     Outcome,
-    Steps,
+    RunStep,
     Verdict,
     failed,
     note,
     ok,
     skipped,
 )
-from helios_desktop.core.sources.failures import CallError, Failure, detail_of, explain
-from helios_desktop.core.sources.http import CONNECT_TIMEOUT_S, failure_of_error, proxy_of
+from helios_desktop.core.sources.failures import CallError, Failure, detail_of
+from helios_desktop.core.sources.http import CONNECT_TIMEOUT_S
+from helios_desktop.core.sources.network_errors import CONNECT_ERRORS, failure_of_error
+from helios_desktop.core.sources.proxies import proxy_of
 from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.sources.source import Endpoint, SessionOptions
+from helios_desktop.core.sources.streams import certificate_of, open_stream
+from helios_desktop.core.sources.tls import NOT_VERIFIED, NOT_VERIFIED_ADVICE
+from helios_desktop.core.sources.tls_diagnosis import client_certificate, diagnose, find_rejection
+from helios_desktop.core.sources.x509 import X509
 from helios_desktop.core.system.tasks import in_background
 
-HAPPY_EYEBALLS_DELAY_S: Final = 0.25
-"""How long to wait before the next IP address of a name is tried in parallel, as in aiohttp."""
-
+METRICS_WITHIN_S: Final = 6.0
+"""They are read every two seconds, and several ports may have to be tried."""
 _FAILED: Final = frozenset({Phase.BACKOFF, Phase.REJECTED})
 
 
 @asynccontextmanager
 async def prepare_steps(
     endpoint: Endpoint, now_ns: Callable[[], int], *, watch_s: float, status_s: float
-) -> AsyncIterator[Steps]:
-    """Yield the steps for one server, with those of its source. Their connections are closed at the end."""
-    address = endpoint.address
-    shared: Steps = (
-        (CheckStep.ADDRESS, lambda: try_address(address)),
-        (CheckStep.TLS, lambda: try_tls(endpoint, now_ns())),
-    )
-    steps_of_source = SOURCES[address.source].check_steps
-    if steps_of_source is None:
-        yield (*shared, (CheckStep.HTTP, lambda: try_session(endpoint, now_ns, status_s)))
-        return
-    other = next((source.name for source in SOURCES.values() if source.default_port == address.port), "")
-    async with steps_of_source(endpoint, CheckOptions(now_ns, watch_s, status_s, other)) as steps:
-        yield (*shared, *steps)
+) -> AsyncIterator[Mapping[CheckStep, RunStep]]:
+    """Yield how to run each step for one server, with those of its source. Their connections are closed at the end."""
+    async with AsyncExitStack() as at_end:
+        session = SessionChecks(endpoint, now_ns, status_s, at_end)
+        steps: dict[CheckStep, RunStep] = {
+            CheckStep.ADDRESS: lambda: try_address(endpoint.address),
+            CheckStep.TLS: lambda: try_tls(endpoint, now_ns()),
+            CheckStep.CLIENT_CERTIFICATE: lambda: try_client_certificate(endpoint, now_ns()),
+            CheckStep.MEMBER_STATUS: session.try_status,
+            CheckStep.MEMBERS: session.try_members,
+            CheckStep.METRICS: session.try_metrics,
+        }
+        if (steps_of_source := SOURCES[endpoint.address.source].check_steps) is not None:
+            options = CheckOptions(now_ns, watch_s, status_s)
+            steps.update(await at_end.enter_async_context(steps_of_source(endpoint, options)))
+        yield steps
 
 
 async def try_address(address: Address) -> Verdict:
-    """Resolve the host name, and open a TCP connection."""
+    """Resolve the host name, and open a connection."""
     try:
-        proxy = proxy_of(address)
+        if (proxy := proxy_of(address)) is not None:
+            return skipped(f"Skipped: the proxy {proxy.host}:{proxy.port} resolves the name.")
+        async with asyncio.timeout(CONNECT_TIMEOUT_S):
+            transport = await open_stream(address, asyncio.Protocol())
     except CallError as error:
-        return failed(error.failure)
-    if proxy is not None:
-        return skipped(f"Skipped: the proxy {proxy.host}:{proxy.port} resolves the name.")
-    try:
-        peer = await _connect(address, None)
-    except (OSError, UnicodeError) as error:
-        return failed(failure_of_error(error, address))
-    ip, port = peer.get_extra_info("peername")[:2]
-    peer.abort()
-    if ip == address.host:
-        return ok(f"Port {port} of {ip} is open.")
-    return ok(f"{address.host} is {ip}; port {port} is open.")
+        return _failed(error.failure, address)
+    except CONNECT_ERRORS as error:
+        return _failed(failure_of_error(error, address), address)
+    peer = transport.get_extra_info("peername")
+    transport.abort()
+    if address.is_socket:
+        return ok(f"The socket {address.host} is open.")
+    if peer is None or peer[0] == address.host:
+        return ok(f"Port {address.port} of {address.host} is open.")
+    return ok(f"{address.host} is {peer[0]}; port {address.port} is open.")
 
 
 async def try_tls(endpoint: Endpoint, now_ns: int) -> Verdict:
-    """Do a TLS handshake, and check the certificate. `now_ns` is the wall clock."""
-    address = endpoint.address
+    """Do a TLS handshake, and check the server's certificate. `now_ns` is the wall clock."""
+    address, tls = endpoint.address, endpoint.tls
     if not address.is_encrypted:
         return skipped("Skipped: http:// is not encrypted.")
-    if proxy_of(address) is not None:
-        return skipped("Skipped: the next step checks the certificate, through the proxy.")
     try:
-        peer = await _connect(address, endpoint.tls.context(), endpoint.tls.server_name)
-    except (OSError, UnicodeError) as error:
-        return failed(failure_of_error(error, address))
-    connection = peer.get_extra_info("ssl_object")
-    version, certificate = connection.version(), connection.getpeercert()
-    peer.abort()
-    if not certificate:
-        return ok(f"{version}; the certificate is not checked.")
-    text = (
-        f"{version} with a trusted certificate: "
-        f"{_name(certificate.get('subject'))}, issued by {_name(certificate.get('issuer'))}"
-    )
-    days = int(ssl.cert_time_to_seconds(certificate["notAfter"]) - now_ns / NS) // DAY_S
-    text += f", valid for {age_text(days * DAY_S * NS) if days else 'less than a day'}."
-    return ok(text) if days >= EXPIRES_DAYS else note(text, "Renew the certificate before it expires.")
-
-
-async def try_session(endpoint: Endpoint, now_ns: Callable[[], int], status_s: float) -> Verdict:
-    """Wait for the first status from a server that is polled."""
-    address = endpoint.address
-    found: asyncio.Future[ObserverState] = asyncio.get_running_loop().create_future()
-    state = ClusterState(now_ns=now_ns())
-
-    def on_observation(observation: Observation) -> None:
-        nonlocal state
-        state, _events = fold(state, observation)
-        observer = state.observers[address.name]
-        if not found.done() and (observer.report.status or observer.report.timed_out or observer.phase in _FAILED):
-            found.set_result(observer)
-
-    session = SOURCES[address.source].open_session(endpoint, SessionOptions(address.name, on_observation, now_ns))
-    try:
-        async with in_background(session.run(), "check: session"), asyncio.timeout(status_s):
-            observer = await found
+        async with asyncio.timeout(CONNECT_TIMEOUT_S):
+            transport = await open_stream(address, asyncio.Protocol(), tls.context(), tls.name_of(address))
+    except CallError as error:
+        return _failed(error.failure, address)
     except TimeoutError:
-        return failed(Failure(Cause.TIMEOUT))
-    report = observer.report
-    if report.status is None and report.timed_out is not None:
-        text = f"The {observer.server} runs, but its status timed out."
-        return Verdict(Outcome.FAILED, text, "Check its disk, and whether it is being defragmented.", Cause.TIMEOUT)
-    if report.status is None:
-        explanation = explain(observer.cause, observer.detail, observer.server)
-        return Verdict(Outcome.FAILED, explanation.sentence, explanation.next_step, observer.cause)
-    status = report.status.value
-    if report.members is None:
-        text = f"{report.node} is a learner, and does not know the other members."
-        return note(text, "Connect to a voting member.")
-    members = plural(len(state.members), "member")
-    text = f"{report.node} is {status.role} in term {status.term}; the cluster has {members}."
-    health = fold(state, tick(state.now_ns))[0].health
-    problems = [finding.text for finding in health.findings if finding.level is not Health.HEALTHY]
-    return note(text, " ".join(problems)) if problems else ok(text)
+        # The previous step has opened the port, unless there is a proxy.
+        cause = Cause.NO_RESPONSE if proxy_of(address) is None else Cause.TIMEOUT
+        return _failed(Failure(cause, f"{address.host_and_port}: no TLS handshake in time"), address)
+    except CONNECT_ERRORS as error:
+        return _failed(await diagnose(error, address, tls), address)
+    version, certificate = transport.get_extra_info("ssl_object").version(), certificate_of(transport)
+    transport.abort()
+    if tls.skips_verify:
+        return note(f"{version}. {NOT_VERIFIED}", NOT_VERIFIED_ADVICE)
+    return _about_certificate(f"{version} with a trusted certificate", certificate, now_ns)
 
 
-async def _connect(address: Address, tls: ssl.SSLContext | None, server_name: str = "") -> asyncio.Transport:
-    async with asyncio.timeout(CONNECT_TIMEOUT_S):
-        transport, _protocol = await asyncio.get_running_loop().create_connection(
-            asyncio.Protocol,
-            address.host,
-            address.port,
-            ssl=tls,
-            server_hostname=(server_name or address.server_name) if tls else None,
-            happy_eyeballs_delay=HAPPY_EYEBALLS_DELAY_S,
+async def try_client_certificate(endpoint: Endpoint, now_ns: int) -> Verdict:
+    """Check that the server accepts the client certificate, or needs none. `now_ns` is the wall clock."""
+    address, tls = endpoint.address, endpoint.tls
+    try:
+        async with asyncio.timeout(CONNECT_TIMEOUT_S):
+            failure = await find_rejection(address, tls)
+    except CallError as error:
+        failure = error.failure
+    except CONNECT_ERRORS as error:
+        failure = await diagnose(error, address, tls)
+    if failure is not None:
+        return _failed(failure, address)
+    if not tls.cert_file:
+        return ok("The server requires none.")
+    return _about_certificate("Accepted", client_certificate(tls), now_ns)
+
+
+class SessionChecks:
+    """The steps for a server that is polled. The first starts a session, which runs until `at_end` closes."""
+
+    def __init__(self, endpoint: Endpoint, now_ns: Callable[[], int], status_s: float, at_end: AsyncExitStack) -> None:
+        self._endpoint = endpoint
+        self._now_ns = now_ns
+        self._status_s = status_s
+        self._at_end = at_end
+        self._state = ClusterState(now_ns=now_ns())
+        self._changed = asyncio.Event()
+
+    async def try_status(self) -> Verdict:
+        """Wait for the first status."""
+        address = self._endpoint.address
+        options = SessionOptions(address.name, self._on_observation, self._now_ns)
+        session = SOURCES[address.source].open_session(self._endpoint, options)
+        await self._at_end.enter_async_context(in_background(session.run(), "check: session"))
+        observer = await self._wait_for(
+            lambda one: one.report.status or one.report.timed_out or one.phase in _FAILED, self._status_s
         )
-    return transport
+        if observer is None:
+            return _failed(Failure(Cause.TIMEOUT), address)
+        report = observer.report
+        if report.status is None and report.timed_out is not None:
+            text = f"The {observer.server} runs, but its status timed out."
+            advice = "Check its disk, and whether it is being defragmented."
+            return Verdict(Outcome.FAILED, text, advice, Cause.TIMEOUT)
+        if report.status is None:
+            return _failed(Failure(observer.cause, observer.detail), address)
+        text = f"{report.node} is {report.status.value.role} in term {report.status.value.term}."
+        health = fold(self._state, tick(self._state.now_ns))[0].health
+        problems = [finding.text for finding in health.findings if finding.level is not Health.HEALTHY]
+        return note(text, " ".join(problems)) if problems else ok(text)
+
+    async def try_members(self) -> Verdict:
+        """Show the member list that came with the first status."""
+        report = self._state.observers[self._endpoint.address.name].report
+        if report.members is None:
+            text = f"{report.node} is a learner, and does not know the other members."
+            return note(text, "Connect to a voting member.")
+        members = sorted(self._state.members)
+        return ok(f"The cluster has {plural(len(members), 'member')}: {detail_of(', '.join(members))}.")
+
+    async def try_metrics(self) -> Verdict:
+        """Wait for the first metrics."""
+        if await self._wait_for(lambda one: one.report.measured, min(METRICS_WITHIN_S, self._status_s)):
+            return ok("Found. They show the disk, the database and the links between members.")
+        port = self._endpoint.metrics_port
+        return note(
+            f"No metrics on {f'port {port}' if port else 'the usual ports'}, so the disk, the database's quota and "
+            "the links between members are unknown.",
+            "Specify the port of etcd's --listen-metrics-urls with --metrics-port. If it listens only on 127.0.0.1, "
+            "connect with ssh://.",
+        )
+
+    def _on_observation(self, observation: Observation) -> None:
+        self._state, _events = fold(self._state, observation)
+        self._changed.set()
+
+    async def _wait_for(self, holds: Callable[[ObserverState], object], timeout_s: float) -> ObserverState | None:
+        with suppress(TimeoutError):
+            async with asyncio.timeout(timeout_s):
+                while (observer := self._state.observers.get(self._endpoint.address.name)) is None or not holds(
+                    observer
+                ):
+                    self._changed.clear()
+                    await self._changed.wait()
+            return observer
+        return None
 
 
-def _name(relative_names: object) -> str:
-    """Return the common name of a subject or issuer, otherwise its organisation, otherwise all its fields."""
-    fields = dict(_name_fields(relative_names))
-    name = fields.get("commonName") or fields.get("organizationName") or ", ".join(fields.values())
-    return detail_of(name) or "without a name"
+def _failed(failure: Failure, address: Address) -> Verdict:
+    return failed(failure, server=SOURCES[address.source].reader.capabilities.server)
 
 
-def _name_fields(relative_names: object) -> Iterator[tuple[str, str]]:
-    # `getpeercert` returns ((("commonName", "example.org"),), ...).
-    for names in relative_names if isinstance(relative_names, tuple) else ():
-        yield from names
+def _about_certificate(result: str, certificate: X509 | None, now_ns: int) -> Verdict:
+    if certificate is None:
+        return ok(f"{result}.")
+    days = int(certificate.expires_s - now_ns / NS) // DAY_S
+    validity = f"valid for {age_text(days * DAY_S * NS) if days else 'less than a day'}" if days >= 0 else "expired"
+    text = f"{result}: {certificate.subject}, issued by {certificate.issuer}, {validity}."
+    return ok(text) if days >= EXPIRES_DAYS else note(text, "Renew the certificate before it expires.")

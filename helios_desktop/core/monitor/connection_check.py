@@ -1,6 +1,7 @@
 """Tests the connection to one server step by step: which step fails, why, and what to do about it."""
 
-from collections.abc import AsyncGenerator, Callable
+from collections.abc import AsyncGenerator, Callable, Sequence
+from itertools import pairwise
 from typing import Final
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
@@ -14,19 +15,23 @@ from helios_desktop.core.sources.check_results import (
     Outcome,
     step_name,
 )
+from helios_desktop.core.sources.registry import SOURCES
 
 _REQUIRED: Final = {
-    CheckStep.TLS: CheckStep.ADDRESS,
-    CheckStep.HTTP: CheckStep.TLS,
-    CheckStep.LOGIN: CheckStep.HTTP,
-    CheckStep.CREDENTIALS: CheckStep.LOGIN,
-    CheckStep.ADMIN: CheckStep.CREDENTIALS,
-    CheckStep.SOCKET: CheckStep.ADMIN,
-    CheckStep.STATUS: CheckStep.SOCKET,
+    CheckStep.DIALECT: None,
+    CheckStep.LIMIT: None,
     CheckStep.CLOCK: CheckStep.SOCKET,
     CheckStep.KINDS: CheckStep.SOCKET,
 }
-"""A step is skipped if the one it requires failed. Protocol and rate limit also show in REST responses."""
+"""A step is skipped if the one it requires failed: by default, the one before it.
+
+Protocol and rate limit also show in REST responses.
+"""
+
+
+def check_plan(address: Address) -> Sequence[CheckStep]:
+    """Return the steps of `check` for this address, in order."""
+    return SOURCES[address.source].check_plan(address)
 
 
 async def check(
@@ -51,18 +56,20 @@ async def check(
     from helios_desktop.core.monitor.common_check_steps import prepare_steps  # noqa: PLC0415 - see above
 
     gateway = address.host_and_port
-    failed_steps: dict[CheckStep, CheckStep] = {}
+    failed_steps: dict[CheckStep | None, CheckStep] = {}
     """The step because of which each one failed or was skipped."""
     async with prepare_steps(config.endpoint(address), now_ns, watch_s=watch_s, status_s=status_within_s) as steps:
-        for step, run in steps:
-            failed_step = failed_steps.get(_REQUIRED.get(step, step))
+        plan = check_plan(address)
+        previous = {step: before for before, step in pairwise(plan)}
+        for step in plan:
+            failed_step = failed_steps.get(_REQUIRED.get(step, previous.get(step)))
             if failed_step is not None:
                 failed_steps[step] = failed_step
                 reason = f"Skipped: “{step_name(failed_step)}” failed."
                 yield CheckResult(gateway, step, Outcome.SKIPPED, 0.0, reason)
                 continue
             started_ns = now_ns()
-            found = await run()
+            found = await steps[step]()
             took_s = 0.0 if found.outcome is Outcome.SKIPPED else (now_ns() - started_ns) / NS
             if found.outcome is Outcome.FAILED:
                 failed_steps[step] = step

@@ -246,11 +246,9 @@ async def _post(webhook: str, record: Mapping[str, str | None]) -> str:
     # aiohttp takes 0.2 s to import, so it is imported when there is something to send.
     import aiohttp  # noqa: PLC0415 - see above
 
-    from helios_desktop.core.sources.http import (  # noqa: PLC0415 - see above
-        failure_of_request,
-        parse_retry_after,
-        proxy_of,
-    )
+    from helios_desktop.core.sources.http import parse_retry_after  # noqa: PLC0415 - see above
+    from helios_desktop.core.sources.network_errors import failure_of_request  # noqa: PLC0415 - see above
+    from helios_desktop.core.sources.proxies import proxy_of  # noqa: PLC0415 - see above
 
     try:
         url = URL(webhook)

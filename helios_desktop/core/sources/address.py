@@ -3,13 +3,19 @@
 import ipaddress
 import re
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Final, Literal
 from urllib.parse import urlsplit
 
 Scheme = Literal["http", "https", "ssh"]
 
-_INVALID: Final = "This is not a gateway address: enter host:port or https://host:port, like localhost:8080."
+ETCD_PORTS: Final = frozenset({2379, 4001, 12379, 22379, 32379})
+"""The client ports of etcd's distributions, and of the local clusters in its documentation."""
+
+_SOCKET: Final = re.compile(r"unix(s?):(?://)?(.*)", re.IGNORECASE | re.DOTALL)
+_MAX_SOCKET_BYTES: Final = 107
+_ENDPOINT_SCHEME: Final = re.compile(r"([\w+]+://)?")
+_INVALID: Final = "This is not a server address: enter host:port or https://host:port, like localhost:8080."
 _HOST_NAME: Final = re.compile(r"[^\s/?#@\\:%\[\]<>\"'`^{|}\x00-\x20]+")
 _SSH_HOST: Final = re.compile(r"\w[\w.-]{0,252}", re.ASCII)
 _SSH_USER: Final = re.compile(r"(\w[\w.@-]{0,99})?", re.ASCII)
@@ -30,6 +36,8 @@ class Address:
     source: the name of the source, "" for a Helios gateway
     path: the prefix that a reverse proxy adds to the gateway's own paths, without a final slash; "" for none
     user: the account for SSH, "" for the one that `ssh` chooses
+    is_socket: the host is the path of a unix socket, and the port is 0
+    is_plain:  the user wrote `http://`, so it stays without TLS even if there are certificates
 
     With SSH, the host can be an alias of ssh's configuration, and the port is 0 unless it overrides that. The path is
     "" for the server on that host, or `/host:port` for the one that this host reaches there. Nothing in such an address
@@ -42,6 +50,8 @@ class Address:
     path: str = ""
     source: str = ""
     user: str = ""
+    is_socket: bool = False
+    is_plain: bool = field(default=False, compare=False)
 
     def __post_init__(self) -> None:
         if self.is_ssh:
@@ -61,13 +71,20 @@ class Address:
 
     @property
     def host_and_port(self) -> str:
-        """Return `localhost:8080` or `[::1]:8080`; only the host if SSH chooses the port."""
+        """Return `localhost:8080` or `[::1]:8080`; only the host if SSH chooses the port; the path of a socket."""
+        if self.is_socket:
+            return self.host
         host = f"[{self.host}]" if ":" in self.host else self.host
         return host if self.is_ssh and not self.port else f"{host}:{self.port}"
 
     @property
     def server_name(self) -> str:
-        """Return the host without the zone of an IPv6 address, which has a meaning on this machine only."""
+        """Return the host without the zone of an IPv6 address, which has a meaning on this machine only.
+
+        As in etcdctl, the host of a socket is its file name without a port: `/run/localhost:2379`.
+        """
+        if self.is_socket:
+            return self.host.rpartition("/")[2].partition(":")[0]
         return self.host.partition("%")[0]
 
     @property
@@ -79,7 +96,7 @@ class Address:
     def is_loopback(self) -> bool:
         """Return whether the host is a loopback address or a name of this machine."""
         name = self.host.lower().removesuffix(".")
-        if name == "localhost" or name.endswith(".localhost"):
+        if self.is_socket or name == "localhost" or name.endswith(".localhost"):
             return True
         try:
             address = ipaddress.ip_address(self.host)
@@ -109,9 +126,11 @@ class Address:
     def __str__(self) -> str:
         if self.is_ssh:
             return f"ssh://{self.user}{'@' if self.user else ''}{self.name}"
-        if not self.source:
-            return self.http_url("")
-        return f"{self.source}{'s' if self.is_encrypted else ''}://{self.host_and_port}{self.path}"
+        # With http://, the address of a Helios gateway on such a port would be read back as that of etcd.
+        scheme = "unix" if self.is_socket else self.source or ("ws" if self.port in ETCD_PORTS else "http")
+        if self.is_plain:
+            scheme += "+http"
+        return f"{scheme}{'s' if self.is_encrypted else ''}://{self.host_and_port}{self.path}"
 
 
 def short_name(addresses: Sequence[Address]) -> str:
@@ -155,6 +174,27 @@ def ssh_address(text: str, source: str) -> Address:
         raise AddressError("An address must not contain a password: remove it. You are asked if SSH needs one.")
     location, slash, target = location.rstrip("/").partition("/")
     return Address("ssh", *_split_ssh_location(location), slash + target, source, user)
+
+
+def socket_address(text: str, source: str) -> Address | None:
+    """Parse `unix://path` or `unix:path`, with `unixs` for TLS; None for another scheme. Raises `AddressError`."""
+    match = _SOCKET.fullmatch(text)
+    if match is None:
+        return None
+    address = Address("https" if match[1] else "http", match[2], 0, source=source, is_socket=True)
+    if not (address.server_name and match[2].isprintable() and len(match[2].encode()) <= _MAX_SOCKET_BYTES):
+        raise AddressError(f"This is not a socket: enter unix:///path, with at most {_MAX_SOCKET_BYTES} characters.")
+    return address
+
+
+def etcd_endpoints(text: str) -> str:
+    """Return the value of etcdctl's `--endpoints` as addresses that are those of etcd on any port."""
+    parts = (part.strip() for part in text.split(",") if part.strip())
+    return ",".join(part if _SOCKET.match(part) else _ENDPOINT_SCHEME.sub(_etcd_scheme, part, 1) for part in parts)
+
+
+def _etcd_scheme(match: re.Match[str]) -> str:
+    return {"": "etcd://", "http://": "etcd+http://", "https://": "etcds://"}.get(match[0].lower(), match[0])
 
 
 def split_location(text: str) -> tuple[str, int | None, str]:

@@ -7,7 +7,7 @@ from typing import Final
 from msgspec import Struct
 
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.sources.failures import Failure, explain
+from helios_desktop.core.sources.failures import SERVER, Failure, explain
 
 WATCH_S: Final = 6.0
 """Slightly more than a Helios gateway's status period."""
@@ -16,7 +16,7 @@ STATUS_WITHIN_S: Final = 12.0
 
 
 class CheckStep(StrEnum):
-    """The steps of a check, in order."""
+    """The steps of all sources. `Source.check_plan` says which of them apply, and in which order."""
 
     ADDRESS = "address"
     TLS = "tls"
@@ -30,6 +30,10 @@ class CheckStep(StrEnum):
     CLOCK = "clock"
     KINDS = "kinds"
     LIMIT = "limit"
+    CLIENT_CERTIFICATE = "client_certificate"
+    MEMBER_STATUS = "member_status"
+    MEMBERS = "members"
+    METRICS = "metrics"
 
 
 _NAMES: Final = {
@@ -45,6 +49,10 @@ _NAMES: Final = {
     CheckStep.CLOCK: "Clock",
     CheckStep.KINDS: "Message types",
     CheckStep.LIMIT: "Rate limit",
+    CheckStep.CLIENT_CERTIFICATE: "Client certificate",
+    CheckStep.MEMBER_STATUS: "Status",
+    CheckStep.MEMBERS: "Members",
+    CheckStep.METRICS: "Metrics",
 }
 
 
@@ -104,9 +112,9 @@ def note(text: str, advice: str = "", cause: Cause = Cause.NONE) -> Verdict:
     return Verdict(Outcome.NOTE, text, advice, cause)
 
 
-def failed(failure: Failure, advice: str = "") -> Verdict:
-    """Return the finding of a step that failed. `advice` replaces the usual next step for this cause."""
-    explanation = explain(failure.cause, failure.detail)
+def failed(failure: Failure, advice: str = "", server: str = SERVER) -> Verdict:
+    """Return the finding of a step that failed. `advice` replaces the usual next step; see `explain` for `server`."""
+    explanation = explain(failure.cause, failure.detail, server)
     return Verdict(Outcome.FAILED, explanation.sentence, advice or explanation.next_step, failure.cause)
 
 
@@ -119,7 +127,7 @@ RunStep = Callable[[], Awaitable[Verdict]]
 
 
 Steps = Sequence[tuple[CheckStep, RunStep]]
-"""To be run in order."""
+"""How to run each step."""
 
 
 class CheckOptions(Struct, frozen=True):
@@ -128,10 +136,8 @@ class CheckOptions(Struct, frozen=True):
     now_ns:       the wall clock; must never go back
     watch_s:      how long to count messages
     status_s:     how long to wait for the first status
-    other_source: the source whose default port the address has, "" for none
     """
 
     now_ns: Callable[[], int]
     watch_s: float
     status_s: float
-    other_source: str

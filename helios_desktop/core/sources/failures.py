@@ -7,6 +7,7 @@ from helios_desktop.core.model.observation import Cause
 
 SERVER: Final = "gateway"
 """The default for `{server}` in the messages."""
+MEMBER: Final = "member"
 MAX_DETAIL_CHARACTERS: Final = 200
 
 _MESSAGES: Final[dict[Cause, tuple[str, str]]] = {
@@ -25,10 +26,7 @@ _MESSAGES: Final[dict[Cause, tuple[str, str]]] = {
     ),
     Cause.TLS: (
         "TLS connection failed.",
-        (
-            "Set a CA file for its certificate, and use the host name in the certificate, or set that as the TLS "
-            "server name. If the port has no TLS, use http://."
-        ),
+        "Check the CA file, the client certificate, and the TLS settings of the {server}.",
     ),
     Cause.PROXY: (
         "The proxy did not connect to the {server}.",
@@ -50,11 +48,11 @@ _MESSAGES: Final[dict[Cause, tuple[str, str]]] = {
     ),
     Cause.NOT_FOUND: (
         "Not found (404): wrong path, or the {server} does not know this node.",
-        "Check host, port and path of the address.",
+        "Check host, port and path of the address. For etcd, write etcd://HOST:PORT.",
     ),
     Cause.NOT_HELIOS: (
         "This is not a Helios {server}.",
-        "Check the port, and whether it should be https:// instead of http://.",
+        "Check the port, and whether it should be https:// instead of http://. For etcd, write etcd://HOST:PORT.",
     ),
     Cause.SERVER_ERROR: (
         "The {server} returned a server error (5xx).",
@@ -115,10 +113,30 @@ _MESSAGES: Final[dict[Cause, tuple[str, str]]] = {
         "It reconnects after a pause. The log has the details; please report this bug.",
     ),
 }
+_MEMBER_MESSAGES: Final = {
+    Cause.NOT_FOUND: ("This is not the client port of etcd.", "Check the port; it is 2379 by default."),
+    Cause.SERVER_ERROR: ("The member returned an error.", "If it persists, check the member's log."),
+    Cause.BAD_CREDENTIALS: ("Login failed.", "Check the username and the password of the etcd user."),
+}
+"""They replace the messages above for the members of etcd."""
+_RENEWAL: Final = "The new file is used without a restart."
+_CLOCK: Final = "Check the clock of this machine, and of the one that issued the certificate."
 _NEXT_STEPS: Final = {
-    "requires a client certificate": "Set a client certificate and its key.",
+    "requires a client certificate": "Set a client certificate and its key (--cert, --key).",
+    "renewed client certificate": _RENEWAL,
+    "your client certificate expired": f"Renew it. {_RENEWAL}",
+    "is not valid before": _CLOCK,
+    "lacks the usage clientAuth": "Use a certificate for clients instead of one for a server.",
+    "rejected your client certificate": (
+        "Use one from the CA that the {server} trusts for clients. If it is from that CA, check the {server}'s clock."
+    ),
+    "not trusted: its issuer": "Set the file of that CA (--cacert).",
+    "not trusted: it is not valid for": "Connect to one of these, or set it as the TLS name (--tls-server-name).",
     "certificate has expired": "Renew the certificate of the {server}.",
-    "the port may require https": "If the port requires TLS, use https://, or etcds:// for etcd.",
+    "CA has expired": f"Renew the CA, and replace the CA file. {_RENEWAL}",
+    "the port does not use TLS": "Check the port, or use http://; for etcd, use etcd:// without certificates.",
+    "the port requires TLS": "Set the CA file and a client certificate (--cacert, --cert, --key), or use etcds://.",
+    "the port may require https": "If the port requires TLS, use https://. For etcd, write etcd://HOST:PORT.",
 }
 """Advice by a part of the detail. It replaces the general advice for the cause."""
 
@@ -174,7 +192,7 @@ def explain(cause: Cause, detail: str, server: str = SERVER) -> FailureMessage:
     server: what the connection was for, as a noun
     The detail of `TOO_MANY_LOGINS` is the time to wait, like "40 s".
     """
-    sentence, usual_step = _MESSAGES[cause]
+    sentence, usual_step = (_MESSAGES | _MEMBER_MESSAGES if server == MEMBER else _MESSAGES)[cause]
     next_step = next((step for part, step in _NEXT_STEPS.items() if part in detail), usual_step).format(server=server)
     sentence = sentence.format(server=server)
     sentence = sentence[:1].upper() + sentence[1:]

@@ -1,22 +1,13 @@
-"""The HTTP client of all sources, and so the one place where a password or token leaves this program.
-
-The functions at the end map errors of aiohttp and the system to a `Failure`, and find the proxy.
-"""
+"""The HTTP client of all sources, and so the one place where a password or token leaves this program over HTTP."""
 
 import asyncio
-import errno
-import os
-import re
 import socket
-import ssl
 import time
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import replace
 from email.utils import mktime_tz, parsedate_tz
-from ipaddress import ip_address, ip_network
 from typing import Any, Final
-from urllib.request import getproxies_environment
 
 import aiohttp
 from aiohttp import hdrs
@@ -25,15 +16,14 @@ from yarl import URL
 
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.address import Address
-from helios_desktop.core.sources.failures import CallError, Failure, detail_of
+from helios_desktop.core.sources.failures import CallError, Failure
+from helios_desktop.core.sources.network_errors import CONNECT_ERRORS, failure_of_request
+from helios_desktop.core.sources.proxies import proxy_of
 from helios_desktop.core.sources.redaction import Redactor
 from helios_desktop.core.sources.source import Endpoint
-from helios_desktop.core.sources.tls import TrustError
+from helios_desktop.core.sources.tls_diagnosis import diagnose, diagnose_closed
 
 CONNECT_TIMEOUT_S: Final = 10.0
-
-_PLAIN_TEXT_ERRORS: Final = frozenset({"WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE", "PACKET_LENGTH_TOO_LONG"})
-"""The reasons that OpenSSL reports if a server answers a TLS handshake in plain text."""
 
 
 class HttpClient:
@@ -122,9 +112,17 @@ class HttpClient:
         try:
             async with asyncio.timeout(timeout_s):
                 yield session, {"proxy": proxy, **self._tls_options()}
-        except (aiohttp.ClientError, OSError, UnicodeError, TrustError) as error:
-            failure = failure_of_request(error, self._address, proxy)
+        except (aiohttp.ClientError, *CONNECT_ERRORS) as error:
+            failure = await self._diagnose(error, proxy)
             raise CallError(Failure(failure.cause, self.redactor.detail(failure.detail))) from None
+
+    async def _diagnose(self, error: BaseException, proxy: URL | None) -> Failure:
+        failure = failure_of_request(error, self._address, proxy)
+        if not self._address.is_encrypted or failure.cause not in {Cause.TLS, Cause.UNREACHABLE}:
+            return failure
+        if failure.cause is Cause.TLS or isinstance(error, aiohttp.ClientConnectorError):
+            return await diagnose(error, self._address, self._tls)
+        return await diagnose_closed(self._address, self._tls) or failure
 
     def _tls_options(self) -> dict[str, Any]:
         if not self._address.is_encrypted:
@@ -163,121 +161,6 @@ async def read_body(response: aiohttp.ClientResponse, max_bytes: int) -> bytes:
             break
         body += chunk
     return bytes(body)
-
-
-def failure_of_request(error: BaseException, address: Address, proxy: URL | None) -> Failure:
-    """Return the failure for an error of a request to `address`, which went through `proxy` if it is not None.
-
-    An error of another kind is raised again.
-    """
-    if isinstance(error, aiohttp.ClientHttpProxyError):
-        return Failure(Cause.PROXY, f"{error.status} {error.message}")
-    if "CERTIFICATE_REQUIRED" in str(error):
-        return Failure(Cause.TLS, f"{address.host_and_port}: the server requires a client certificate")
-    if isinstance(error, aiohttp.ClientConnectorError) and proxy is not None and error.host == proxy.raw_host:
-        proxy_failure = failure_of_error(error, Address("http", error.host, error.port or 80))
-        return Failure(Cause.PROXY, proxy_failure.detail)
-    return failure_of_error(error, address)
-
-
-def failure_of_error(error: BaseException, address: Address) -> Failure:
-    """Return the failure for an error of aiohttp, ssl or the system while connecting to `address`.
-
-    An error of another kind is raised again.
-    """
-    match error:
-        case (
-            aiohttp.ClientConnectorCertificateError(certificate_error=inner)
-            | aiohttp.ClientConnectorError(os_error=ssl.SSLError() as inner)
-            | (ssl.SSLError() | TrustError() as inner)
-        ):
-            cause, text = Cause.TLS, _tls_text(inner)
-        case aiohttp.ClientConnectorDNSError():
-            cause, text = Cause.UNKNOWN_HOST, error.strerror or "unknown host"
-        case aiohttp.WSServerHandshakeError():
-            cause, text = Cause.NOT_HELIOS, f"{error.status}, {error.message}"
-        case aiohttp.ClientResponseError():
-            # aiohttp could not parse the response. Its own message quotes it, so it is not used.
-            cause, text = Cause.NOT_HELIOS, "the response is not HTTP"
-        case aiohttp.InvalidURL() | UnicodeError():
-            # A label of more than 63 characters fails only when the resolver encodes it.
-            cause, text = Cause.UNKNOWN_HOST, "not a valid host"
-        case TimeoutError():
-            cause, text = Cause.TIMEOUT, "no response in time"
-        case aiohttp.ClientConnectorError():
-            cause, text = _cause_of_os_error(error.os_error)
-        case aiohttp.ServerDisconnectedError() | aiohttp.ClientPayloadError():
-            hint = "" if address.is_encrypted else "; the port may require https"
-            cause, text = Cause.UNREACHABLE, f"closed without a response{hint}"
-        case OSError():
-            cause, text = _cause_of_os_error(error)
-        case aiohttp.ClientError():
-            cause, text = Cause.UNREACHABLE, type(error).__name__
-        case _:
-            raise error
-    return Failure(cause, detail_of(f"{address.host_and_port}: {text}"))
-
-
-def _cause_of_os_error(error: OSError) -> tuple[Cause, str]:
-    text = os.strerror(error.errno) if error.errno else str(error)
-    if isinstance(error, socket.gaierror):
-        return Cause.UNKNOWN_HOST, error.strerror or "unknown host"
-    if isinstance(error, ConnectionRefusedError) or error.errno == errno.ECONNREFUSED:
-        return Cause.REFUSED, text
-    if isinstance(error, TimeoutError) or error.errno == errno.ETIMEDOUT:
-        return Cause.TIMEOUT, text
-    # If a name has several addresses and all fail, asyncio joins the messages and leaves out the error number.
-    if error.errno is None and "Connect call failed" in text and f"[Errno {errno.ECONNREFUSED}]" in text:
-        return Cause.REFUSED, os.strerror(errno.ECONNREFUSED)
-    return Cause.UNREACHABLE, text
-
-
-def _tls_text(error: BaseException) -> str:
-    if not isinstance(error, ssl.SSLError):
-        return str(error)
-    if isinstance(error, ssl.SSLCertVerificationError):
-        return f"certificate not trusted: {error.verify_message}"
-    if error.reason in _PLAIN_TEXT_ERRORS:
-        return "the port does not use TLS (plain http?)"
-    return f"TLS failed: {error.reason or error.strerror or 'closed during the handshake'}"
-
-
-_SCHEMES: Final = frozenset({"http", "https"})
-
-
-def proxy_of(address: Address) -> URL | None:
-    """Return the proxy for `address`, None if it is connected to directly; this machine always is.
-
-    `HTTPS_PROXY`, `HTTP_PROXY`, `ALL_PROXY` and `NO_PROXY` count, in lower case too. The URL can contain a password.
-    Raises `CallError` if the proxy is of a kind that is not supported.
-    """
-    proxies = getproxies_environment()
-    text = proxies.get(address.scheme) or proxies.get("all")
-    if not text or address.is_loopback or _bypasses_proxy(address, proxies.get("no", "")):
-        return None
-    try:
-        proxy = URL(text if "://" in text else f"http://{text}")
-        is_usable = proxy.scheme in _SCHEMES and bool(proxy.host)
-    except ValueError:
-        is_usable = False
-    if not is_usable:
-        raise CallError(Failure(Cause.PROXY, "only http:// and https:// proxies are supported"))
-    return proxy
-
-
-def _bypasses_proxy(address: Address, no_proxy: str) -> bool:
-    """Return whether `NO_PROXY` lists the host, its domain or its network, or is `*`."""
-    host = address.server_name.rstrip(".").lower()
-    for entry in re.split(r"[\s,]+", no_proxy.lower()):
-        name = entry.removesuffix(f":{address.port}").removeprefix("*").strip(".")
-        if entry == "*" or (name and f".{host}".endswith(f".{name}")):
-            return True
-        try:
-            if ip_address(host) in ip_network(name.strip("[]"), strict=False):
-                return True
-        except ValueError:
-            continue
-    return False
 
 
 _MAX_RETRY_AFTER_S: Final = 86_400.0

@@ -5,7 +5,7 @@ into the report of a member (`core/model/report.py`), live and in a replay alike
 """
 
 import random
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -15,7 +15,7 @@ from helios_desktop.core.model.messages import Body
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.core.sources.address import Address
-from helios_desktop.core.sources.check_results import CheckOptions, Steps
+from helios_desktop.core.sources.check_results import CheckOptions, CheckStep, Steps
 from helios_desktop.core.sources.credentials import OPAQUE_TOKEN_LIFE_S, Credentials, RefusedPasswords
 from helios_desktop.core.sources.reader import Reader
 from helios_desktop.core.sources.tls import Tls
@@ -151,6 +151,7 @@ class LocalAccess:
     key_file: str = ""
     username: str = ""
     password: str = field(repr=False, default="")
+    skips_verify: bool = False
 
 
 @dataclass(frozen=True)
@@ -162,7 +163,8 @@ class Source:
     reader:        translates what its sessions observe
     default_port:  if an address has none
     api_paths:     users copy these together with an address, so they are removed from it
-    check_steps:   its steps of the connection check, after address and TLS; None to wait for a session's first status
+    check_plan:    returns the steps of the connection check for an address, in order
+    check_steps:   runs those that `monitor/common_check_steps.py` does not have, or replaces them
     open_download: signs in to download what a server has recorded, without a session. Raises `CallError`
     needs_login:   whether nothing works without a password or token
     local_access:  takes the environment, and whether to search the files of this machine, too
@@ -173,6 +175,7 @@ class Source:
     name: str
     open_session: Callable[[Endpoint, SessionOptions], SourceSession]
     reader: Reader[Any] = field(kw_only=True)
+    check_plan: Callable[[Address], Sequence[CheckStep]] = field(kw_only=True)
     default_port: int = 0
     api_paths: tuple[str, ...] = ()
     check_steps: Callable[[Endpoint, CheckOptions], AbstractAsyncContextManager[Steps]] | None = None

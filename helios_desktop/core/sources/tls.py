@@ -15,6 +15,9 @@ HTTP_1: Final = "http/1.1"
 HTTP_2: Final = "h2"
 """The names of the protocols in ALPN."""
 
+NOT_VERIFIED: Final = "Certificates are not verified, so anyone on the network path can pose as this cluster."
+NOT_VERIFIED_ADVICE: Final = "Set a CA file instead of skipping the verification."
+
 _log = logging.getLogger(__name__)
 
 

@@ -208,6 +208,7 @@ class ConnectDialog(ModalDialog):
     def _address_changed(self) -> None:
         self.address_error.setVisible(False)
         addresses = self._read_addresses()
+        self.test.show_steps_of(addresses[0] if addresses else None)
         is_ssh = any(address.is_ssh for address in addresses)
         self.username.setPlaceholderText("Only if etcd has users; not for SSH" if is_ssh else "admin")
         plain = [address for address in addresses if not (address.is_encrypted or address.is_loopback)]
@@ -271,6 +272,9 @@ class ConnectDialog(ModalDialog):
                 field: QWidget = self.password
             case CheckStep.ADMIN:
                 field = self.username
+            case CheckStep.CLIENT_CERTIFICATE:
+                self.more.switch.setChecked(True)
+                field = self.more.cert_file
             case CheckStep.TLS if self.more.switch.isChecked():
                 field = self.more.ca_file
             case _:

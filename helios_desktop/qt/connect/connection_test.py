@@ -11,7 +11,7 @@ from PySide6.QtWidgets import QFrame, QPushButton, QSizePolicy, QVBoxLayout, QWi
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.formatting import latency_text, plain_numbers
 from helios_desktop.core.monitor.clock import make_clock
-from helios_desktop.core.monitor.connection_check import check
+from helios_desktop.core.monitor.connection_check import check, check_plan
 from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.check_results import CheckResult, CheckStep, Outcome, step_name
 from helios_desktop.core.system.tasks import Tasks
@@ -22,7 +22,6 @@ from helios_desktop.qt.widgets.painting import draw_text, draw_text_before
 
 Check = Callable[[ClusterConfig, Address], AsyncIterator[CheckResult]]
 """Tests one gateway of a cluster, and yields one result per step."""
-_STEPS: Final = tuple(CheckStep)
 _WATCH_S: Final = 1.0
 _ROW_PX: Final = 30
 INDENT: Final = 40
@@ -58,14 +57,13 @@ class ConnectionTest(QWidget):
         """The results by gateway, in the order of the tests."""
         self.button = QPushButton()
         self.title, self.summary = ElidedLabel("dim"), ElidedLabel("dim")
-        self.rows = {step: StepRow(step) for step in _STEPS}
+        self.rows = {step: StepRow(step) for step in CheckStep}
+        self._plan: Sequence[CheckStep] = ()
         self.failure = FailureBox()
         self._column = QVBoxLayout(self)
         self._column.setContentsMargins(0, 0, 0, 0)
         self._column.setSpacing(0)
-        for row in self.rows.values():
-            self._column.addWidget(row)
-        self._column.addWidget(self.failure)
+        self.show_steps_of(None)
         self.failure.copy.clicked.connect(lambda: QGuiApplication.clipboard().setText(plain_numbers(self.details)))
         self.button.setAutoDefault(False)
         self.button.clicked.connect(self._pressed)
@@ -87,6 +85,20 @@ class ConnectionTest(QWidget):
                 line = f"  {step_name(result.step)}: {result.outcome.value}. {result.text} {result.advice}"
                 lines.append(line.rstrip())
         return "\n".join(lines)
+
+    def show_steps_of(self, address: Address | None) -> None:
+        """List the steps that this address has; without one, those of a Helios gateway."""
+        plan = check_plan(address or Address("https", "", 0))
+        if plan == self._plan:
+            return
+        self._plan = plan
+        for step, row in self.rows.items():
+            self._column.addWidget(row)
+            row.setVisible(step in plan)
+        for position, step in enumerate(plan):
+            self._column.insertWidget(position, self.rows[step])
+        self._column.addWidget(self.failure)
+        self.resized.emit()
 
     def start(self, config: ClusterConfig) -> None:
         """Test all gateways of `config`, one after the other. Needs the running loop."""
@@ -121,6 +133,7 @@ class ConnectionTest(QWidget):
             raise
         self._end(self._summary(config.addresses, failed))
         if failed:
+            self.show_steps_of(failed[0])
             self._show(failed[0].name)
             first = next(one for one in self.results[failed[0].name] if one.outcome is Outcome.FAILED)
             self.failed.emit(first.step)
@@ -128,6 +141,7 @@ class ConnectionTest(QWidget):
     async def _test_gateway(self, config: ClusterConfig, address: Address) -> bool:
         """Return whether no step failed."""
         results = self.results[address.name] = []
+        self.show_steps_of(address)
         self._show(address.name)
         async for result in self._check(config, address):
             results.append(result)
@@ -140,7 +154,8 @@ class ConnectionTest(QWidget):
         self.title.show_line(f"Test of {gateway}")
         is_next = self.is_running
         first_failure = next((one for one in results.values() if one.outcome is Outcome.FAILED), None)
-        for step, row in self.rows.items():
+        for step in self._plan:
+            row = self.rows[step]
             row.show_result(results.get(step), is_next=is_next and step not in results)
             is_next = is_next and step in results
             row.setVisible(first_failure is None or first_failure.step is not step)
@@ -149,7 +164,7 @@ class ConnectionTest(QWidget):
         if first_failure is not None:
             self.failure.show_result(first_failure)
             self._column.removeWidget(self.failure)
-            self._column.insertWidget(_STEPS.index(first_failure.step), self.failure)
+            self._column.insertWidget(self._plan.index(first_failure.step), self.failure)
         if was_hidden is not self.failure.isHidden():
             self.resized.emit()
 

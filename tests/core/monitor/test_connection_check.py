@@ -20,7 +20,7 @@ from helios_desktop.core.monitor.connection_check import check
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.check_results import CheckResult, CheckStep, Outcome
 from helios_desktop.core.sources.credentials import Credentials
-from helios_desktop.core.sources.helios import client
+from helios_desktop.core.sources.helios import CHECK_PLAN, client
 from helios_desktop.core.sources.tls import Tls
 from helios_gateway.demo.embedded_gateway import embedded_gateway
 from helios_gateway.http.rest import AdminRoutes
@@ -56,7 +56,7 @@ async def checked(
             config, address, now_ns=time.time_ns, watch_s=watch_s, status_within_s=status_within_s
         )
     ]
-    assert [result.step for result in results] == list(CheckStep)
+    assert [result.step for result in results] == list(CHECK_PLAN)
     assert {result.gateway for result in results} == {address.host_and_port}
     for result in results:
         assert result.text.endswith(".")
@@ -314,7 +314,7 @@ async def test_connection_refused_skips_the_other_steps() -> None:
     assert outcomes(results) == "Fsssssssssss"
     assert results[CheckStep.ADDRESS].cause is Cause.REFUSED
     assert all(
-        "“Address” failed" in results[step].text for step in CheckStep if step not in {CheckStep.ADDRESS, *INDEPENDENT}
+        "“Address” failed" in results[step].text for step in CHECK_PLAN if step not in {CheckStep.ADDRESS, *INDEPENDENT}
     )
 
 

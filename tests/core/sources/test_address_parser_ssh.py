@@ -4,9 +4,10 @@ from dataclasses import replace
 
 import pytest
 
-from helios_desktop.core.config.cluster_config import CertificateFiles, with_tls
+from helios_desktop.core.config.cluster_config import with_tls
 from helios_desktop.core.sources.address import Address, AddressError
 from helios_desktop.core.sources.address_parser import parse_address, parse_addresses
+from helios_desktop.core.sources.tls import Tls
 
 
 @pytest.mark.parametrize(
@@ -22,7 +23,7 @@ def test_ssh_address_is_parsed_and_survives_a_round_trip(text: str, address: Add
     assert parse_address(text) == address
     assert parse_addresses(str(address)) == (address,)
     assert address.is_encrypted
-    assert with_tls([address], CertificateFiles("ca.crt")) == (address,)
+    assert with_tls([address], Tls("ca.crt")) == (address,)
 
 
 def test_user_and_port_of_the_first_host_apply_to_those_without_a_scheme() -> None:

@@ -56,12 +56,16 @@ def test_token_that_resembles_a_header_is_unchanged(token: str) -> None:
 @pytest.mark.parametrize(
     ("cause", "detail", "next_step"),
     [
-        (Cause.TLS, "the member requires a client certificate", "Set a client certificate and its key."),
+        (
+            Cause.TLS,
+            "the member requires a client certificate",
+            "Set a client certificate and its key (--cert, --key).",
+        ),
         (Cause.TLS, "certificate not trusted: certificate has expired", "Renew the certificate of the member."),
         (
             Cause.UNREACHABLE,
             "closed without a response; the port may require https",
-            "If the port requires TLS, use https://, or etcds:// for etcd.",
+            "If the port requires TLS, use https://. For etcd, write etcd://HOST:PORT.",
         ),
     ],
 )

@@ -68,7 +68,7 @@ def test_required_fields_give_a_configuration(asked: Asked) -> None:
     ("address", "words"),
     [
         ("", "The address is empty"),
-        ("what<is>this", "not a gateway address"),
+        ("what<is>this", "not a server address"),
         ("ftp://host:1", "Unsupported scheme"),
         ("https://host:1/?token=abc", "must not contain a token"),
         ("https://me:pw@host:1", "must not contain a username"),

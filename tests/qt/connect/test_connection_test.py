@@ -14,6 +14,7 @@ from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.check_results import CheckResult, CheckStep, Outcome
+from helios_desktop.core.sources.helios import CHECK_PLAN
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.connect.connection_test import Check, ConnectionTest, check_briefly
@@ -274,7 +275,7 @@ async def test_a_real_gateway_passes_all_steps(qapp: QApplication, host: FakeHos
         bench.press()
         await until(lambda: not bench.test.is_running)
         assert bench.test.summary.accessibleName() == "This server passed the test"
-        assert {result.step for result in bench.test.results[gateway.url.removeprefix("http://")]} == set(CheckStep)
+        assert {result.step for result in bench.test.results[gateway.url.removeprefix("http://")]} == set(CHECK_PLAN)
         assert gateway.password not in bench.test.details
         await bench.close()
         assert bench.failures == []

@@ -5,6 +5,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Final
 
+from helios_desktop.core.sources.address import etcd_endpoints
 from helios_desktop.core.sources.etcd.distributions import DEFAULT_PORT
 from helios_desktop.core.sources.source import LocalAccess
 
@@ -16,7 +17,6 @@ _CERTIFICATES: Final = (
     (f"{_K3S}/server-ca.crt", f"{_K3S}/client.crt", f"{_K3S}/client.key"),
 )
 """CA, client certificate and key, as their documentation passes them to etcdctl."""
-_SCHEMES: Final = {"http": "etcd", "https": "etcds"}
 
 
 def local_access(environment: Mapping[str, str], searches_files: bool) -> LocalAccess:
@@ -26,12 +26,13 @@ def local_access(environment: Mapping[str, str], searches_files: bool) -> LocalA
     """
     username, has_password, password = environment.get("ETCDCTL_USER", "").partition(":")
     access = LocalAccess(
-        ",".join(_address(endpoint) for endpoint in environment.get("ETCDCTL_ENDPOINTS", _ENDPOINT).split(",")),
+        etcd_endpoints(environment.get("ETCDCTL_ENDPOINTS", _ENDPOINT)),
         environment.get("ETCDCTL_CACERT", ""),
         environment.get("ETCDCTL_CERT", ""),
         environment.get("ETCDCTL_KEY", ""),
         username,
         password if has_password else environment.get("ETCDCTL_PASSWORD", ""),
+        environment.get("ETCDCTL_INSECURE_SKIP_TLS_VERIFY", "").lower() in {"1", "t", "true"},
     )
     if not searches_files or access.ca_file or access.cert_file or "ETCDCTL_ENDPOINTS" in environment:
         return access
@@ -39,8 +40,3 @@ def local_access(environment: Mapping[str, str], searches_files: bool) -> LocalA
         if os.path.exists(ca_file):  # noqa: PTH110 - `Path.exists` raises an error for a folder without permission
             return replace(access, ca_file=ca_file, cert_file=cert_file, key_file=key_file)
     return access
-
-
-def _address(endpoint: str) -> str:
-    scheme, separator, rest = endpoint.strip().partition("://")
-    return f"{_SCHEMES.get(scheme, scheme)}://{rest}" if separator else f"etcd://{scheme}"

@@ -4,112 +4,177 @@ import asyncio
 import contextlib
 import ssl
 import time
-from collections.abc import Sequence
-from dataclasses import dataclass, replace
-from typing import Final
+from collections.abc import Awaitable, Callable, Iterable, Sequence
+from dataclasses import dataclass
+from typing import Final, NamedTuple
 
-from helios_desktop.core.sources.address import Address, AddressError, split_location
-from helios_desktop.core.sources.etcd.distributions import DEFAULT_PORT, METRICS_PORTS
+from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.sources.address import Address, AddressError, socket_address, split_location
+from helios_desktop.core.sources.etcd.distributions import DEFAULT_PORT, METRICS_PORTS, MetricsPort
 from helios_desktop.core.sources.etcd.responses import Member, split_url
 from helios_desktop.core.sources.failures import CallError, Failure
-from helios_desktop.core.sources.http import failure_of_error
+from helios_desktop.core.sources.network_errors import CONNECT_ERRORS, failure_of_error
+from helios_desktop.core.sources.proxies import proxy_of
 from helios_desktop.core.sources.source import Endpoint
+from helios_desktop.core.sources.streams import certificate_of, open_stream
+from helios_desktop.core.sources.tls import HTTP_1, HTTP_2
+from helios_desktop.core.sources.tls_diagnosis import EXPIRED, diagnose, diagnose_closed
 
 _HANDSHAKE_TIMEOUT_S: Final = 3.0
-_X509_EXPIRED: Final = 10
+_NEW_STREAM_S: Final = 5.0
+"""A stream that is older has passed the handshake, so TLS is not why it ended."""
+TLS_PAUSE_S: Final = 5.0
+"""How long a failure of TLS stands unless the files change. A member logs each failed handshake."""
 
 
 @dataclass(frozen=True)
 class DirectStream:
     """See `Stream`."""
 
-    address: Address
     may_carry_secrets: bool
+    find_cause: Callable[[BaseException | None], Awaitable[Failure]]
 
     async def explain(self, error: BaseException | None) -> Failure:
         """See `Stream`."""
-        return failure_of_error(error if isinstance(error, OSError) else ConnectionResetError("closed"), self.address)
+        return await self.find_cause(error)
+
+
+class _TlsFailure(NamedTuple):
+    failure: Failure
+    context: ssl.SSLContext | None
+    until_s: float
 
 
 class DirectRoute:
-    """See `Route`."""
+    """See `Route`. It connects over TCP, through an HTTP proxy, or to a unix socket."""
 
     keeps_streams = False
 
     def __init__(self, endpoint: Endpoint) -> None:
         self._endpoint = endpoint
+        self._address = endpoint.address
+        self._tls = endpoint.tls
+        self._tls_failures: dict[Address, _TlsFailure] = {}
 
     async def prepare(self) -> None:
         """Do nothing."""
 
     async def open_api(self, protocol: asyncio.Protocol) -> DirectStream:
         """See `Route`."""
-        return await self._open(self._endpoint.address, protocol, "h2")
+        return await self._open(self._address, protocol, HTTP_2)
 
     def metrics_ports(self) -> Sequence[Address]:
-        """Return the client port, and the metrics ports of all distributions."""
-        address = self._endpoint.address
-        if self._endpoint.metrics_port:
-            return (replace(address, port=self._endpoint.metrics_port),)
-        others = (replace(address, scheme="https" if tls else "http", port=port) for port, tls in METRICS_PORTS)
-        return (address, *(other for other in others if address.is_encrypted or not other.is_encrypted))
+        """Return the port that the user has set, or else the client port and the metrics ports of all distributions."""
+        address, chosen = self._address, self._endpoint.metrics_port
+        host = "localhost" if address.is_socket else address.host
+        ports = (
+            (MetricsPort(chosen, is_encrypted=True), MetricsPort(chosen, is_encrypted=False))
+            if chosen
+            else METRICS_PORTS
+        )
+        others = [
+            Address("https" if is_encrypted else "http", host, port, source=address.source)
+            for port, is_encrypted in ports
+            if address.is_encrypted or not is_encrypted
+        ]
+        return others if chosen else (address, *others)
 
     async def open_metrics(self, port: Address, protocol: asyncio.Protocol) -> DirectStream:
         """See `Route`."""
-        return await self._open(port, protocol, "http/1.1")
+        return await self._open(port, protocol, HTTP_1)
 
     async def _open(self, address: Address, protocol: asyncio.Protocol, alpn: str) -> DirectStream:
+        context = None
         try:
-            transport = await self._connect(address, protocol, alpn)
-        except (OSError, UnicodeError) as error:
-            raise CallError(failure_of_error(error, address)) from None
-        is_local = Address("http", transport.get_extra_info("peername")[0], 0).is_loopback
-        return DirectStream(address, address.is_encrypted or is_local or self._endpoint.allows_plain_text)
+            context = self._tls.context(alpn) if address.is_encrypted else None
+            known = self._tls_failures.get(address)
+            if known is not None and known.context is context and time.monotonic() < known.until_s:
+                raise CallError(known.failure)
+            transport = await open_stream(address, protocol, context, self._tls.name_of(address))
+        except CONNECT_ERRORS as error:
+            raise CallError(self._remember(await diagnose(error, address, self._tls), address, context)) from None
+        opened_s = time.monotonic()
 
-    async def _connect(self, address: Address, protocol: asyncio.Protocol, alpn: str) -> asyncio.Transport:
-        tls = self._endpoint.tls.context(alpn) if address.is_encrypted else None
-        name = self._endpoint.tls.name_of(address) if tls else None
-        transport, _protocol = await asyncio.get_running_loop().create_connection(
-            lambda: protocol, address.host, address.port, ssl=tls, server_hostname=name
-        )
-        return transport
+        async def explain(error: BaseException | None) -> Failure:
+            failure = None
+            if time.monotonic() - opened_s < _NEW_STREAM_S:
+                failure = await diagnose_closed(address, self._tls, alpn)
+            failure = failure or failure_of_error(
+                error if isinstance(error, OSError) else ConnectionResetError(), address
+            )
+            return self._remember(failure, address, context)
+
+        is_private = address.is_encrypted or _stays_on_this_machine(address, transport)
+        return DirectStream(is_private or self._endpoint.allows_plain_text, explain)
+
+    def _remember(self, failure: Failure, address: Address, context: ssl.SSLContext | None) -> Failure:
+        if failure.cause is Cause.TLS:
+            self._tls_failures[address] = _TlsFailure(failure, context, time.monotonic() + TLS_PAUSE_S)
+        return failure
 
     async def measure_connect(self, timeout_s: float) -> float | None:
-        """Return how many seconds a TCP handshake takes, which the system completes without the member's process."""
-        since_s, address = time.monotonic(), self._endpoint.address
+        """Return how many seconds a TCP handshake takes, which the system completes without the member's process.
+
+        Return None if there is a proxy.
+        """
+        if proxy_of(self._address) is not None:
+            return None
+        since_s = time.monotonic()
         try:
             async with asyncio.timeout(timeout_s):
-                transport = await self._connect(replace(address, scheme="http"), asyncio.Protocol(), "")
-        except (OSError, UnicodeError) as error:
-            raise CallError(failure_of_error(error, address)) from None
+                transport = await open_stream(self._address, asyncio.Protocol())
+        except CONNECT_ERRORS as error:
+            raise CallError(failure_of_error(error, self._address)) from None
         transport.abort()
         return time.monotonic() - since_s
 
     async def read_certificate_expiry(self) -> int | None:
         """See `Route`. It takes a handshake, because the open connection can be older than the certificate."""
-        address = self._endpoint.address
+        address, tls = self._address, self._tls
         if not address.is_encrypted:
             return None
         try:
             async with asyncio.timeout(_HANDSHAKE_TIMEOUT_S):
-                transport = await self._connect(address, asyncio.Protocol(), "h2")
-        except OSError as error:
-            if isinstance(error, ssl.SSLCertVerificationError) and error.verify_code == _X509_EXPIRED:
+                transport = await open_stream(address, asyncio.Protocol(), tls.context(HTTP_2), tls.name_of(address))
+        except CONNECT_ERRORS as error:
+            if isinstance(error, ssl.SSLCertVerificationError) and error.verify_code == EXPIRED:
                 return 0
             raise CallError(failure_of_error(error, address)) from None
-        certificate = transport.get_extra_info("peercert")
+        certificate = certificate_of(transport)
         transport.abort()
-        return int(ssl.cert_time_to_seconds(certificate["notAfter"])) if certificate else None
+        return None if certificate is None else certificate.expires_s
 
     def addresses_of(self, member: Member) -> Sequence[Address]:
-        """Return the client URLs of a member. A member cannot turn TLS off."""
-        found = []
-        for url in member.client_urls:
-            scheme, host_and_port = split_url(url)
-            with contextlib.suppress(AddressError):
-                host, port, _path = split_location(host_and_port)
-                found.append(Address("https" if scheme == "https" else "http", host, port or DEFAULT_PORT, "", "etcd"))
-        return [address for address in found if address.is_encrypted is self._endpoint.address.is_encrypted]
+        """Return the client URLs of a member. It cannot turn TLS off, and only a local one can name a socket."""
+        peers = _addresses(member.peer_urls)
+        is_local = self._address.is_loopback and bool(peers) and all(peer.is_loopback for peer in peers)
+        return [
+            address
+            for address in _addresses(member.client_urls)
+            if address.is_encrypted is self._address.is_encrypted and (is_local or not address.is_socket)
+        ]
 
     async def close(self) -> None:
         """Do nothing: the streams belong to the client."""
+
+
+def _stays_on_this_machine(address: Address, transport: asyncio.Transport) -> bool:
+    """Any name, even localhost, can belong to another machine, and a local proxy forwards to one."""
+    if address.is_socket:
+        return True
+    peer = transport.get_extra_info("peername")
+    return proxy_of(address) is None and peer is not None and Address("http", peer[0], 0).is_loopback
+
+
+def _addresses(urls: Iterable[str]) -> list[Address]:
+    """Return those of a member's URLs that are valid."""
+    found = []
+    for url in urls:
+        with contextlib.suppress(AddressError):
+            address = socket_address(url, "etcd")
+            if address is None:
+                scheme, host_and_port = split_url(url)
+                host, port, _path = split_location(host_and_port)
+                address = Address("https" if scheme == "https" else "http", host, port or DEFAULT_PORT, "", "etcd")
+            found.append(address)
+    return found

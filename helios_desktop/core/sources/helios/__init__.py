@@ -6,10 +6,25 @@ aiohttp takes 0.2 s to import, so whatever connects is imported when it is neede
 from contextlib import AbstractAsyncContextManager
 from typing import Final
 
-from helios_desktop.core.sources.check_results import CheckOptions, Steps
+from helios_desktop.core.sources.check_results import CheckOptions, CheckStep, Steps
 from helios_desktop.core.sources.helios.reader import READER
 from helios_desktop.core.sources.helios.rest import LOGIN_PATHS, SOCKET_PATH, RestCall
 from helios_desktop.core.sources.source import Download, Endpoint, SessionOptions, Source, SourceSession
+
+CHECK_PLAN: Final = (
+    CheckStep.ADDRESS,
+    CheckStep.TLS,
+    CheckStep.HTTP,
+    CheckStep.LOGIN,
+    CheckStep.CREDENTIALS,
+    CheckStep.ADMIN,
+    CheckStep.SOCKET,
+    CheckStep.STATUS,
+    CheckStep.DIALECT,
+    CheckStep.CLOCK,
+    CheckStep.KINDS,
+    CheckStep.LIMIT,
+)
 
 
 def _open_session(endpoint: Endpoint, options: SessionOptions) -> SourceSession:
@@ -35,6 +50,7 @@ HELIOS: Final = Source(
     _open_session,
     reader=READER,
     api_paths=(SOCKET_PATH, *LOGIN_PATHS, *RestCall),
+    check_plan=lambda _address: CHECK_PLAN,
     check_steps=_check_steps,
     open_download=_open_download,
     max_bytes_per_minute=500_000_000,  # 5 000 messages per second are less than half of that

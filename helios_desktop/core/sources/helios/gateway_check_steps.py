@@ -223,7 +223,6 @@ class RestChecks:
         self._address = endpoint.address
         self._gateway = gateway
         self._now_ns = options.now_ns
-        self._other_source = options.other_source
         self._login: LoginAnswer | None = None
         self._rejected_login: Failure | None = None
         self._responses = 0
@@ -242,11 +241,10 @@ class RestChecks:
         failure = self._failure_of(response)
         if response.status >= 500 or 300 <= response.status < 400:
             return failed(failure)
-        other = self._other_source
-        if response.status in _NOT_FOUND and not other:
+        if response.status in _NOT_FOUND:
             return ok("Response received. The next steps show whether this is a gateway.")
-        advice = f"If this is {other}, use {other}://{self._address.host_and_port}."
-        return note(f"Unexpected response instead of 401: {failure.detail}.", advice if other else "")
+        advice = f"If this is etcd, use etcd://{self._address.host_and_port}."
+        return note(f"Unexpected response instead of 401: {failure.detail}.", advice)
 
     async def try_login(self) -> Verdict:
         """Find the login path, and log in. A rejected login is reported by the next step."""

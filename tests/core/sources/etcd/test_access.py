@@ -19,7 +19,7 @@ def test_etcdctl_variables_are_read() -> None:
         "ETCDCTL_USER": "root:secret:word",
     }
     found = local_access(variables, True)
-    addresses = "etcds://one:2379,etcd://two:2379,etcd://three:2379"
+    addresses = "etcds://one:2379,etcd://two:2379,etcd+http://three:2379"
     assert found == LocalAccess(addresses, "ca.crt", "client.crt", "client.key", "root", "secret:word")
     assert local_access({"ETCDCTL_USER": "root", "ETCDCTL_PASSWORD": "other"}, True).password == "other"
 

@@ -9,7 +9,8 @@ from grpclib.const import Status
 from grpclib.exceptions import GRPCError
 
 from helios_desktop.core.model.observation import Cause, Phase
-from helios_desktop.core.monitor.common_check_steps import try_session
+from helios_desktop.core.monitor.common_check_steps import prepare_steps
+from helios_desktop.core.sources.check_results import CheckStep
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.etcd.calls import Call
 from helios_desktop.core.sources.etcd.channel import MAX_RESPONSE_BYTES
@@ -135,8 +136,12 @@ async def test_other_grpc_server_is_rejected(reply: Reply) -> None:
 
 
 async def test_check_of_a_learner_counts_no_members() -> None:
-    async with FakeMember({**status_of(2), "isLearner": True}).serving() as member:
-        found = await try_session(member.endpoint(), time.time_ns, 60)
+    async with (
+        FakeMember({**status_of(2), "isLearner": True}).serving() as member,
+        prepare_steps(member.endpoint(), time.time_ns, watch_s=0, status_s=60) as steps,
+    ):
+        await steps[CheckStep.MEMBER_STATUS]()
+        found = await steps[CheckStep.MEMBERS]()
     assert (found.text, found.advice) == (
         "1 is a learner, and does not know the other members.",
         "Connect to a voting member.",

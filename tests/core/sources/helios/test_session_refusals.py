@@ -116,7 +116,7 @@ async def test_tls_to_a_plain_http_port_is_reported() -> None:
     ):
         change = await watcher.until_phase(Phase.BACKOFF)
     assert change.cause is Cause.TLS
-    assert change.detail == f"127.0.0.1:{address.port}: the port does not use TLS (plain http?)"
+    assert change.detail == f"127.0.0.1:{address.port}: the port does not use TLS"
 
 
 def serving_context(authority: trustme.CA) -> ssl.SSLContext:

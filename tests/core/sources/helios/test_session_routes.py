@@ -22,7 +22,7 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.failures import CallError
 from helios_desktop.core.sources.helios import client as calls
 from helios_desktop.core.sources.helios.rest import RECORDING_PATH
-from helios_desktop.core.sources.http import proxy_of
+from helios_desktop.core.sources.proxies import proxy_of
 from tests.core.sources.helios.small_gateway import SmallGateway, served, watched
 from tests.trust import trusting
 
