@@ -42,6 +42,18 @@ GROUPS: Final[dict[str, tuple[str, tuple[Cause, ...]]]] = {
             Cause.PLAIN_TEXT,
         ),
     ),
+    "SSH": (
+        "A refused or cancelled login is not repeated until you reconnect. [etcd](etcd.md) says what a node needs.",
+        (
+            Cause.SSH_UNREACHABLE,
+            Cause.SSH_DENIED,
+            Cause.SSH_HOST_KEY,
+            Cause.SSH_CANCELLED,
+            Cause.SSH_UNUSABLE,
+            Cause.SUDO,
+            Cause.NO_ETCD,
+        ),
+    ),
     "No messages received": (
         "The connection is open. First check that the topic is turned on under *Topics*, above the timeline.",
         (

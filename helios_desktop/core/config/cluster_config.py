@@ -71,6 +71,7 @@ class ClusterConfig:
             self.login_path,
             self.metrics_port,
             self.ask,
+            self.addresses,
         )
 
     @property

@@ -104,6 +104,13 @@ class Cause(StrEnum):
     SOCKET_BLOCKED = "socket_blocked"  # REST works, but a proxy blocks WebSockets
     MESSAGE_TOO_BIG = "message_too_big"  # a message exceeded our size limit
     TOO_MUCH_DATA = "too_much_data"  # the server exceeded what it can add to the journal per minute
+    SSH_UNREACHABLE = "ssh_unreachable"  # SSH could not connect, or lost its connection
+    SSH_DENIED = "ssh_denied"  # the machine has refused the login
+    SSH_HOST_KEY = "ssh_host_key"  # the machine's key has changed, or is unknown
+    SSH_CANCELLED = "ssh_cancelled"  # the user has declined a question
+    SSH_UNUSABLE = "ssh_unusable"  # a program is missing at either end, or its configuration prevents this use
+    SUDO = "sudo"  # sudo has refused
+    NO_ETCD = "no_etcd"  # the login works, but the machine has no sign of etcd
     SLEPT = "slept"  # this machine was asleep, or the program was frozen
     INTERNAL_ERROR = "internal_error"  # an unexpected exception in this program
 

@@ -9,6 +9,9 @@ SERVER: Final = "gateway"
 """The default for `{server}` in the messages."""
 MEMBER: Final = "member"
 MAX_DETAIL_CHARACTERS: Final = 200
+_OWN_FILES: Final = (
+    "Or set a CA file, a client certificate and its key on this machine: SSH then only forwards the port."
+)
 
 _MESSAGES: Final[dict[Cause, tuple[str, str]]] = {
     Cause.NONE: ("", ""),
@@ -104,6 +107,28 @@ _MESSAGES: Final[dict[Cause, tuple[str, str]]] = {
         "Disconnected: the {server} sent more data than the limit.",
         "It reconnects after a pause. No working {server} sends that much: check its log, and who controls it.",
     ),
+    Cause.SSH_UNREACHABLE: (
+        "SSH connection failed, so the state of the {server} is unknown.",
+        "Check that the machine is running, and that `ssh` reaches it in a terminal.",
+    ),
+    Cause.SSH_DENIED: (
+        "SSH login failed.",
+        "Check the user (ssh://USER@HOST) and your key (`ssh-add -l`), then reconnect.",
+    ),
+    Cause.SSH_HOST_KEY: (
+        "SSH host key not trusted.",
+        "Log in once with `ssh` in a terminal, as the user that runs this program, and check the fingerprint.",
+    ),
+    Cause.SSH_CANCELLED: ("SSH login cancelled.", "Reconnect to be asked again."),
+    Cause.SSH_UNUSABLE: ("SSH cannot be used.", "Check that `ssh HOST true` works in a terminal, then reconnect."),
+    Cause.SUDO: (
+        "SSH works, but sudo failed, and only root can read etcd's key.",
+        f"Use an account that can run `sudo bash`. {_OWN_FILES}",
+    ),
+    Cause.NO_ETCD: (
+        "SSH works, but no etcd was found on this machine.",
+        "Name a control plane node. For another port than the usual one, use ssh://HOST/127.0.0.1:PORT.",
+    ),
     Cause.SLEPT: (
         "Disconnected: this machine was asleep or frozen.",
         "It reconnects by itself; the missing time shows as a gap.",
@@ -122,6 +147,22 @@ _MEMBER_MESSAGES: Final = {
 _RENEWAL: Final = "The new file is used without a restart."
 _CLOCK: Final = "Check the clock of this machine, and of the one that issued the certificate."
 _NEXT_STEPS: Final = {
+    "ssh is not installed": "Install the OpenSSH client (openssh-client).",
+    "has changed": (
+        "Someone may be intercepting the connection. If the machine was reinstalled, remove its old key with "
+        "`ssh-keygen -R HOST`, and reconnect."
+    ),
+    "no user to ask:": "Use a key without a passphrase or in ssh-agent, and add each host to known_hosts.",
+    "it needs a password": f"Run this in a terminal, or allow the account sudo without a password. {_OWN_FILES}",
+    "wrong password for sudo": "Reconnect to enter it again.",
+    "requiretty": f"Add `Defaults:USER !requiretty` to sudoers. {_OWN_FILES}",
+    "has no openssl": f"Install openssl there. {_OWN_FILES}",
+    "has no bash": f"Install bash there. {_OWN_FILES}",
+    "sshd refused another session": "Set MaxSessions to at least 3 in its sshd_config, then reconnect.",
+    "the node's client certificate": "Renew it on the node, as with `kubeadm certs renew all`. It is used at once.",
+    "by the node's CA": "Check the certificates of etcd on the node, and renew them if they have expired.",
+    "the node has the certificates": "Check the port, or remove the files of the earlier installation.",
+    "no certificates in a known place": "Set a CA file, a client certificate and its key: SSH then forwards the port.",
     "requires a client certificate": "Set a client certificate and its key (--cert, --key).",
     "renewed client certificate": _RENEWAL,
     "your client certificate expired": f"Renew it. {_RENEWAL}",

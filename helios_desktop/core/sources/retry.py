@@ -18,6 +18,11 @@ _NEEDS_USER: Final = frozenset(
         Cause.PLAIN_TEXT,
         Cause.LOGIN_EXPIRED,
         Cause.REVOKED,
+        Cause.SSH_DENIED,
+        Cause.SSH_HOST_KEY,
+        Cause.SSH_CANCELLED,
+        Cause.SSH_UNUSABLE,
+        Cause.SUDO,
     }
 )
 

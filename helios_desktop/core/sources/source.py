@@ -53,6 +53,7 @@ class Endpoint:
     login_path:          tried before the known paths if it is not empty
     metrics_port:        where the server has its metrics, 0 to try the usual ports
     ask:                 None if there is no user to ask, as in a service
+    cluster:             the addresses that the user gave. Endpoints with the same ones share SSH logins and answers
     """
 
     address: Address
@@ -63,6 +64,7 @@ class Endpoint:
     login_path: str = ""
     metrics_port: int = 0
     ask: Ask | None = None
+    cluster: tuple[Address, ...] = ()
 
     @property
     def may_send_secrets(self) -> bool:

@@ -59,6 +59,9 @@ class DirectRoute:
     async def prepare(self) -> None:
         """Do nothing."""
 
+    def retry_now(self) -> None:
+        """Do nothing."""
+
     async def open_api(self, protocol: asyncio.Protocol) -> DirectStream:
         """See `Route`."""
         return await self._open(self._address, protocol, HTTP_2)

@@ -33,6 +33,9 @@ class Route(Protocol):
     async def prepare(self) -> None:
         """Return when streams can be opened. It has no time limit, because the user may have to answer a question."""
 
+    def retry_now(self) -> None:
+        """Let the next `prepare` skip its backoff, and try again what was refused or cancelled."""
+
     async def open_api(self, protocol: asyncio.Protocol) -> Stream:
         """Connect `protocol` to the client port, for HTTP/2."""
 

@@ -67,7 +67,7 @@ MEASURE_PERIOD_NS: Final = 10 * NS
 FIRST_SEARCH_PAUSE_NS: Final = 2 * NS
 MAX_SEARCH_PAUSE_NS: Final = 3_600 * NS
 """If no port has the metrics, the pause until they are searched again doubles up to this. A member logs each try."""
-_PASSING: Final = frozenset({Cause.TIMEOUT, Cause.UNREACHABLE, Cause.REFUSED})
+_PASSING: Final = frozenset({Cause.TIMEOUT, Cause.UNREACHABLE, Cause.REFUSED, Cause.SSH_UNREACHABLE})
 _MAY_HAVE_METRICS: Final = frozenset({Cause.NONE, Cause.ASKED, Cause.TIMEOUT, Cause.NO_RESPONSE})
 
 _log = logging.getLogger(__name__)
@@ -184,6 +184,8 @@ class EtcdSession:
         """Poll now, also after a rejection."""
         if self._phase is not Phase.LIVE and not self._is_stopping:
             self._announce(Phase.CONNECTING, Failure(Cause.ASKED))
+            if self._link is not None:
+                self._link.route.retry_now()
             self._wake_up.set()
 
     def disconnect(self) -> None:

@@ -1,0 +1,308 @@
+"""The route to a member through SSH.
+
+A member that was found in the member list gets a login of its own, so that it stays visible if the user's machine
+fails. If that login has never worked, the route goes through another machine.
+"""
+
+import asyncio
+import contextlib
+import time
+from collections import defaultdict
+from collections.abc import Sequence
+from dataclasses import dataclass, field, replace
+from typing import Final
+
+from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.sources.address import Address, AddressError, split_location
+from helios_desktop.core.sources.etcd.distributions import DEFAULT_PORT, METRICS_PORTS, MetricsPort
+from helios_desktop.core.sources.etcd.responses import Member, split_url
+from helios_desktop.core.sources.etcd.ssh_site import Site, visit
+from helios_desktop.core.sources.failures import CallError, Failure, detail_of
+from helios_desktop.core.sources.network_errors import failure_of_error
+from helios_desktop.core.sources.retry import MAX_BACKOFF_S, needs_user
+from helios_desktop.core.sources.source import Endpoint
+from helios_desktop.core.sources.ssh.machine import Attempts, Machine, Machines, PasswordNeededError
+from helios_desktop.core.sources.ssh.master import Channel
+from helios_desktop.core.sources.tls import HTTP_1, HTTP_2
+
+_FREE_STREAMS: Final = 3
+_FORGET_STREAMS_S: Final = 4 * MAX_BACKOFF_S
+_CLOSED: Final = Failure(Cause.UNREACHABLE, "etcd closed the connection")
+
+
+@dataclass
+class _Port:
+    """The streams to one port. Each new one adds lines to the auth log, so they are spaced out if none lasts.
+
+    failure: why the last one has ended
+    """
+
+    streams: list["SshStream"] = field(default_factory=list)
+    failure: Failure = _CLOSED
+    count: int = 0
+    last_s: float = 0.0
+
+    def count_stream(self) -> None:
+        """Raise `CallError` if it is too early for another stream."""
+        self.streams = [stream for stream in self.streams if stream.channel.is_open]
+        waited_s = time.monotonic() - self.last_s
+        if self.streams or waited_s > _FORGET_STREAMS_S:
+            self.count = 0
+        if self.count >= _FREE_STREAMS and waited_s < min(MAX_BACKOFF_S, 2 ** min(self.count - 1, 10)):
+            raise CallError(self.failure)
+        self.count, self.last_s = self.count + 1, time.monotonic()
+
+
+@dataclass
+class SshStream:
+    """See `Stream`."""
+
+    site: Site
+    port: _Port
+    address: Address
+    channel: Channel
+    transport: asyncio.Transport
+    may_carry_secrets: bool
+
+    async def explain(self, error: BaseException | None) -> Failure:
+        """See `Stream`. The reason arrives after the end of the stream."""
+        try:
+            failure = self.site.tls_failure(await self.channel.finish())
+            if failure is None and self.address.is_encrypted and isinstance(error, OSError):
+                failure = failure_of_error(error, self.address)
+        except CallError as ended:
+            failure = ended.failure
+        self.port.failure = failure or _CLOSED
+        if failure is None and self.port.count > 1 and self.site.distribution is None and not self.address.is_encrypted:
+            detail = f"{self.site.machine.name} has no certificates in a known place, and etcd closes plain connections"
+            self.port.failure = Failure(Cause.TLS, detail)
+        return self.port.failure
+
+
+class SshRoute:
+    """See `Route`.
+
+    site: the login that it uses; None before `prepare` has succeeded
+    """
+
+    keeps_streams = True
+
+    def __init__(self, endpoint: Endpoint) -> None:
+        self.site: Site | None = None
+        self._endpoint = endpoint
+        self._address = endpoint.address
+        self._target, self._target_port = endpoint.address.ssh_target
+        self._has_own_files = bool(endpoint.tls.ca_file or endpoint.tls.cert_file)
+        self._machines = Machines.acquire(endpoint, self)
+        self._named = self._machines.use(self, self._address)
+        self._own: Machine | None = None
+        """The member's machine, once it has been looked for."""
+        self._has_own_worked = False
+        self._has_connected = False
+        self._is_down = False
+        self._visits: defaultdict[Machine, Attempts] = defaultdict(Attempts)
+        self._ports: defaultdict[int, _Port] = defaultdict(_Port)
+        self._preparing = asyncio.Lock()
+
+    @property
+    def port(self) -> int:
+        """The member's client port."""
+        return self._target_port or (DEFAULT_PORT if self.site is None else self.site.default_port)
+
+    async def prepare(self) -> None:
+        """Log in and find the certificates, unless that is done."""
+        async with self._preparing:
+            site = self.site
+            if site is not None and site.master.failure is None:
+                if not self._is_down or (site.is_local and site.distribution is not None):
+                    return
+                # If the member has started, its machine may have, too; or it may have just been installed.
+                await self.locate()
+                if self._own is not None and not _is_final(self._own.logins.failure):
+                    self._own.logins.reset()
+            self.site = None
+            self.site = await self._choose_site()
+
+    def retry_now(self) -> None:
+        """See `Route`."""
+        self._visits.clear()
+        self._ports.clear()
+        for machine in (self._named, self._own or self._named):
+            machine.logins.reset()
+
+    async def log_in(self) -> Machine:
+        """Log in to the member's machine, or to another one if that has never worked. Return which it is."""
+        own = self._own = self._own or await self._find_own_machine()
+        try:
+            await own.log_in()
+        except CallError as error:
+            return await self._log_in_elsewhere(own, error.failure)
+        return own
+
+    async def _find_own_machine(self) -> Machine:
+        if not self._target or Address("http", self._target, 0).is_loopback:
+            return self._named
+        for machine in list(self._machines):
+            with contextlib.suppress(CallError):
+                if machine.master is not None and not machine.peer and await machine.has_address(self._target):
+                    return self._machines.use(self, machine.address)
+        return self._machines.use(self, self._address, self._target)
+
+    async def _log_in_elsewhere(self, own: Machine, failure: Failure) -> Machine:
+        if self._has_own_worked or not own.peer:
+            raise CallError(failure)
+        others = [one for one in self._machines if one.master is not None and one.has_served and one is not own]
+        other = self._named if self._named in others or not others else others[0]
+        try:
+            await self._machines.use(self, other.address, other.peer).log_in()
+        except CallError as error:
+            raise CallError(error.failure if _is_final(failure) else failure) from None
+        return other
+
+    async def _choose_site(self) -> Site:
+        machine = await self.log_in()
+        try:
+            site = await self._visit(machine)
+        except CallError as error:
+            if machine is not self._own:
+                raise
+            site = await self._visit(await self._log_in_elsewhere(machine, error.failure))
+        self._has_own_worked |= site.machine is self._own
+        site.machine.has_served = True
+        return site
+
+    async def _visit(self, machine: Machine) -> Site:
+        with self._visits[machine].attempt():
+            site = await visit(machine, self._target)
+            if not self._has_own_files:
+                await site.find_distribution()
+            return site
+
+    def _prepared_site(self) -> Site:
+        if self.site is None:
+            raise CallError(Failure(Cause.SSH_UNREACHABLE, "not logged in"))
+        return self.site
+
+    async def locate(self) -> Address:
+        """Return where the machine reaches the client port. Raises `CallError` if nothing listens there."""
+        site = self._prepared_site()
+        try:
+            address = await site.locate(self.port)
+        except CallError as error:
+            self._is_down = True
+            self._ports.clear()
+            raise CallError(self._absence(site, error.failure)) from None
+        self._is_down = False
+        self._has_connected = True
+        return address
+
+    def _absence(self, site: Site, failure: Failure) -> Failure:
+        """A refusal counts as a stopped member. That is wrong if there never was one at this address."""
+        if failure.cause is not Cause.REFUSED or self._has_connected:
+            return failure
+        if not site.is_local:
+            detail = f"no login to {self._target}, and {site.machine.name} cannot connect to its port {self.port}"
+            return Failure(Cause.SSH_UNREACHABLE, detail_of(detail))
+        if self._target or self._has_own_files or site.distribution is not None or "etcd" in site.programs:
+            return failure
+        return Failure(Cause.NO_ETCD, f"{site.machine.name}: no known certificates, and nothing on port {self.port}")
+
+    @property
+    def is_encrypted(self) -> bool:
+        """Whether the client port is expected to use TLS."""
+        return self._endpoint.tls.is_requested or (self.site is not None and self.site.distribution is not None)
+
+    async def open_api(self, protocol: asyncio.Protocol) -> SshStream:
+        """See `Route`."""
+        return await self._open(await self.locate(), protocol, HTTP_2 if self.is_encrypted else "")
+
+    def metrics_ports(self) -> Sequence[Address]:
+        """Return the ports of the distribution before the client port, which may serve only gRPC."""
+        client = MetricsPort(self.port, self.is_encrypted)
+        distribution = None if self.site is None else self.site.distribution
+        ports = (client, *METRICS_PORTS) if distribution is None else (*distribution.metrics, client)
+        if given := self._endpoint.metrics_port:
+            ports = (MetricsPort(given, is_encrypted=False), MetricsPort(given, is_encrypted=True))
+        host = self._target or self._address.host
+        return [Address("https" if tls else "http", host, port) for port, tls in ports if self.is_encrypted or not tls]
+
+    async def open_metrics(self, port: Address, protocol: asyncio.Protocol) -> SshStream:
+        """See `Route`."""
+        address = await self._prepared_site().locate(port.port)
+        return await self._open(address, protocol, HTTP_1 if port.is_encrypted else "")
+
+    async def _open(self, address: Address, protocol: asyncio.Protocol, alpn: str) -> SshStream:
+        """Open a stream, with TLS unless `alpn` is empty."""
+        site, tls, port = self._prepared_site(), self._endpoint.tls, self._ports[address.port]
+        port.count_stream()
+        try:
+            if alpn and site.distribution is not None:
+                channel = await site.open_tls(site.distribution, address, alpn, tls)
+            else:
+                channel, address = await site.open_plain(address), replace(address, scheme="https" if alpn else "http")
+            try:
+                context = tls.context(alpn) if address.is_encrypted else None
+                transport, _protocol = await asyncio.get_running_loop().create_connection(
+                    lambda: protocol, sock=channel.socket, ssl=context, server_hostname=context and tls.name_of(address)
+                )
+            except OSError as error:
+                raise CallError(failure_of_error(error, address)) from None
+        except PasswordNeededError:
+            self.site = None  # the next `prepare` asks
+            raise CallError(Failure(Cause.SSH_UNREACHABLE, "sudo needs another password")) from None
+        except CallError as error:
+            port.failure = error.failure
+            raise
+        is_safe = bool(alpn) or site.is_local or self._endpoint.allows_plain_text
+        port.streams.append(SshStream(site, port, address, channel, transport, is_safe))
+        return port.streams[-1]
+
+    async def measure_connect(self, timeout_s: float) -> float | None:
+        """Return the round trip to the machine's shell; through another machine, including a handshake from there."""
+        site, since_s = self._prepared_site(), time.monotonic()
+        await site.master.ping(timeout_s)
+        if site.is_local:
+            return time.monotonic() - since_s
+        streams = [stream for port in self._ports.values() for stream in port.streams]
+        try:
+            await self.locate()
+        except CallError:
+            # This part of the way is TCP, where a new connection works sooner than the old one.
+            for stream in streams:
+                stream.transport.abort()
+            raise
+        return time.monotonic() - since_s
+
+    async def read_certificate_expiry(self) -> int | None:
+        """See `Route`."""
+        return await self._prepared_site().read_certificate_expiry(await self.locate()) if self.is_encrypted else None
+
+    def addresses_of(self, member: Member) -> Sequence[Address]:
+        """Return at most one address: the host of its peer URL, since some advertise only loopback to clients."""
+        clients, peers = _locations(member.client_urls), _locations(member.peer_urls)
+        if not clients:
+            return ()
+        client = min(clients, key=lambda one: one.host not in {peer.host for peer in peers})
+        target = replace(client, host=next((one.host for one in (*peers, client) if not one.is_loopback), client.host))
+        try:
+            return (replace(self._address, path=f"/{target.host_and_port}"),)
+        except AddressError:
+            return ()
+
+    async def close(self) -> None:
+        """End the logins that no other route uses."""
+        await self._machines.release(self)
+
+
+def _is_final(failure: Failure | None) -> bool:
+    return failure is not None and needs_user(failure.cause, has_worked=True)
+
+
+def _locations(urls: Sequence[str]) -> list[Address]:
+    found = []
+    for scheme, host_and_port in map(split_url, urls):
+        with contextlib.suppress(AddressError):
+            host, port, _path = split_location(host_and_port)
+            if scheme in {"http", "https"}:
+                found.append(Address("http", "127.0.0.1" if host in {"0.0.0.0", "::"} else host, port or DEFAULT_PORT))  # noqa: S104 - nothing listens here
+    return found

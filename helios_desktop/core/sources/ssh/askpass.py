@@ -1,0 +1,88 @@
+"""The private folder of a login, with the socket of its master and the program through which `ssh` asks questions.
+
+That program is a shell script, so it is the same in every kind of installation. Questions and answers pass through
+named pipes: they are never in a file, a command line or the environment.
+"""
+
+import asyncio
+import contextlib
+import os
+import re
+import shutil
+import tempfile
+from collections.abc import Callable
+from pathlib import Path
+from typing import Final
+
+from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.sources.failures import CallError, Failure
+
+# Opening a named pipe in both directions never blocks, even if this program has been killed. Without an answer, `ssh`
+# must end: it would try an empty password.
+_SCRIPT: Final = r"""#!/bin/sh
+[ "$SSH_ASKPASS_PROMPT" = none ] && exit
+exec 3<>"${0%/*}/answer" 4<"${0%/*}/answer" 3>&-
+printf '%s:%.2000s\0' "$SSH_ASKPASS_PROMPT" "$1" 1<>"${0%/*}/question"
+IFS= read -r answer <&4 || kill -KILL "$PPID"
+printf '%s\n' "$answer"
+"""
+_USABLE_PARENT: Final = re.compile(r"/[\w/.+-]{1,55}", re.ASCII)
+"""The path of a socket has about 100 bytes at most, and `ssh` expands `%`, `$` and `~` in it."""
+
+
+class Askpass:
+    """Calls `on_question` with the text of each question, and whether it is a confirmation. Raises `CallError`."""
+
+    def __init__(self, on_question: Callable[[str, bool], None]) -> None:
+        self._on_question = on_question
+        self._received = b""
+        with contextlib.ExitStack() as stack:
+            try:
+                self.folder = Path(tempfile.mkdtemp(prefix="helios-ssh-", dir=_parent_folder()))
+                stack.callback(shutil.rmtree, self.folder, ignore_errors=True)
+                (self.folder / "askpass").write_text(_SCRIPT, "ascii")
+                (self.folder / "askpass").chmod(0o700)
+                self._questions = self._open_pipe("question", stack)
+                self._answers = self._open_pipe("answer", stack)
+            except OSError as error:
+                raise CallError(Failure(Cause.SSH_UNUSABLE, f"no temporary folder: {error.strerror}")) from None
+            loop = asyncio.get_running_loop()
+            loop.add_reader(self._questions, self._read)
+            stack.callback(loop.remove_reader, self._questions)
+            self.close = stack.pop_all().close
+
+    @property
+    def variables(self) -> dict[str, str]:
+        """The environment variables for `ssh`. Before OpenSSH 8.4, it uses the script only if there is a display."""
+        display = os.environ.get("DISPLAY") or "none"
+        return {"SSH_ASKPASS": str(self.folder / "askpass"), "SSH_ASKPASS_REQUIRE": "force", "DISPLAY": display}
+
+    def answer(self, text: str) -> None:
+        """Answer the open question."""
+        os.write(self._answers, secret_line(text))
+
+    def _open_pipe(self, name: str, stack: contextlib.ExitStack) -> int:
+        os.mkfifo(self.folder / name, 0o600)
+        descriptor = os.open(self.folder / name, os.O_RDWR | os.O_NONBLOCK)
+        stack.callback(os.close, descriptor)
+        return descriptor
+
+    def _read(self) -> None:
+        with contextlib.suppress(BlockingIOError):
+            *questions, self._received = (self._received + os.read(self._questions, 4096)).split(b"\0")
+            for question in questions:
+                kind, _colon, text = question.decode(errors="replace").partition(":")
+                self._on_question(text, kind == "confirm" or "(yes/no" in text)
+
+
+def secret_line(text: str) -> bytes:
+    """Return an answer as exactly one line. A second one would be taken for the next answer."""
+    return text.partition("\n")[0].encode(errors="replace")[:1000] + b"\n"
+
+
+def _parent_folder() -> str:
+    for folder in (os.environ.get("XDG_RUNTIME_DIR", ""), tempfile.gettempdir(), "/tmp", str(Path.home())):  # noqa: S108 - only the parent
+        is_usable = _USABLE_PARENT.fullmatch(folder) and os.access(folder, os.W_OK)
+        if is_usable and not os.statvfs(folder).f_flag & getattr(os, "ST_NOEXEC", 0):
+            return folder
+    raise PermissionError(0, "set TMPDIR to a short path that allows programs")

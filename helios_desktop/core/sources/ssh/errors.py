@@ -1,0 +1,58 @@
+"""What the messages of `ssh` and `sudo` mean. Pure.
+
+None of these causes says anything about the server behind the login.
+"""
+
+import re
+from typing import Final
+
+from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.sources.failures import Failure, detail_of
+
+SSH_EXIT_CODE: Final = 255
+"""Any other code is that of the remote command."""
+
+_SSH_ERRORS: Final = (
+    (Cause.SSH_HOST_KEY, r"Host key for \S+ has changed|\S+ host key for \S+ was revoked"),
+    (Cause.SSH_HOST_KEY, r"No \S+ host key is known for \S+|Host key verification failed"),
+    (Cause.SSH_DENIED, r"(\S+: )?Permission denied \([\w,@.-]*\)|Too many authentication failures"),
+    (Cause.SSH_UNUSABLE, r"Bad owner or permissions on .*|.*Bad configuration option.*|.*bad configuration options"),
+    (Cause.SSH_UNUSABLE, r"no matching [\w ]+ found"),
+    # A jump host gives the reason before the last line.
+    (Cause.SSH_UNREACHABLE, r"(?<=open failed: ).*|(?<=ssh: )(connect to|Could not resolve) .*"),
+)
+_SUDO_ERRORS: Final = {
+    "must have a tty": "it requires a terminal: requiretty",
+    "not in the sudoers": "the user is not in sudoers",
+    "is not allowed to": "sudoers does not allow bash as root",
+    "may not run sudo": "the user is not in sudoers",
+    "No such file or directory": "sudo is not installed",
+}
+
+
+def last_line(errors: str) -> str:
+    """Return the last message, as the detail of a failure."""
+    lines = (line for line in reversed(errors.splitlines()) if line.strip() and not line.startswith("debug"))
+    return detail_of(next(lines, ""))
+
+
+def login_failure(errors: str, exit_code: int | None) -> Failure:
+    """Return why `ssh` has ended before the shell responded."""
+    if exit_code is not None and 0 <= exit_code < SSH_EXIT_CODE:
+        return Failure(Cause.SSH_UNUSABLE, f"the account cannot run commands: {last_line(errors) or 'no shell'}")
+    lines = [line[:500] for line in errors.splitlines()]
+    for cause, pattern in _SSH_ERRORS:
+        for line in lines:
+            if found := re.search(pattern, line):
+                return Failure(cause, detail_of(found[0]))
+    return Failure(Cause.SSH_UNREACHABLE, last_line(errors))
+
+
+def needs_password(errors: str) -> bool:
+    """Return whether `sudo -n` has failed only because it could not ask."""
+    return "password is required" in errors or "authentication is required" in errors
+
+
+def sudo_failure(errors: str) -> Failure:
+    """Return why `sudo` did not run its command."""
+    return Failure(Cause.SUDO, next((text for part, text in _SUDO_ERRORS.items() if part in errors), last_line(errors)))

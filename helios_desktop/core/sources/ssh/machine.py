@@ -1,0 +1,300 @@
+"""The machines of one cluster. Each has at most one login, which is shared, and renewed with a backoff."""
+
+import asyncio
+import contextlib
+import ipaddress
+import math
+import time
+from collections.abc import Hashable, Iterator
+from dataclasses import replace
+from typing import ClassVar, Final
+
+from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.sources.address import Address
+from helios_desktop.core.sources.failures import CallError, Failure
+from helios_desktop.core.sources.retry import FIRST_BACKOFF_S, MAX_BACKOFF_S, needs_user
+from helios_desktop.core.sources.source import Endpoint
+from helios_desktop.core.sources.ssh.errors import last_line, needs_password, sudo_failure
+from helios_desktop.core.sources.ssh.master import QUERY_TIMEOUT_S, SUDO_PROMPT, Channel, Master, NotStartedError
+from helios_desktop.core.sources.ssh.process import Process
+from helios_desktop.core.sources.ssh.questions import Conversation, Questions, Secret, secrets_for
+from helios_desktop.core.system.tasks import run_until_first_end
+
+CONNECT_TIMEOUT_S: Final = 5
+LOGIN_TIMEOUT_S: Final = 30.0
+"""For each step of a login. The time for questions does not count."""
+_STABLE_S: Final = 120.0
+_SUDO_ATTEMPTS: Final = 3
+_MAX_ADDRESSES: Final = 8
+_HAS_ADDRESS: Final = (
+    """grep -s -A2 -e "-- $1$" /proc/net/fib_trie | sed -n '1d; /--/q; /32 host LOCAL/p';"""
+    ' grep -s "^$2 " /proc/net/if_inet6'
+)
+"""Not every machine has `ip` or `hostname -I`."""
+
+
+class Attempts:
+    """Spaces out attempts that fail, since each can add lines to an auth log. Some failures wait for the user.
+
+    failure: of the last attempt; None if it worked
+    """
+
+    def __init__(self) -> None:
+        self.failure: Failure | None = None
+        self._first_s = self._last_s = self._retry_s = -math.inf
+
+    @contextlib.contextmanager
+    def attempt(self) -> Iterator[None]:
+        """Run the block, or raise the last failure again if it is too early."""
+        if self.failure is not None and time.monotonic() < self._retry_s:
+            raise CallError(self.failure)
+        try:
+            yield
+        except CallError as error:
+            self.fail(error.failure)
+            raise
+        self.failure = None
+
+    def fail(self, failure: Failure) -> None:
+        """Pause for a tenth of the time since the failures began, so that the end of a short outage shows soon."""
+        now_s = time.monotonic()
+        if now_s - self._last_s > _STABLE_S:
+            self._first_s = now_s
+        pause_s = min(MAX_BACKOFF_S, max(FIRST_BACKOFF_S, (now_s - self._first_s) / 10))
+        self.failure, self._last_s = failure, now_s
+        self._retry_s = math.inf if needs_user(failure.cause, has_worked=True) else now_s + pause_s
+
+    def reset(self) -> None:
+        """Allow an attempt now."""
+        self.failure, self._last_s = None, -math.inf
+
+
+class Machine:
+    """A machine to log in to. Failures are raised as `CallError`.
+
+    address:    as the user gave it, without a path
+    peer:       a host that only a member list has named, to log in to with the settings of `address`; "" for none
+    has_served: whether a user of it has found all that it needs there
+    """
+
+    def __init__(self, machines: "Machines", address: Address, peer: str) -> None:
+        self.address = address
+        self.peer = peer
+        self.name = peer or address.host
+        self.has_served = False
+        self.logins = Attempts()
+        self._machines = machines
+        self._master: Master | None = None
+        self._settings: dict[str, str] = {}
+        self._logging_in = asyncio.Lock()
+        self._sudo_password: str | None = None
+
+    @property
+    def master(self) -> Master | None:
+        """The present login; None if there is none."""
+        return self._master if self._master is not None and self._master.failure is None else None
+
+    @property
+    def user(self) -> str:
+        """The account, once a login has been tried."""
+        return self._settings.get("user", "")
+
+    @property
+    def _may_share(self) -> bool:
+        """A member list is hostile. Its hosts get the password of another only if `ssh` accepts no key unasked."""
+        return not self.peer or self._settings.get("stricthostkeychecking") in {"ask", "true"}
+
+    async def log_in(self) -> Master:
+        """Return the present login, or a new one. It has no time limit while the user is asked."""
+        async with self._logging_in:
+            if self.master is not None:
+                return self.master
+            ended = None if self._master is None else self._master.failure
+            await self.close()
+            if ended is not None:
+                self.logins.fail(ended)
+            with self.logins.attempt(), self._machines.questions.conversation(self.name) as conversation:
+                try:
+                    self._master = await self._start_master(conversation)
+                except CallError as error:
+                    if error.failure.cause is Cause.SSH_UNREACHABLE:
+                        conversation.remember()  # such as the password of the jump host
+                    elif error.failure.cause is Cause.SSH_DENIED:
+                        conversation.forget()
+                    raise
+                conversation.remember()
+            return self._master
+
+    def _destination(self, *options: str) -> tuple[str, ...]:
+        """`Address` has checked user, host and peer."""
+        values = {"User": self.address.user, "Port": self.address.port, "HostName": self.peer}
+        return (*options, *(f"-o{name}={value}" for name, value in values.items() if value), "--", self.address.host)
+
+    async def _read_settings(self) -> dict[str, str]:
+        output = bytearray()
+        process = Process(output.extend)
+        await process.start(("ssh", "-G", "-T", *self._destination()))
+        await process.finish(QUERY_TIMEOUT_S)
+        if process.exit_code:
+            raise CallError(Failure(Cause.SSH_UNUSABLE, last_line(process.errors)))
+        return {
+            name: value
+            for name, _, value in (line.partition(" ") for line in output.decode(errors="replace").splitlines())
+        }
+
+    def _options(self) -> Iterator[str]:
+        settings, has_user = self._settings, self._machines.questions.ask is not None
+        if not has_user:
+            yield "-oBatchMode=yes"
+        if self.peer and "hostkeyalias" in settings:
+            yield f"-oHostKeyAlias={self.peer}"
+        # This timeout would also run while a jump host waits for the user.
+        may_wait = has_user and self._machines.may_ask and not settings.keys().isdisjoint({"proxyjump", "proxycommand"})
+        if settings.get("connecttimeout", "none") == "none" and not may_wait:
+            yield f"-oConnectTimeout={CONNECT_TIMEOUT_S}"
+        # Older versions do not know these.
+        for name, value in (("sessiontype", "default"), ("stdinnull", "no"), ("forkafterauthentication", "no")):
+            if name in settings:
+                yield f"-o{name}={value}"
+
+    async def _start_master(self, conversation: Conversation) -> Master:
+        self._settings = await self._read_settings()
+        host = self.peer or self._settings.get("hostkeyalias") or self._settings.get("hostname", "")
+        questions: asyncio.Queue[tuple[str, bool]] = asyncio.Queue()
+        is_waiting = needs_codes = False
+
+        async def answer() -> None:
+            nonlocal is_waiting, needs_codes
+            while True:
+                try:
+                    async with asyncio.timeout(LOGIN_TIMEOUT_S):
+                        text, is_confirmation = await questions.get()
+                except TimeoutError:
+                    raise CallError(Failure(Cause.SSH_UNREACHABLE, "the login timed out")) from None
+                secrets = secrets_for(text, host, may_share=self._may_share)
+                needs_codes |= not (secrets or is_confirmation)
+                is_waiting = True
+                master.askpass.answer(await conversation.answer(text, secrets, is_secret=not is_confirmation))
+                is_waiting = False
+
+        master = Master(lambda text, is_confirmation: questions.put_nowait((text, is_confirmation)))
+        try:
+            await master.start(self._destination(*self._options()))
+            await run_until_first_end(master.ping(None), answer())
+        except BaseException:
+            self._machines.may_ask |= is_waiting
+            await master.close()
+            raise
+        self._machines.may_ask = needs_codes
+        return master
+
+    async def has_address(self, host: str) -> bool:
+        """Return whether a name or an IP address is that of this machine, as the machine itself resolves it."""
+        master = await self.log_in()
+        lines = await master.query('echo "$1"; getent ahosts "$1"', host)
+        for text in list(dict.fromkeys(line.partition(" ")[0] for line in lines))[:_MAX_ADDRESSES]:
+            with contextlib.suppress(ValueError):
+                ip = ipaddress.ip_address(text)
+                if ip.is_loopback or await master.query(_HAS_ADDRESS, str(ip), ip.packed.hex()):
+                    return True
+        return Address("http", host, 0).is_loopback
+
+    async def run_as_root(self, master: Master, script: str, *arguments: str) -> list[str]:
+        """Return the lines of a bash script under sudo. It asks for the password if it must, without a time limit."""
+        secret = Secret(f"sudo password of {self.user}", self.name)
+        secrets = (secret, secret._replace(host="")) if self._may_share else (secret,)
+        text = f"[sudo] password for {self.user} on {self.name}:"
+        with self._machines.questions.conversation(self.name) as conversation:
+            for attempt in range(_SUDO_ATTEMPTS + 1):
+                try:
+                    channel = await self.open_as_root(master, script, *arguments)
+                except PasswordNeededError:
+                    if self._machines.questions.ask is None:
+                        raise CallError(
+                            Failure(Cause.SUDO, "it needs a password, and there is no user to ask")
+                        ) from None
+                    if attempt < _SUDO_ATTEMPTS:
+                        again = "Sorry, try again.\n" if attempt else ""
+                        self._sudo_password = await conversation.answer(again + text, secrets)
+                else:
+                    conversation.remember()
+                    return await channel.read_all()
+            conversation.forget()
+        raise CallError(Failure(Cause.SUDO, "wrong password for sudo"))
+
+    async def open_as_root(self, master: Master, script: str, *arguments: str) -> Channel:
+        """Return a stream to a bash script under sudo. After `PasswordNeededError`, call `run_as_root`."""
+        try:
+            return await master.open_command(script, *arguments, as_root=True, password=self._sudo_password)
+        except NotStartedError as error:
+            if error.is_refused_by_sshd:
+                raise CallError(session_failure(error)) from None
+            is_wrong = error.errors.count(SUDO_PROMPT) > 1 or "incorrect password" in error.errors
+            if is_wrong:
+                self._sudo_password = None
+                self._machines.questions.known.pop(Secret(f"sudo password of {self.user}", self.name), None)
+            if is_wrong or needs_password(error.errors):
+                raise PasswordNeededError from None
+            raise CallError(sudo_failure(error.errors.replace(SUDO_PROMPT, ""))) from None
+
+    async def close(self) -> None:
+        """End the present login."""
+        master, self._master = self._master, None
+        if master is not None:
+            await master.close()
+
+
+class PasswordNeededError(Exception):
+    """sudo needs a password that is not known."""
+
+
+def session_failure(error: NotStartedError) -> Failure:
+    """Return why a command without sudo did not start."""
+    detail = "sshd refused another session" if error.is_refused_by_sshd else str(error)
+    return Failure(Cause.SSH_UNUSABLE, detail)
+
+
+class Machines:
+    """All machines of one cluster. Get it from `acquire`, and `release` it.
+
+    may_ask: whether the next login may have to wait for the user
+    """
+
+    _shared: ClassVar[dict[Hashable, "Machines"]] = {}
+
+    def __init__(self, key: Hashable, endpoint: Endpoint) -> None:
+        self.questions = Questions(endpoint.ask)
+        self.may_ask = True
+        self._key = key
+        self._users: dict[object, set[Machine]] = {}
+        self._machines: dict[tuple[Address, str], Machine] = {}
+
+    @classmethod
+    def acquire(cls, endpoint: Endpoint, user: object) -> "Machines":
+        """Return the machines that all endpoints of this cluster share. `user` stands for the caller."""
+        key = (asyncio.get_running_loop(), endpoint.cluster, endpoint.ask)
+        if key not in cls._shared:
+            cls._shared[key] = cls(key, endpoint)
+        cls._shared[key]._users[user] = set()
+        return cls._shared[key]
+
+    def __iter__(self) -> Iterator[Machine]:
+        return iter(self._machines.values())
+
+    def use(self, user: object, address: Address, peer: str = "") -> Machine:
+        """Return a machine, and keep its login until `user` releases it."""
+        key = (replace(address, path=""), peer)
+        if key not in self._machines:
+            self._machines[key] = Machine(self, *key)
+        self._users[user].add(self._machines[key])
+        return self._machines[key]
+
+    async def release(self, user: object) -> None:
+        """End the logins that only `user` has used. With the last user, the secrets are dropped."""
+        if user not in self._users:
+            return
+        unused = self._users.pop(user).difference(*self._users.values())
+        self._machines = {key: machine for key, machine in self._machines.items() if machine not in unused}
+        if not self._users:
+            del self._shared[self._key]
+        await asyncio.gather(*(machine.close() for machine in unused))

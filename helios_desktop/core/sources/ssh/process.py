@@ -1,0 +1,102 @@
+"""Starts the programs that a login needs, and keeps what they write to standard error."""
+
+import asyncio
+import contextlib
+import os
+import signal
+import subprocess
+from collections.abc import Callable, Mapping, Sequence
+from typing import Final, cast
+
+from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.sources.failures import CallError, Failure, detail_of
+
+_MAX_ERROR_BYTES: Final = 16_384
+_GRACE_S: Final = 1.0
+
+
+class Process(asyncio.SubprocessProtocol):
+    """A child in a session of its own, so that it cannot read the terminal and does not get its Ctrl-C.
+
+    errors:    the end of its standard error
+    exited:    is set when it has ended
+    on_output: is called with each part of its standard output, if that is a pipe
+    on_change: is called when `errors` has grown, and when it has ended
+    """
+
+    def __init__(self, on_output: Callable[[bytes], None] = lambda _data: None) -> None:
+        self.errors = ""
+        self.exited = asyncio.Event()
+        self.on_output = on_output
+        self.on_change: Callable[[], object] = lambda: None
+        self._drained = asyncio.Event()
+        self._transport: asyncio.SubprocessTransport
+
+    async def start(
+        self, command: Sequence[str], variables: Mapping[str, str] | None = None, stream: int = subprocess.PIPE
+    ) -> None:
+        """Start it, with `stream` as standard input and output. Raises `CallError`."""
+        try:
+            self._transport, _self = await asyncio.get_running_loop().subprocess_exec(
+                lambda: self,
+                *command,
+                stdin=stream,
+                stdout=stream,
+                env={**os.environ, **(variables or {})},
+                start_new_session=True,
+            )
+        except OSError as error:
+            reason = "is not installed here" if isinstance(error, FileNotFoundError) else f"failed: {error.strerror}"
+            raise CallError(Failure(Cause.SSH_UNUSABLE, detail_of(f"{command[0]} {reason}"))) from None
+
+    @property
+    def id(self) -> int:
+        """Its process ID, which is also that of its group."""
+        return self._transport.get_pid()
+
+    @property
+    def exit_code(self) -> int | None:
+        """None while it runs."""
+        return self._transport.get_returncode()
+
+    @property
+    def input(self) -> asyncio.WriteTransport:
+        """Its standard input, if that is a pipe."""
+        return cast("asyncio.WriteTransport", self._transport.get_pipe_transport(0))
+
+    def pipe_data_received(self, fd: int, data: bytes | bytearray) -> None:
+        """See `SubprocessProtocol`."""
+        if fd == 1:
+            self.on_output(bytes(data))
+        else:
+            self.errors = (self.errors + data.decode(errors="replace"))[-_MAX_ERROR_BYTES:]
+            self.on_change()
+
+    def process_exited(self) -> None:
+        """See `SubprocessProtocol`."""
+        self.exited.set()
+        self.on_change()
+
+    def connection_lost(self, _error: Exception | None) -> None:
+        """See `SubprocessProtocol`."""
+        self._drained.set()
+
+    def terminate(self, number: int = signal.SIGTERM) -> None:
+        """End it and its children, such as the `ssh` to a jump host."""
+        if not self.exited.is_set():
+            with contextlib.suppress(ProcessLookupError, PermissionError):
+                os.killpg(self.id, number)
+
+    async def finish(self, within_s: float = _GRACE_S) -> None:
+        """Wait for its end and its last output; kill it if that takes longer. Each process needs this call."""
+        try:
+            # Its children can keep the pipes open.
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(within_s):
+                    await self._drained.wait()
+        finally:
+            self.terminate(signal.SIGKILL)
+            try:
+                await self.exited.wait()
+            finally:
+                self._transport.close()

@@ -1,0 +1,107 @@
+"""Asks the user for what the logins to one cluster need: one question at a time, and each secret only once."""
+
+import asyncio
+import contextlib
+import re
+from collections import Counter
+from collections.abc import Iterator
+from typing import Final, NamedTuple
+
+from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.sources.failures import CallError, Failure, detail_of
+from helios_desktop.core.sources.source import Ask, Question
+
+_PASSPHRASE: Final = re.compile(r"Enter passphrase for .*")
+_PASSWORD: Final = re.compile(r"(\S+)@(\S+)'s password:|\((\S+)@(\S+)\) Password:")
+"""`ssh` itself writes user and host before what a server asks, so one server cannot ask in the name of another."""
+
+
+class Secret(NamedTuple):
+    """Which secret is asked for. With the host "", it is the one that has last worked on any machine of the cluster."""
+
+    kind: str
+    host: str = ""
+
+
+def secrets_for(text: str, host: str, *, may_share: bool) -> tuple[Secret, ...]:
+    """Return which secrets can answer a question of `ssh`; none if an answer works only once, like a one-time code.
+
+    host:      the destination, as `ssh` names it. Other hosts are jump hosts
+    may_share: whether it may get a password that was typed for another machine
+    """
+    if _PASSPHRASE.fullmatch(text.strip()):
+        return (Secret(text),)
+    match = _PASSWORD.fullmatch(text.strip())
+    if match is None:
+        return ()
+    kind, asker = f"password of {match[1] or match[3]}", match[2] or match[4]
+    return (Secret(kind, asker), Secret(kind)) if may_share and asker == host else (Secret(kind, asker),)
+
+
+class Questions:
+    """The user of one cluster, and the answers so far. They are only in memory."""
+
+    def __init__(self, ask: Ask | None) -> None:
+        self.ask = ask
+        self.turn = asyncio.Lock()
+        self.known: dict[Secret, str] = {}
+        self.declined = Counter[Secret]()
+
+    @contextlib.contextmanager
+    def conversation(self, host: str) -> Iterator["Conversation"]:
+        """Yield the questions of one attempt. From the first to the end, others wait: so no wrong answer is reused."""
+        conversation = Conversation(self, host)
+        try:
+            yield conversation
+        finally:
+            if conversation.has_turn:
+                self.turn.release()
+
+
+class Conversation:
+    """The questions of one attempt to log in or to use sudo."""
+
+    def __init__(self, questions: Questions, host: str) -> None:
+        self.has_turn = False
+        self._questions = questions
+        self._host = host
+        self._declined = questions.declined.copy()
+        self._given: dict[tuple[Secret, ...], str] = {}
+
+    async def answer(self, text: str, secrets: tuple[Secret, ...] = (), *, is_secret: bool = True) -> str:
+        """Return the first of `secrets` that is known, otherwise the user's answer. Raises `CallError`.
+
+        If the same secrets are asked for again, the last answer was wrong.
+        """
+        questions = self._questions
+        if questions.ask is None:
+            raise CallError(Failure(Cause.SSH_DENIED, f"no user to ask: {detail_of(text, 100)}"))
+        if not self.has_turn:
+            self.has_turn = await questions.turn.acquire()
+        answer = None
+        if secrets in self._given:
+            questions.known.pop(secrets[0], None)
+        else:
+            answer = next((questions.known[secret] for secret in secrets if secret in questions.known), None)
+        # The user has declined this while this attempt was waiting for its turn.
+        is_declined = any(questions.declined[secret] > self._declined[secret] for secret in secrets)
+        if answer is None and not is_declined:
+            lines = (detail_of(line, 500) for line in text.strip().splitlines())
+            answer = await questions.ask(Question(self._host, "\n".join(lines), is_secret))
+        if answer is None:
+            if not is_declined:
+                questions.declined.update(secrets)
+            raise CallError(Failure(Cause.SSH_CANCELLED))
+        if secrets:
+            self._given[secrets] = answer
+        return answer
+
+    def remember(self) -> None:
+        """Keep the last answers, because they were not refused."""
+        for secrets, answer in self._given.items():
+            self._questions.known.update(dict.fromkeys(secrets, answer))
+
+    def forget(self) -> None:
+        """Do not send the last answers to this machine again."""
+        for secrets in self._given:
+            self._questions.known.pop(secrets[0], None)
