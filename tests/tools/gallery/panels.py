@@ -15,6 +15,7 @@ from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.check_results import CheckResult, CheckStep, Outcome
+from helios_desktop.core.sources.source import Question
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.alerts.alerting import ClusterAlert
 from helios_desktop.qt.alerts.bell import AlertList
@@ -23,6 +24,7 @@ from helios_desktop.qt.commands.palette import Palette
 from helios_desktop.qt.commands.shortcuts_dialog import ShortcutsDialog
 from helios_desktop.qt.connect.compare_dialog import CompareDialog
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
+from helios_desktop.qt.connect.question_dialog import QuestionDialog
 from helios_desktop.qt.graphs.actions import ValuesDialog
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.time_range import RangeDialog
@@ -107,6 +109,14 @@ async def _compare(stage: Stage) -> QWidget:
     assert isinstance(source, Monitor)
     CompareDialog(stage.window, source, Tasks(lambda _error: None)).open()
     return await stage.find(CompareDialog)
+
+
+def _asked(question: Question) -> Find:
+    async def find(stage: Stage) -> QWidget:
+        QuestionDialog(stage.window, "shop-prod", question).open()
+        return await stage.find(QuestionDialog)
+
+    return find
 
 
 def _sized(width: int, height: int) -> Find:
@@ -219,6 +229,14 @@ async def _history_table(stage: Stage) -> QWidget:
     return stage.window.history_controller.history.table
 
 
+_HOST_KEY: Final = Question(
+    "cp2",
+    "The authenticity of host 'cp2 (10.0.0.2)' can't be established.\n"
+    "ED25519 key fingerprint is SHA256:7hWk0cV1sQxRZ3mJb8uYt5nEo2LfPaD9gHiK4wXyT6M.\n"
+    "Are you sure you want to continue connecting?",
+    is_secret=False,
+)
+_SUDO: Final = Question("cp1", "Password for sudo on cp1:", is_secret=True)
 _RESULTS: Final = (
     CheckResult("", CheckStep.ADDRESS, Outcome.OK, 0.012, "The name is known."),
     CheckResult("", CheckStep.TLS, Outcome.OK, 0.031, "TLS 1.3; the certificate is trusted."),
@@ -263,6 +281,8 @@ SHOWN: Final = (
     Panel(POPOVERS, "Search", Palette, _palette, SOME | {"empty"}),
     Panel(DIALOGS, "Connect", ConnectDialog, _opened("cluster.connect", ConnectDialog), frozenset({"empty"})),
     Panel(DIALOGS, "Connect, tested", ConnectDialog, _tested, frozenset({"refused"})),
+    Panel(DIALOGS, "New host key", QuestionDialog, _asked(_HOST_KEY), frozenset({"live"})),
+    Panel(DIALOGS, "Password for sudo", QuestionDialog, _asked(_SUDO), frozenset({"live"})),
     Panel(DIALOGS, "Compare data", CompareDialog, _compare, frozenset({"live"})),
     Panel(
         DIALOGS,
