@@ -1,5 +1,5 @@
 # All commands for developers. Each target first creates .venv if it is missing, or updates it if the lock has changed.
-.PHONY: help demo test suite test-pythons test-lowest etcd nats chaos lint docs screenshots bench gallery monkey fuzz truth lab laptop mutants hostile soak package package-test lock venv clean
+.PHONY: help demo test suite test-pythons test-lowest etcd nats chaos lint docs screenshots bench gallery monkey fuzz truth lab laptop layouts mutants hostile soak package package-test lock venv clean
 PYTHON ?= python3
 export PYTHON
 VENV = .venv
@@ -30,6 +30,7 @@ help:
 	@echo "make chaos    kill gateways, the NATS server and etcd members at random, with 1 500 clients, for about an hour"
 	@echo "make truth    count how often the monitor says something false about a cluster with random faults"
 	@echo "make lab      the same for real etcd members under faults; as root, about a quarter of an hour"
+	@echo "make layouts  rebuild the files and ports of each etcd distribution, and connect to it; about two minutes"
 	@echo "make laptop   a shell on a laptop that reaches three real etcd nodes over SSH; as root"
 	@echo "make fuzz     test the simulation and the decoder with random input for some minutes"
 	@echo "make mutants  run mutation tests of the pure core, which take hours; ONLY=a.module for one module"

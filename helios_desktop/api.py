@@ -30,6 +30,7 @@ from helios_desktop.core.config.resolve import MissingLoginError, ResolveError, 
 from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.export.event_json import event_record
+from helios_desktop.core.journal.paths import journal_folder
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import Incident, Outage
@@ -141,6 +142,8 @@ async def connect(
 ) -> AsyncIterator[Cluster]:
     """Watch a cluster, and yield it as soon as its health is known, or `SETTLE_S` after the first status.
 
+    During an outage, its health is unknown, and `health.detail` says what each address does.
+
     source:            an address like ssh://cp1, several separated by commas, or the name of a saved cluster, whose
                        login is used
     password, token:   one of them, if the cluster needs a login
@@ -169,22 +172,25 @@ async def connect(
         raise ConnectError(f"The login at {source} is incomplete: pass username and password, or a token.") from None
     except ResolveError as error:
         raise ConnectError(str(error)) from None
-    monitor = Monitor(config, now_ns=make_clock(), rng=random.SystemRandom(), wall_ns=time.time_ns)
+    monitor = Monitor(
+        config, now_ns=make_clock(), rng=random.SystemRandom(), wall_ns=time.time_ns, folder=journal_folder()
+    )
     async with in_background(monitor.run(), "monitor") as running:
         await _wait_until_connected(monitor)
         yield Cluster(monitor, running)
 
 
 async def _wait_until_connected(monitor: Monitor) -> None:
-    first = FirstConnection(needs_status=True, gateways=len(monitor.config.addresses))
+    is_known = bool(monitor.config.saved_id) or monitor.knows_members
+    first = FirstConnection(needs_status=True, gateways=len(monitor.config.addresses), is_known=is_known)
     done = asyncio.Event()
 
     def listener(_observation: Observation, events: tuple[Event, ...]) -> None:
-        was_established = first.is_established
+        has_settled = first.is_established or first.outage is not None
         first.update(monitor.state, events)
         if first.failure is not None or (first.is_established and assess(monitor.state).level is not Health.UNKNOWN):
             done.set()
-        elif first.is_established and not was_established:
+        elif (first.is_established or first.outage is not None) and not has_settled:
             asyncio.get_running_loop().call_later(SETTLE_S, done.set)
 
     remove_listener = monitor.listen(listener)

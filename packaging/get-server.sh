@@ -16,7 +16,10 @@ from_debian() {
     apt-get -qq -o Dir::Etc::SourceList="$work/sources.list" -o Dir::Etc::SourceParts=- \
         -o Dir::State::Lists="$work/lists" -o Dir::Cache="$work/cache" "$@"
 }
-{ from_debian update && cd "$work" && from_debian download "$name-server" && dpkg -x "$name"-server_*.deb root; } >"$log" 2>&1 || {
+unpack() {
+    from_debian download "$1" && dpkg -x "$1"_*.deb root
+}
+{ from_debian update && cd "$work" && unpack "$name-server" && { [ "$name" != etcd ] || unpack etcd-client; }; } >"$log" 2>&1 || {
     variable=HELIOS_$(echo "$name" | tr '[:lower:]' '[:upper:]')
     echo "$name-server could not be downloaded from Debian (details in build/$name.log). Install it, and set $variable to its folder." >&2
     exit 1

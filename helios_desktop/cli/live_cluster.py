@@ -19,6 +19,7 @@ from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.settings import AlertSettings
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.export.meta import quality_lines
+from helios_desktop.core.journal.paths import journal_folder
 from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.formatting import duration_text
@@ -80,7 +81,14 @@ async def open_cluster(source: GivenSource, *, notifies: bool = False) -> AsyncI
         now_ns = make_clock()
 
         def make_monitor(recorder: Recorder | None) -> Monitor:
-            monitor = Monitor(config, now_ns=now_ns, rng=random.SystemRandom(), recorder=recorder, wall_ns=time.time_ns)
+            monitor = Monitor(
+                config,
+                now_ns=now_ns,
+                rng=random.SystemRandom(),
+                recorder=recorder,
+                wall_ns=time.time_ns,
+                folder=journal_folder(),
+            )
             remember_login_path(monitor, SavedClusters())
             if alerting is not None:
                 alerting.follow(monitor)
@@ -102,7 +110,8 @@ def alert_settings(file: SettingsFile) -> AlertSettings:
 class Watch:
     """Runs a monitor. `on_connected` is called once, after the first valid status.
 
-    After that, `report` is called with a sentence for each gateway that refuses the credentials. The others continue.
+    `report` is called with a sentence if it starts during an outage, and later for each gateway that refuses the
+    credentials. The others continue.
     """
 
     def __init__(
@@ -113,10 +122,19 @@ class Watch:
         self._on_connected = on_connected
         config = monitor.config
         gateways = max(1, len(config.first_members)) if config.follows_members else len(config.addresses)
-        self._first_connection = FirstConnection(needs_status=Topic.STATUS in monitor.topics, gateways=gateways)
+        self._first_connection = FirstConnection(
+            needs_status=Topic.STATUS in monitor.topics,
+            gateways=gateways,
+            is_known=bool(config.saved_id) or monitor.knows_members,
+        )
         self._refusals: set[tuple[str, Phase]] = set()
         self._result: asyncio.Future[CommandResult] = asyncio.get_running_loop().create_future()
         self._retry_timer: asyncio.TimerHandle | None = None
+
+    @property
+    def has_seen_outage(self) -> bool:
+        """Whether it has started during an outage, and found nothing that the user must fix."""
+        return self._first_connection.outage is not None and self._first_connection.failure is None
 
     def stop(self, result: CommandResult) -> None:
         """Stop with this result, unless the watch is stopping already."""
@@ -146,11 +164,14 @@ class Watch:
 
     def _on_observation(self, observation: Observation, events: tuple[Event, ...]) -> None:
         first_connection = self._first_connection
-        was_established = first_connection.is_established
+        was_established, known_outage = first_connection.is_established, first_connection.outage
         first_connection.update(self._monitor.state, events)
         if not first_connection.is_established:
             if first_connection.failure is not None:
                 self.stop(_failed(first_connection.failure))
+            elif first_connection.outage is not None and known_outage is None:
+                others = ", also the members that were found earlier" if self._monitor.knows_members else ""
+                self._report(f"{first_connection.outage.sentence} Still trying{others}.")
         elif not was_established:
             self._on_connected()
             self._handle_refusals()
@@ -263,8 +284,8 @@ async def print_live(
 ) -> int:
     """Run `monitor` with a listener that writes lines, and write a summary to `err` at the end.
 
-    Returns the exit code. If the first connection fails, the command fails. If a connection is lost later, it is
-    retried.
+    Returns the exit code. The command fails if the user must fix something before it can connect, or if there was
+    no status within `for_s`.
     """
     watch = Watch(monitor, partial(print_message, err))
     output = Output(out, watch.stop)

@@ -71,7 +71,7 @@ async def record_live(
     hint: what to do if the file cannot be written
 
     Data is on the disk within a quarter of a second. Raises `CommandError` and leaves no file if it cannot be written,
-    or if the first connection fails.
+    or if the first connection fails. If an outage lasts to the end, the file stays, and the result has the error.
     """
     recorder = Recorder(path, describe_run(cluster.config, cluster.now_ns()), limits=lambda: _NO_LIMITS)
     match await recorder.open():
@@ -104,7 +104,7 @@ async def record_live(
             remove_listener()
         lost = await monitor.close_recording()
         remove_lock(path)
-    if result.error is not None:
+    if result.error is not None and not watch.has_seen_outage:
         remove(path)
         raise result.error
     status = recorder.status

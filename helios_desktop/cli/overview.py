@@ -52,10 +52,12 @@ async def show_overview(monitor: Monitor, *, out: TextIO, err: TextIO, colour: b
                 return
             state = monitor.state
             health = state.health
-            rows = [*_members(health, state), *incidents]
+            blind_spot = [f"  {escaped(health.blind_spot)}", ""] if health.blind_spot else []
+            rows = [*_members(health, state), *blind_spot, *incidents]
             lines = [*_headline(health, is_coloured=colour), *rows]
             # Without the detail, whose durations change each second.
-            content = health.headline, health.writes, health.tolerance, [one.cause for one in health.findings], rows
+            causes = [one.cause for one in health.findings] if health.members else health.detail
+            content = health.headline, health.writes, health.tolerance, causes, rows
             if is_terminal:
                 now = time_text(state.now_ns, None)
                 output.write(f"{_CLEAR}{printable(monitor.config.name)}  {now}\n\n" + "\n".join(lines))

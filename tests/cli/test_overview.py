@@ -9,6 +9,7 @@ from helios_desktop.core.model.observation import Phase, tick
 from tests.cli.scripted import START_NS, STATUS, OutputStream, monitor_of, phase
 from tests.core.export.story import story
 from tests.core.sources.etcd.captures import observations
+from tests.core.sources.etcd.polled import without_metrics
 
 
 @pytest.mark.parametrize("is_terminal", [True, False])
@@ -46,3 +47,14 @@ async def test_overview_says_what_is_wrong_with_a_member_that_takes_part() -> No
     await asyncio.wait({showing})
     assert "n1 has a slow disk\n" in out.getvalue()
     assert "  n1  ★ leader, term 3, slow disk\n" in out.getvalue()
+
+
+async def test_overview_says_what_is_not_seen_without_metrics() -> None:
+    monitor = monitor_of(*without_metrics().observations)
+    out = OutputStream()
+    showing = asyncio.create_task(show_overview(monitor, out=out, err=OutputStream(), colour=False))
+    await monitor.has_played.wait()
+    showing.cancel()
+    await asyncio.wait({showing})
+    assert out.getvalue().count("No metrics from a, b and c. ") == 1
+    assert "--metrics-port" in out.getvalue()

@@ -26,6 +26,7 @@ GROUPS: Final[dict[str, tuple[str, tuple[Cause, ...]]]] = {
             Cause.PROXY,
             Cause.NOT_FOUND,
             Cause.NOT_HELIOS,
+            Cause.OTHER_CLUSTER,
         ),
     ),
     "Authentication failed": (
@@ -61,6 +62,7 @@ GROUPS: Final[dict[str, tuple[str, tuple[Cause, ...]]]] = {
             Cause.HUB_NOT_RUNNING,
             Cause.RAFT_NOT_ENABLED,
             Cause.NO_STATUS,
+            Cause.STATUS_TIMED_OUT,
             Cause.STATUS_BY_REST,
             Cause.SOCKET_BLOCKED,
         ),

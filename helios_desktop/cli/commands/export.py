@@ -155,6 +155,8 @@ async def _export_live(
             hint="Free some space there, or choose another folder with TMPDIR.",
             err=err,
         )
+        if recorded.result.error is not None:
+            raise recorded.result.error
         is_complete = recorded.result.reason is StopReason.FINISHED and recorded.is_complete
         work = partial(write, journal, EventFilter(types=options.types), is_complete=is_complete)
         count = await run_job(work, "writing", failures=_WRITE_ERRORS, err=err)

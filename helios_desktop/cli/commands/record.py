@@ -58,8 +58,8 @@ async def command(*, source: GivenSource, path: Path, overwrites: bool, for_s: f
 async def record(cluster: LiveCluster, options: RecordOptions, err: TextIO) -> int:
     """Record `cluster` in a file until the time is over, Ctrl-C or SIGTERM. All messages go to `err`.
 
-    If this process is killed, the file can be read as it is. If no connection can be made, no file is created, and an
-    existing one stays. Returns the exit code. Raises `CommandError`.
+    If this process is killed, the file can be read as it is. If the user must fix something before it can connect, no
+    file is created, and an existing one stays. Returns the exit code. Raises `CommandError`.
     """
     path = options.path
     check_new_file(path, overwrites=options.overwrites)
@@ -79,6 +79,8 @@ async def record(cluster: LiveCluster, options: RecordOptions, err: TextIO) -> i
     problems = _missing_data(path, recorded, manifest.gaps)
     if problems:
         raise CommandError(ExitCode.FAILURE, " ".join(problems))
+    if recorded.result.error is not None:
+        raise recorded.result.error
     return recorded.result.code
 
 

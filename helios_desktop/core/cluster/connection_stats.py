@@ -304,11 +304,14 @@ def missing_status_cause(observer: ObserverState, now_ns: int) -> Cause:
     """Return why there is no status; `Cause.NONE` if there is one, none is subscribed to, or it may still arrive."""
     if observer.raft_disabled is not None and observer.phase is Phase.LIVE and not is_reported_down(observer):
         return Cause.RAFT_NOT_ENABLED
-    if not is_missing_status(observer, now_ns, observer.stale_after_ns):
+    has_timed_out = observer.is_stale and observer.report.timed_out is not None
+    if not (has_timed_out or is_missing_status(observer, now_ns, observer.stale_after_ns)):
         return Cause.NONE
     measured = observer.report.measurements
     if measured and measured[-1].is_defragmenting and now_ns - measured[-1].at_ns <= observer.stale_after_ns:
         return Cause.NONE
+    if has_timed_out:
+        return Cause.STATUS_TIMED_OUT
     has_status = (
         observer.last_status_ns is not None
         and observer.opened_ns is not None

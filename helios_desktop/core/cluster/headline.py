@@ -3,14 +3,18 @@
 from collections.abc import Sequence
 from typing import Final
 
+from helios_desktop.core.cluster.evidence import Evidence
 from helios_desktop.core.cluster.facts import Facts
-from helios_desktop.core.cluster.health import Finding, Health, Reachability, Writes
+from helios_desktop.core.cluster.health import ClusterHealth, Finding, Health, Reachability, Writes
 from helios_desktop.core.cluster.rule import Scope
 from helios_desktop.core.cluster.rules import RULES
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.sentences import members_text, plural
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.sources.failures import explain
 
 _JOINING_NS: Final = 2 * NS
 """For this long after a member was added, no report about it is expected."""
@@ -18,6 +22,8 @@ _MAX_CAUSES: Final = 2
 _PARTIAL_LIST: Final = (
     "The proxy hides the member list, so members that are down may be missing: connect to a member instead."
 )
+_METRICS_DUE_NS: Final = 8 * NS
+"""A session has tried the usual ports by then."""
 
 
 def sum_up(facts: Facts, findings: Sequence[Finding], tolerance: int | None) -> tuple[Health, str, str]:
@@ -33,6 +39,31 @@ def sum_up(facts: Facts, findings: Sequence[Finding], tolerance: int | None) -> 
         return first.level, first.headline, " ".join([*causes, first.text, *[facts.writes.text] * (not is_said)])
     writes = first.text if RULES[first.cause].scope is Scope.EFFECT else _writes_text(facts, tolerance)
     return first.level, first.headline, " ".join([*causes, writes])
+
+
+def sum_up_connections(state: ClusterState) -> ClusterHealth:
+    """Return the view before any member is known: what each address does, and what helps."""
+    names: dict[str, list[str]] = {}
+    # A member that runs says most about the cluster.
+    for one in sorted(state.observers.values(), key=lambda one: one.phase is not Phase.LIVE):
+        if one.is_down or one.phase is Phase.REJECTED:
+            cause = Cause.STATUS_TIMED_OUT if one.phase is Phase.LIVE else one.cause
+            text = str(explain(cause, one.detail.removeprefix(f"{one.name}: "), one.server))
+            names.setdefault(text, []).append(one.name)
+    sentences = [f"{members_text(those)}: {text}" for text, those in names.items()][:_MAX_CAUSES]
+    return ClusterHealth(detail=" ".join(sentences)) if sentences else ClusterHealth()
+
+
+def find_blind_spot(evidence: Evidence) -> str:
+    """Return `ClusterHealth.blind_spot`: the members that send their status, but no metrics."""
+    text = evidence.capabilities.without_metrics
+    nodes = [
+        node
+        for node, one in evidence.valid.items()
+        if evidence.now_ns - max(one.steady_ns or 0, one.opened_ns or 0) >= _METRICS_DUE_NS
+        and (one.report.measured is None or evidence.now_ns - one.report.measured.received_ns >= _METRICS_DUE_NS)
+    ]
+    return f"No metrics from {members_text(nodes)}. {text}" if text and nodes else ""
 
 
 def _writes_text(facts: Facts, tolerance: int | None) -> str:

@@ -132,6 +132,7 @@ class ClusterHealth(Struct, frozen=True, gc=False):
     tolerance:       how many more members can fail before writes stop; None if that is unknown
     findings:        most important first
     reasons:         the findings and what is known about each member: most severe first
+    blind_spot:      sentences: what the monitor cannot see although the members respond, and what helps; "" for nothing
     """
 
     level: Health = Health.UNKNOWN
@@ -149,6 +150,7 @@ class ClusterHealth(Struct, frozen=True, gc=False):
     members: Mapping[str, MemberHealth] = MappingProxyType({})
     findings: tuple[Finding, ...] = ()
     reasons: tuple[Reason, ...] = ()
+    blind_spot: str = ""
 
     @property
     def text(self) -> str:

@@ -165,6 +165,11 @@ class ObserverState(Struct, frozen=True, gc=False):
         # A connection with `?node=` has the node's name. If that is refused, it is the gateway of all nodes.
         return self.name != self.node and self.phase is Phase.BACKOFF and self.cause is Cause.REFUSED
 
+    @property
+    def is_down(self) -> bool:
+        """Whether its last attempt to get a status has failed, and it will try again."""
+        return self.phase is Phase.BACKOFF or (self.is_stale and self.report.timed_out is not None)
+
 
 class NodeState(Struct, frozen=True, gc=False):
     """The last known figures of one member; None means unknown, never zero. Its state is in `MemberHealth`.

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from helios_desktop.core.cluster.data_loss import confirm_data_losses, has_cluster_term_fallen, suspect_data_loss
 from helios_desktop.core.cluster.evidence import Evidence
 from helios_desktop.core.cluster.facts import Facts
-from helios_desktop.core.cluster.headline import sum_up
+from helios_desktop.core.cluster.headline import find_blind_spot, sum_up, sum_up_connections
 from helios_desktop.core.cluster.health import (
     LOST,
     ClusterHealth,
@@ -156,7 +156,7 @@ def _without_members(state: ClusterState) -> ClusterHealth:
     if any(observer.report.has_role(Role.LEARNER) for observer in state.observers.values()):
         text = "Only a learner reports, and it does not know the other members. Connect to a voting member."
         return ClusterHealth(detail=text)
-    return ClusterHealth()
+    return sum_up_connections(state)
 
 
 def _with_blind_spans(state: ClusterState) -> ClusterState:
@@ -254,6 +254,7 @@ def _health(facts: Facts, findings: list[Finding]) -> ClusterHealth:
         members,
         tuple(findings),
         tuple(sorted(reasons, key=lambda reason: _LEVELS.index(reason.level))),
+        find_blind_spot(evidence),
     )
 
 

@@ -241,6 +241,7 @@ def _template_values(
         "compared": incident_story.compared(states, rates),
         "checks": incident_story.checks(story, clock),
         "source": _source_text(sessions, missing, story.end.server),
+        "blind_spot": story.end.health.blind_spot,
         "latencies": _latency_table(curves, clock),
         "events_note": note,
         "events": events,

@@ -88,6 +88,7 @@ class Cause(StrEnum):
     NOT_ADMIN = "not_admin"  # 403
     NOT_FOUND = "not_found"  # 404: a wrong address, or a node that the gateway does not know
     NOT_HELIOS = "not_helios"  # there is a server, but not a Helios gateway
+    OTHER_CLUSTER = "other_cluster"  # the member that had this address at an earlier start is not found there
     TOO_MANY_LOGINS = "too_many_logins"  # the response to a login was 429
     REST_REFUSED = "rest_refused"  # the WebSocket works, but REST requests are refused, so their data is missing
     SERVER_ERROR = "server_error"  # 5xx, and 429 except for a login
@@ -100,6 +101,7 @@ class Cause(StrEnum):
     HUB_NOT_RUNNING = "hub_not_running"  # connected, but no response even to the first ping (wire.md §2)
     RAFT_NOT_ENABLED = "raft_not_enabled"  # pongs but no status, and REST reports why
     NO_STATUS = "no_status"  # pongs but no status, and REST does not report why
+    STATUS_TIMED_OUT = "status_timed_out"  # the metrics respond, but the status does not
     STATUS_BY_REST = "status_by_rest"  # pongs, but a status only over REST
     SOCKET_BLOCKED = "socket_blocked"  # REST works, but a proxy blocks WebSockets
     MESSAGE_TOO_BIG = "message_too_big"  # a message exceeded our size limit

@@ -88,6 +88,7 @@ class Capabilities(Struct, frozen=True, gc=False):
     reports_latency:    a leader reports the latency of its RPCs
     numbers_messages:   lost messages are counted, and not estimated
     dialect:            the variant of its protocol, only to be shown
+    without_metrics:    what cannot be seen if a member serves no metrics, and what helps; "" if it has none anyway
     programs:           fills the placeholders in the commands of advice, such as `{etcdctl}`
     """
 
@@ -101,6 +102,7 @@ class Capabilities(Struct, frozen=True, gc=False):
     reports_latency: bool = True
     numbers_messages: bool = False
     dialect: str = ""
+    without_metrics: str = ""
     programs: Mapping[str, str] = MappingProxyType({})
 
 

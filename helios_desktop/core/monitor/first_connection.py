@@ -11,13 +11,26 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.messages import Malformed, ServerError
 from helios_desktop.core.model.observation import RECEIVING, Cause, ClockChange, Phase
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.failures import explain
+from helios_desktop.core.sources.failures import explain, has_server_certificate_expired
 from helios_desktop.core.system.terminal import printable
 
 FIRST_STATUS_TIMEOUT_S: Final = 13.0
 """Two status periods of a gateway, and a second more than a session waits for its first response."""
 
 _FAILED_PHASES: Final = frozenset({Phase.BACKOFF, Phase.REJECTED})
+
+_OUTAGE_CAUSES: Final = frozenset(
+    {
+        Cause.REFUSED,
+        Cause.UNREACHABLE,
+        Cause.TIMEOUT,
+        Cause.NO_RESPONSE,
+        Cause.SERVER_ERROR,
+        Cause.SERVER_CLOSED,
+        Cause.SILENT,
+    }
+)
+"""A cluster can recover from these, while the user changes nothing here."""
 
 _CONNECTED_PHASES: Final = frozenset({Phase.SYNCING, Phase.LIVE, Phase.POLLING})
 
@@ -41,6 +54,7 @@ _KINDS: Final = {
     Cause.HUB_NOT_RUNNING: FailureKind.NO_STATUS,
     Cause.RAFT_NOT_ENABLED: FailureKind.NO_STATUS,
     Cause.NO_STATUS: FailureKind.NO_STATUS,
+    Cause.STATUS_TIMED_OUT: FailureKind.NO_STATUS,
     Cause.STATUS_BY_REST: FailureKind.NO_STATUS,
 }
 
@@ -52,22 +66,32 @@ def failure_kind(cause: Cause) -> FailureKind:
 
 @dataclass(frozen=True)
 class ConnectionFailure:
-    """A failed first connection. `sentence` is for the user, and has no secrets."""
+    """A failed first connection. `sentence` is for the user, and has no secrets.
+
+    is_outage: the cluster may be down, so it is worth watching
+    """
 
     kind: FailureKind
     sentence: str
+    is_outage: bool = False
 
 
 class FirstConnection:
     """Decides whether a cluster can be watched: when any gateway has sent a valid status, or when all have failed once.
 
+    An outage is no reason to give up if the servers are the members themselves, or if the cluster is a known one. A
+    gateway is a service in front of the cluster: if a new address of one does not work, it is probably wrong.
+
     needs_status:   False if there is no subscription to the status, so that any message is enough
     gateways:       how many gateways the monitor connects to
+    is_known:       the cluster is saved, or its members were found through these addresses before
     is_established: there was a valid status; later errors do not count as a failure
     failure:        why there is no connection; None while there may still be one
+    outage:         what was seen when all had failed once, if it is worth waiting for the cluster
     """
 
-    def __init__(self, *, needs_status: bool, gateways: int = 1) -> None:
+    def __init__(self, *, needs_status: bool, gateways: int = 1, is_known: bool = False) -> None:
+        self._is_known = is_known
         self._needs_status = needs_status
         self._gateways = gateways
         self._connected_ns: dict[str, int] = {}
@@ -76,6 +100,7 @@ class FirstConnection:
         self._state = ClusterState()
         self.is_established = False
         self.failure: ConnectionFailure | None = None
+        self.outage: ConnectionFailure | None = None
 
     def update(self, state: ClusterState, events: Iterable[Event]) -> None:
         """Apply the state after an observation, and its events. Regular ticks are needed for the timeouts."""
@@ -89,7 +114,7 @@ class FirstConnection:
                 case ServerError(error=text) | Malformed(reason=text):
                     self._last_errors[event.observer] = text
         for observer in state.observers.values():
-            if observer.name not in self._failures:
+            if observer.name not in self._failures or self._failures[observer.name].is_outage:
                 self._check_gateway(observer)
         self.is_established = any(
             observer.report.status is not None or (not self._needs_status and observer.phase in RECEIVING)
@@ -98,7 +123,11 @@ class FirstConnection:
         if not self.is_established and len(self._failures) >= self._gateways:
             # In the order of the gateways, not in that of their failures.
             failures = {name: self._failures[name] for name in state.observers if name in self._failures}
-            self.failure = _combined(failures, state.server)
+            failure = _combined(failures, state.server)
+            if failure.is_outage:
+                self.outage = self.outage or failure
+            else:
+                self.failure = failure
 
     def timeout_failure(self) -> ConnectionFailure:
         """Return why there is no connection after a timeout."""
@@ -109,16 +138,24 @@ class FirstConnection:
         name = observer.name
         if observer.phase in _FAILED_PHASES:
             explanation = explain(observer.cause, failure_detail(observer), observer.server)
-            kind = failure_kind(observer.cause)
+            kind, sentence = failure_kind(observer.cause), str(explanation)
             if name in self._connected_ns and kind is FailureKind.CANNOT_CONNECT:
-                sentence = f"Connected, but no valid status received. {explanation}"
-                self._failures[name] = ConnectionFailure(FailureKind.NO_STATUS, sentence)
-            else:
-                self._failures[name] = ConnectionFailure(kind, str(explanation))
+                kind, sentence = FailureKind.NO_STATUS, f"Connected, but no valid status received. {explanation}"
+            self._failures[name] = ConnectionFailure(kind, sentence, self._is_outage(observer))
+        elif observer.is_down:
+            sentence = str(explain(Cause.STATUS_TIMED_OUT, "", observer.server))
+            self._failures[name] = ConnectionFailure(FailureKind.NO_STATUS, sentence, is_outage=True)
         elif observer.phase in _CONNECTED_PHASES:
             connected_ns = self._connected_ns.setdefault(name, self._state.now_ns)
             if self._state.now_ns - connected_ns >= FIRST_STATUS_TIMEOUT_S * NS:
                 self._failures[name] = self._missing_status(name)
+
+    def _is_outage(self, observer: ObserverState) -> bool:
+        if observer.phase is not Phase.BACKOFF or not (self._is_known or observer.capabilities.is_own_process):
+            return False
+        # The name of a pod disappears with it.
+        is_gone = observer.cause is Cause.UNKNOWN_HOST and self._is_known
+        return observer.cause in _OUTAGE_CAUSES or is_gone or has_server_certificate_expired(observer.detail)
 
     def _missing_status(self, name: str) -> ConnectionFailure:
         if name not in self._connected_ns:
@@ -150,7 +187,9 @@ def _combined(failures: Mapping[str, ConnectionFailure], server: str) -> Connect
     """Return one error for all servers. If there are several, each has a line of its own."""
     kind = min(failure.kind for failure in failures.values())
     lines = [f"{name}: {failure.sentence}" for name, failure in failures.items()]
+    # A refused login would be refused by the others, too.
+    is_outage = kind >= FailureKind.NO_STATUS and any(failure.is_outage for failure in failures.values())
     if len(lines) == 1:
-        return ConnectionFailure(kind, lines[0])
+        return ConnectionFailure(kind, lines[0], is_outage)
     head = f"No status from any of {len(lines)} {server}s:"
-    return ConnectionFailure(kind, "\n  ".join((head, *lines)))
+    return ConnectionFailure(kind, "\n  ".join((head, *lines)), is_outage)

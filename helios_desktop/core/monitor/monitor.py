@@ -58,6 +58,7 @@ from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.allowance import FULL_ALLOWANCES, NEW_SESSIONS_PER_MINUTE, Allowance, journal_bytes
 from helios_desktop.core.monitor.clock import shifted
 from helios_desktop.core.monitor.data_comparison import ComparisonResult, compare_data
+from helios_desktop.core.monitor.known_members import KnownMembers
 from helios_desktop.core.monitor.polling import messages_to_poll
 from helios_desktop.core.monitor.relay import PROTOCOL, read_relayed
 from helios_desktop.core.recordings.live_recorder import LiveRecorder, checkpoint_of
@@ -65,7 +66,7 @@ from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.credentials import RefusedPasswords
 from helios_desktop.core.sources.failures import CallError
 from helios_desktop.core.sources.registry import SOURCES
-from helios_desktop.core.sources.source import ComparingSession, Download, SessionOptions, SourceSession
+from helios_desktop.core.sources.source import ComparingSession, Download, Identity, SessionOptions, SourceSession
 from helios_desktop.core.system.tasks import error_name, keep_running, run_until_first_end
 
 TICK_OFFSET_NS: Final = 3 * NS // 10
@@ -113,6 +114,7 @@ class Monitor:
         wall_ns: Callable[[], int] | None = None,
         fetch_history: HistoryFetcher | None = None,
         relay: "Relay | None" = None,
+        folder: Path | None = None,
     ) -> None:
         """Prepare a monitor; `run` connects.
 
@@ -122,6 +124,7 @@ class Monitor:
         wall_ns:       the time by this machine's clock, which is checked once a second; `now_ns` by default
         fetch_history: adds to the recording what a gateway has recorded before; None to fetch nothing
         relay:         runs instead of sessions, and calls `apply_relayed` with what another process observes
+        folder:        that of the journals, to remember the members that are found; None to remember nothing
         """
         self.config = config
         self.topics = config.topics
@@ -149,6 +152,11 @@ class Monitor:
         self._new_sessions = Allowance(NEW_SESSIONS_PER_MINUTE)
         self._discovered: dict[str, str] = {}
         """The members that a source has discovered, by session. An address may have belonged to another member."""
+        finds_members = any(SOURCES[address.source].finds_members for address in config.addresses)
+        self._known = KnownMembers(config, folder) if folder is not None and finds_members else None
+        self._may_recall = relay is None
+        self._recalled: dict[str, Identity] = {}
+        """The sessions with members that were found before this start, until a member list confirms them."""
         self._group: asyncio.TaskGroup | None = None
         self._is_relayed = False
         """Whether a gateway passes on its observations, ticks included."""
@@ -195,6 +203,11 @@ class Monitor:
         """Return the status of the recording; None if there is none."""
         return None if self._journal is None else self._journal.recorder.status
 
+    @property
+    def knows_members(self) -> bool:
+        """Return whether members were found through these addresses before, so that these cannot be misspelled."""
+        return self._known is not None and bool(self._known.addresses())
+
     def checkpoint(self) -> Checkpoint:
         """Return the current state and series."""
         return checkpoint_of(self._projection, {})
@@ -206,6 +219,8 @@ class Monitor:
             # After `continue_from`, times continue from those of another machine, whose clock may be ahead.
             self._clock_shift_ns += max(0, self.state.now_ns - self.now_ns())
             try:
+                if self._known is not None:
+                    group.create_task(self._known.keep_saved(), name="known members")
                 if self._relay is not None:
                     group.create_task(self._relay(self), name="relay")
                 elif self.config.follows_members:
@@ -334,6 +349,7 @@ class Monitor:
             epoch=0 if before is None else before.epoch,
             refused=self._refused,
             on_members=self._watch_members,
+            earlier=self._recalled.get(name),
             relay_protocol=PROTOCOL if len(self.config.addresses) == 1 and not self.config.follows_members else "",
             on_relayed=self._on_relayed,
         )
@@ -369,6 +385,7 @@ class Monitor:
         """Open a session for each new member that a source has found, and stop those of removed members."""
         if self._group is None:
             return
+        self._end_recall()
         observers = self.state.observers
         nodes = {
             name: self._discovered.get(name) or (name in observers and observers[name].node) for name in self._sessions
@@ -381,6 +398,33 @@ class Monitor:
             if address.name not in self._sessions and self._may_start_session(address.name):
                 self._discovered[address.name] = node
                 self._start_session(self._group, address.name, address, None)
+
+    def _recall_members(self, known: KnownMembers, observations: Sequence[Observation]) -> None:
+        """Update the known members, and open sessions with those from before this start if all addresses have failed.
+
+        An address that responds decides which cluster this is, since it can be another one by now.
+        """
+        if any(observation.kind is Kind.TICK for observation in observations):
+            known.update(self.state)
+        observers = (self.state.observers.get(address.name) for address in self.config.addresses)
+        if self._may_recall and self._group is not None and all(one is not None and one.is_down for one in observers):
+            self._may_recall = False
+            for address, identity in known.addresses().items():
+                if address.name not in self._sessions:
+                    self._recalled[address.name] = identity
+                    self._start_session(self._group, address.name, address, None)
+
+    def _end_recall(self) -> None:
+        """Stop the sessions with earlier addresses that have failed. The present member list has the right ones."""
+        self._may_recall = False
+        for name in tuple(self._recalled):
+            observer = self.state.observers.get(name)
+            has_failed = observer is not None and observer.phase in {Phase.BACKOFF, Phase.REJECTED}
+            if has_failed or (observer is not None and not observer.is_stale):
+                del self._recalled[name]
+            if has_failed and name in self._sessions:
+                self._discovered.pop(name, None)
+                self._sessions.pop(name).stop()
 
     def _update_polling(self) -> None:
         now_ns = self.now_ns()
@@ -468,6 +512,8 @@ class Monitor:
                     self._reconnect_to(event.node)
         if self.config.follows_members and nodes is not projection.state.nodes:
             self._update_sessions()
+        if self._known is not None:
+            self._recall_members(self._known, observations)
 
     # A gateway that passes on its observations
 

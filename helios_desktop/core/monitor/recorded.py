@@ -77,6 +77,7 @@ async def watch(
             refused=refused,
             fetch_history=fetch_history,
             relay=relay,
+            folder=folder,
         )
         recorder = Recorder(path, describe_run(config, steady_ns()), limits=limits)
         try:

@@ -57,6 +57,10 @@ _MESSAGES: Final[dict[Cause, tuple[str, str]]] = {
         "This is not a Helios {server}.",
         "Check the port, and whether it should be https:// instead of http://. For etcd, write etcd://HOST:PORT.",
     ),
+    Cause.OTHER_CLUSTER: (
+        "Not watched: a {server} had this address earlier, but it may belong to another cluster now.",
+        "Add the address of a {server} that runs.",
+    ),
     Cause.SERVER_ERROR: (
         "The {server} returned a server error (5xx).",
         "If it persists, check the {server}'s log.",
@@ -90,6 +94,10 @@ _MESSAGES: Final[dict[Cause, tuple[str, str]]] = {
     Cause.NO_STATUS: (
         "Connected, but no status received.",
         "Check the {server}'s log for status errors; Raft may be disabled.",
+    ),
+    Cause.STATUS_TIMED_OUT: (
+        "The {server} runs and serves its metrics, but no status: it probably waits for a quorum, or for its disk.",
+        "Start the members that are stopped. If they all run, check its log.",
     ),
     Cause.STATUS_BY_REST: (
         "No status over WebSocket; polling over REST instead.",
@@ -242,6 +250,11 @@ def explain(cause: Cause, detail: str, server: str = SERVER) -> FailureMessage:
     if detail and sentence and detail.lower() not in sentence.lower():
         sentence = f"{sentence.removesuffix('.')} ({detail})."
     return FailureMessage(sentence or detail, next_step)
+
+
+def has_server_certificate_expired(detail: str) -> bool:
+    """Return whether the detail of a failure says that. It is a fault of the cluster, unlike other TLS failures."""
+    return "certificate has expired" in detail
 
 
 def detail_of(text: str, max_characters: int = MAX_DETAIL_CHARACTERS) -> str:

@@ -15,6 +15,7 @@ _NEEDS_USER: Final = frozenset(
         Cause.BAD_CREDENTIALS,
         Cause.NOT_ADMIN,
         Cause.NOT_FOUND,
+        Cause.OTHER_CLUSTER,
         Cause.PLAIN_TEXT,
         Cause.LOGIN_EXPIRED,
         Cause.REVOKED,

@@ -73,6 +73,14 @@ class Endpoint:
 
 
 @dataclass(frozen=True)
+class Identity:
+    """A member of a cluster, with the ids of `MemberReport.cluster_id` and `ListedMember.member_id`."""
+
+    cluster_id: str
+    member_id: str
+
+
+@dataclass(frozen=True)
 class SessionOptions:
     """What a session observes, and where that goes. A source ignores the options that it does not support.
 
@@ -84,6 +92,8 @@ class SessionOptions:
     epoch:          that of the last connection of an earlier session with this name, since epochs must be unique
     refused:        shared by all sessions of a program
     on_members:     is called regularly with the address of each member, if this machine can reach these addresses
+    earlier:        the member that had this address at an earlier time. If another server has it now, the session
+                    is rejected: it sends no password and observes nothing
     relay_protocol: the subprotocol of gateways that pass on their observations; such messages go to `on_relayed`
     """
 
@@ -97,6 +107,7 @@ class SessionOptions:
     epoch: int = 0
     refused: RefusedPasswords = field(default_factory=RefusedPasswords)
     on_members: Callable[[Mapping[str, Address]], None] = lambda _members: None
+    earlier: Identity | None = None
     relay_protocol: str = ""
     on_relayed: Callable[[str], None] = lambda _text: None
 
@@ -172,6 +183,7 @@ class Source:
     local_access:  takes the environment, and whether to search the files of this machine, too
     compares_data: its sessions are `ComparingSession`s
     max_bytes_per_minute: what one server can add to the journal. An etcd member in an incident adds a tenth of this
+    finds_members: its sessions call `on_members`, and respect `earlier`
     """
 
     name: str
@@ -186,3 +198,4 @@ class Source:
     local_access: Callable[[Mapping[str, str], bool], LocalAccess] | None = None
     compares_data: bool = False
     max_bytes_per_minute: int = 2_000_000
+    finds_members: bool = False

@@ -184,6 +184,7 @@ class HealthDetails(DetailsPage):
         return "".join(
             (
                 start,
+                section("What cannot be seen", paragraph("", health.blind_spot) if health.blind_spot else ""),
                 section("Connectivity", self._drawing()),
                 section("How it came to this", lines(self._events(source, since_ns))),
                 section("What changed", self._changes(source, since_ns)),

@@ -84,11 +84,14 @@ def connection_summary(state: ClusterState, now_ns: int) -> ConnectionText:
 
 
 def active_observers(state: ClusterState) -> tuple[ObserverState, ...]:
-    """Return the connections, without the closed ones to nodes that are no longer members."""
+    """Return the connections, without the closed ones to nodes that are no longer members, or to former addresses."""
+    is_offline = all(observer.phase is Phase.CLOSED for observer in state.observers.values())
     return tuple(
         observer
         for observer in state.observers.values()
-        if observer.phase is not Phase.CLOSED or observer.node is None or observer.node in state.members
+        if observer.phase is not Phase.CLOSED
+        or observer.node in state.members
+        or (observer.node is None and (is_offline or not observer.capabilities.is_own_process))
     )
 
 
@@ -178,7 +181,9 @@ def connection_rank(observer: ObserverState, now_ns: int) -> int:
 
 def _open_connection_rank(observer: ObserverState, now_ns: int) -> int:
     cause = cause_of(observer, now_ns)
-    if cause in {Cause.RAFT_NOT_ENABLED, Cause.NO_STATUS}:
+    if cause is Cause.STATUS_TIMED_OUT and observer.report.status is None:
+        return 6  # it says more about an outage than the members that refuse connections
+    if cause in {Cause.RAFT_NOT_ENABLED, Cause.NO_STATUS, Cause.STATUS_TIMED_OUT}:
         return 3
     if cause is not Cause.NONE or is_stale(observer, now_ns):
         return 1
@@ -195,7 +200,7 @@ def _live_text(observer: ObserverState, now_ns: int) -> tuple[Health, str]:
     match cause_of(observer, now_ns):
         case Cause.RAFT_NOT_ENABLED:
             return Health.DEGRADED, "Connected, Raft not enabled"
-        case Cause.NO_STATUS:
+        case Cause.NO_STATUS | Cause.STATUS_TIMED_OUT:
             return Health.DEGRADED, "Connected, no status"
         case Cause.STATUS_BY_REST:
             return Health.DEGRADED, "Live, status over REST"

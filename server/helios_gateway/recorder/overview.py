@@ -22,7 +22,6 @@ from helios_desktop.core.model.observation import (
     tick,
 )
 from helios_desktop.core.model.timestamps import NS, timestamp_or_none
-from helios_desktop.core.sources.failures import explain
 from helios_gateway.backend import NodeEvent, NodeStarted, NodeStopped, Notice
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from helios_gateway.websocket.envelopes import Envelopes
@@ -57,7 +56,7 @@ class Overview:
             "health": health.level.value,
             "writes": health.writes.value,
             "headline": health.headline,
-            "detail": health.detail if health.members else _connection_problem(state) or health.detail,
+            "detail": health.detail,
             "since": timestamp_or_none(since_ns),
             "age": "" if since_ns is None else age_text(now_ns - since_ns),
             "members": [
@@ -82,14 +81,6 @@ class Overview:
                 for row in sorted(rows, key=lambda row: -row.incident.since_ns)[:MAX_INCIDENTS]
             ],
         }
-
-
-def _connection_problem(state: ClusterState) -> str:
-    """Return why there is no connection to the first server that failed, and what to do; "" if none has failed."""
-    for one in state.observers.values():
-        if one.phase in {Phase.BACKOFF, Phase.REJECTED}:
-            return f"{one.name}: {explain(one.cause, one.detail.removeprefix(f'{one.name}: '), one.server)}"
-    return ""
 
 
 class WatchedSimulation(SimulatedCluster):

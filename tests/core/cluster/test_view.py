@@ -6,8 +6,10 @@ from helios_desktop.core.cluster.health import Health, Reachability
 from helios_desktop.core.cluster.state import assess
 from helios_desktop.core.model.observation import STATUS_PERIOD_S, Cause, Phase
 from helios_desktop.core.model.report import Role
+from helios_desktop.core.sources.etcd.responses import STATUS
 from tests.core.cluster.reporting import report, viewed, watched
 from tests.core.cluster.scene import NS, START_S, THREE, Scene, latency, peer
+from tests.core.sources.etcd.polled import PolledCluster
 
 
 def test_healthy_cluster() -> None:
@@ -93,3 +95,30 @@ def test_roles_are_case_insensitive(state: str) -> None:
     scene.live("node1")
     scene.status("node1", state)
     assert scene.state.health.leader == "node1"
+
+
+def test_outage_at_the_start_says_what_each_address_does() -> None:
+    cluster = PolledCluster(3)
+    cluster.fail("a:1")
+    cluster.fail("b:1")
+    cluster.respond("c:1", STATUS, {"took_ms": 3000})
+    cluster.responding = []
+    cluster.run(1)
+    first, _between, second = cluster.state.health.detail.partition(" a:1 and b:1: ")
+    assert first.startswith(
+        "c:1: The member runs and serves its metrics, but no status: it probably waits for a quorum"
+    )
+    assert second.startswith("Connection refused")
+
+
+def test_idle_cluster_without_metrics_is_healthy_and_says_what_is_not_seen() -> None:
+    cluster = PolledCluster(3)
+    cluster.without_metrics = {"b:1", "c:1"}
+    cluster.run(4)
+    assert not cluster.state.health.blind_spot  # they may still be found
+    cluster.run(8)
+    assert cluster.state.health.level is Health.HEALTHY
+    assert cluster.state.health.blind_spot.startswith("No metrics from b and c. Without them, slow disks")
+    cluster.without_metrics = set()
+    cluster.run(2)
+    assert not cluster.state.health.blind_spot

@@ -20,6 +20,7 @@ from helios_desktop.core.system.atomic_file import ExportCancelled, ExportError
 from tests.core.cluster.scene import NS, START_S, THREE, Scene, captured, latency, peer, three_live
 from tests.core.export.reported import Element, record, record_with_a_hole, report, section, sentences, write_note
 from tests.core.sources.etcd.captures import observations as etcd_observations
+from tests.core.sources.etcd.polled import without_metrics
 
 FIRST_PAGE = ["What happened", "Timeline", "What changed?", "What to check"]
 SECTIONS = [*FIRST_PAGE, "Latency", "Events and evidence", "Data quality"]
@@ -303,3 +304,8 @@ def test_report_does_not_overwrite_its_source(stopped: Path) -> None:
             write_report(path, stopped, zone=UTC, progress=lambda _share: None, is_cancelled=lambda: False)
     assert stopped.read_bytes() == before
     assert not Path(f"{stopped}-wal").exists()
+
+
+def test_report_says_what_was_not_seen_without_metrics(tmp_path: Path) -> None:
+    page = report(record(tmp_path / "idle.helios", without_metrics().observations))
+    assert "No metrics from a, b and c. Without them" in section(page, "What to check").text

@@ -32,14 +32,18 @@ STOPPED = '{"type":"error","timestamp":"2024-01-15T10:30:00Z","data":{"error":"n
 class Play:
     """Passes observations to a `FirstConnection`, one after the other."""
 
-    def __init__(self, gateways: int = 1, *, needs_status: bool = True) -> None:
-        self.connection = FirstConnection(needs_status=needs_status, gateways=gateways)
+    def __init__(
+        self, gateways: int = 1, *, needs_status: bool = True, source: str = "", is_known: bool = False
+    ) -> None:
+        self.connection = FirstConnection(needs_status=needs_status, gateways=gateways, is_known=is_known)
+        self._source = source
         self._state = ClusterState()
         self._now_ns = START_NS
 
     def phase(self, phase: Phase, cause: Cause = Cause.NONE, detail: str = "detail", *, of: str = A) -> "Play":
         """Enter a phase."""
-        return self._apply(connection_observation(of, 1, self._now_ns, ConnectionChange(phase, cause, detail)))
+        change = ConnectionChange(phase, cause, detail, source=self._source)
+        return self._apply(connection_observation(of, 1, self._now_ns, change))
 
     def frame(self, text: str, *, of: str = A) -> "Play":
         """Receive a message."""
@@ -116,6 +120,34 @@ def test_first_connection_is_not_retried() -> None:
     play = Play().phase(Phase.BACKOFF, Cause.REFUSED).phase(Phase.SYNCING).frame(STATUS)
     assert play.kind is FailureKind.CANNOT_CONNECT
     assert not play.connection.is_established
+
+
+# During an outage
+
+
+@pytest.mark.parametrize(
+    ("source", "is_known", "cause", "detail", "waits"),
+    [
+        ("etcd", False, Cause.REFUSED, "", True),
+        ("etcd", False, Cause.TIMEOUT, "", True),
+        ("etcd", False, Cause.NO_RESPONSE, "", True),
+        ("etcd", False, Cause.TLS, "certificate has expired", True),
+        ("etcd", False, Cause.TLS, "self-signed certificate", False),
+        ("etcd", False, Cause.UNKNOWN_HOST, "", False),
+        ("etcd", True, Cause.UNKNOWN_HOST, "", True),
+        ("", False, Cause.REFUSED, "", False),
+        ("", True, Cause.REFUSED, "", True),
+    ],
+)
+def test_outage_is_no_failure(source: str, is_known: bool, cause: Cause, detail: str, waits: bool) -> None:
+    first = Play(source=source, is_known=is_known).phase(Phase.BACKOFF, cause, detail).wait(60).connection
+    assert (first.outage is not None, first.failure is None) == (waits, waits)
+
+
+def test_wrong_password_is_a_failure_also_during_an_outage() -> None:
+    play = Play(2, source="etcd").phase(Phase.BACKOFF, Cause.REFUSED).phase(Phase.BACKOFF, Cause.REFUSED, of=B)
+    assert play.kind is None
+    assert play.phase(Phase.REJECTED, Cause.BAD_CREDENTIALS, of=B).kind is FailureKind.CREDENTIALS_REFUSED
 
 
 # Without a status

@@ -18,6 +18,7 @@ from helios_desktop.qt.inspector.health_details import (
     draw_connectivity,
 )
 from helios_desktop.qt.style.theme import DARK, MONO_FAMILY
+from tests.core.sources.etcd.polled import without_metrics
 from tests.qt.real_cluster import RealCluster
 from tests.qt.recordings import Until, written
 from tests.qt.rings import Ring
@@ -147,3 +148,11 @@ async def test_what_changed_compares_with_the_time_before_the_incident(
     place = rows.index("Leader")
     assert rows[place : place + 3] == ["Leader", "node2", "node3"]
     await story.monitor.close_recording()
+
+
+def test_why_says_what_is_not_seen_without_metrics(qtbot: QtBot) -> None:
+    story = Story()
+    for observation in without_metrics().observations:
+        story.see(observation)
+    story.now_s = story.monitor.state.now_ns / 1e9
+    assert "No metrics from a, b and c. Without them" in page_of(qtbot, story).text.plain_text

@@ -32,4 +32,5 @@ ETCD: Final = Source(
     needs_login=False,
     local_access=local_access,
     compares_data=True,
+    finds_members=True,
 )

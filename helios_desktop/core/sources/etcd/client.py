@@ -3,6 +3,7 @@
 import asyncio
 import re
 import time
+from collections.abc import Awaitable, Callable
 from typing import Any, Final
 
 import msgspec
@@ -35,9 +36,12 @@ class EtcdClient:
     """Makes calls to one member. Create it on a running event loop, and `close` it, which leaves the route open.
 
     Its connection stays open, since a TLS handshake costs the member more than all calls of a second.
+
+    before_login: is awaited before the password is sent, and prevents that by raising `CallError`
     """
 
     def __init__(self, endpoint: Endpoint, route: Route) -> None:
+        self.before_login: Callable[[], Awaitable[None]] | None = None
         self._endpoint = endpoint
         self._route = route
         self._credentials = endpoint.credentials
@@ -83,6 +87,8 @@ class EtcdClient:
         return _NEEDS_LOGIN.search(error) is not None or (_NO_ROLE in error and not self._token)
 
     async def _log_in(self) -> None:
+        if self.before_login is not None:
+            await self.before_login()
         # Each login is an entry in the Raft log, and without a quorum it fails.
         if time.monotonic() < self._next_login_s:
             raise CallError(Failure(Cause.SERVER_ERROR, "the last login failed; the next attempt is within a minute"))

@@ -52,6 +52,10 @@ CAPABILITIES: Final = Capabilities(
     has_topics=False,
     pushes_changes=False,
     reports_latency=False,
+    without_metrics=(
+        "Without them, slow disks, a database that fills up, waiting writes and broken links are not seen. "
+        "Connect with ssh://, or start etcd with --listen-metrics-urls and specify that port with --metrics-port."
+    ),
     programs={"etcdctl": "etcdctl", "etcdutl": "etcdutl", "unit": "etcd"},
 )
 GROWTH_PERIOD_NS: Final = 60 * NS

@@ -8,6 +8,7 @@ import asyncio
 import contextlib
 import logging
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -97,6 +98,8 @@ class EtcdSession:
         self._endpoint = endpoint
         self._on_observation = options.on_observation
         self._on_members = options.on_members
+        self._earlier = options.earlier
+        """None as soon as the server has proved to be of that cluster."""
         self._now_ns = options.now_ns
         self._phase_ns = options.phase_ns
         self._epoch = options.epoch
@@ -135,6 +138,7 @@ class EtcdSession:
         while not self._is_stopping:
             async with contextlib.aclosing(_Link(self._endpoint)) as link:
                 self._link = link
+                link.client.before_login = partial(self._confirm_earlier_member, link)
                 try:
                     await run_until_first_end(
                         self._poll_statuses(link), self._poll_metrics(link), self._find_members(link)
@@ -234,6 +238,9 @@ class EtcdSession:
         status = None if text is None else _parsed_status(text)
         is_first = self._phase is not Phase.LIVE
         if status is not None:
+            if self._earlier is not None and hexadecimal(status.header.cluster_id) != self._earlier.cluster_id:
+                raise CallError(Failure(Cause.OTHER_CLUSTER, "its cluster ID is another one"))
+            self._earlier = None
             self._member_id = status.header.member_id
         if is_first:
             # Each connection begins with the member list, which has the names.
@@ -259,6 +266,18 @@ class EtcdSession:
             await self._probe(link)
         if self._now_ns() >= self._next_certificate_ns and not self._is_behind_front:
             await self._read_certificate(link)
+
+    async def _confirm_earlier_member(self, link: _Link) -> None:
+        """Raise `CallError` unless the metrics name the member that had this address. Nothing else needs no login."""
+        if self._earlier is None:
+            return
+        scraper = Scraper(link.route)
+        try:
+            await scraper.read(self._earlier.member_id)
+        except CallError:
+            raise CallError(Failure(Cause.OTHER_CLUSTER, "it needs a login, and has no metrics with that ID")) from None
+        finally:
+            await scraper.close()
 
     async def _call(self, link: _Link, call: Call, timeout_s: float = STATUS_TIMEOUT_S) -> tuple[str, float]:
         """Return the member's response, and how many milliseconds it took. Raises `CallError`."""
@@ -323,7 +342,8 @@ class EtcdSession:
         try:
             # After a failure, another member may run at this address.
             is_same_member = self._phase is Phase.LIVE or self._is_behind_front
-            response = await link.scraper.read(hexadecimal(self._member_id) if is_same_member else "")
+            member_id = hexadecimal(self._member_id) if is_same_member else ""
+            response = await link.scraper.read(member_id if self._earlier is None else self._earlier.member_id)
         except CallError as error:
             if self._has_status and error.failure.cause is not Cause.TIMEOUT:
                 _log.info("%s: no metrics (%s)", self._name, error)

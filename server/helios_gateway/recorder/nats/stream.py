@@ -34,6 +34,7 @@ from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.cluster.series import SeriesStore, new_samples
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.files import RecordingError
+from helios_desktop.core.journal.paths import journal_folder
 from helios_desktop.core.journal.writer import Checkpoint
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import Cause, ConnectionChange, Kind, Observation, Phase
@@ -352,7 +353,9 @@ class SharedStream:
     async def _observe(self, monitor: Monitor, stream: JetStreamContext, outbox: Outbox) -> None:
         """Connect to the cluster, and write what happens, from the state after the last message of the stream."""
         last = await self._find_last(stream)
-        upstream = Monitor(self._config, now_ns=make_clock(), wall_ns=time.time_ns, rng=random.SystemRandom())
+        upstream = Monitor(
+            self._config, now_ns=make_clock(), wall_ns=time.time_ns, rng=random.SystemRandom(), folder=journal_folder()
+        )
         upstream.continue_from(self._checkpoint(monitor))
 
         def on_observation(observation: Observation, _events: tuple[Event, ...]) -> None:

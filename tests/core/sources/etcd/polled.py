@@ -41,12 +41,15 @@ class PolledCluster:
         ]
         self.responding = [f"{name}:1" for name in names]
         self.metrics: dict[str, dict[str, float]] = {}
+        self.without_metrics: set[str] = set()
+        self.observations: list[Observation] = []
         self.connect(*self.responding)
 
     def see(self, observation: Observation) -> None:
         """Fold an observation."""
         self.state, events = fold(self.state, observation)
         self.events += events
+        self.observations.append(observation)
 
     def connect(self, *addresses: str) -> None:
         """Let these connections become live."""
@@ -78,7 +81,7 @@ class PolledCluster:
                 if not raft["isLearner"]:
                     self.respond(address, MEMBER_LIST, json.dumps({"header": header, "members": self.members}))
                 self.respond(address, STATUS, {"took_ms": 2, "response": {"header": header, **raft, **status}})
-                if self.state.now_ns // NS % 2:
+                if self.state.now_ns // NS % 2 and address not in self.without_metrics:
                     self.respond(address, METRICS, self._scrape(address))
             self.see(tick(self.state.now_ns + NS))
 
@@ -103,6 +106,14 @@ class PolledCluster:
     def texts(self) -> list[str]:
         """What the incidents say."""
         return [incident.text() for incident in self.incidents]
+
+
+def without_metrics() -> PolledCluster:
+    """Return a healthy cluster whose members have served no metrics for a while."""
+    cluster = PolledCluster(3)
+    cluster.without_metrics = set(cluster.responding)
+    cluster.run(12)
+    return cluster
 
 
 def _number(address: str) -> int:

@@ -1,0 +1,107 @@
+"""Remembers where the members of a cluster were found, so that it can be watched while its own addresses fail.
+
+Each cluster has a small file beside the journals. Commands have no journal, and a journal's retention is short.
+"""
+
+import asyncio
+import hashlib
+import logging
+from collections.abc import Mapping
+from functools import partial
+from pathlib import Path
+from typing import Annotated, Final, NoReturn
+
+import msgspec
+
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.model.json_codec import DECODE_ERRORS
+from helios_desktop.core.model.messages import MAX_MEMBERS
+from helios_desktop.core.sources.address import Address, AddressError
+from helios_desktop.core.sources.address_parser import parse_address
+from helios_desktop.core.sources.source import Identity
+from helios_desktop.core.system.atomic_file import AtomicFile
+from helios_desktop.core.system.root import check_trusted
+from helios_desktop.core.system.threads import in_thread
+
+_MAX_BYTES: Final = 1024 * 1024
+_Members = Annotated[dict[str, Identity], msgspec.Meta(max_length=MAX_MEMBERS)]
+"""By the name of their observer. It has no scheme, so a file cannot turn off TLS or choose another source."""
+
+_log = logging.getLogger(__name__)
+
+
+class KnownMembers:
+    """The members that have responded at other addresses than those of the configuration. It reads its file at once."""
+
+    def __init__(self, config: ClusterConfig, folder: Path) -> None:
+        self._config = config
+        # With another address or user, it can be another cluster, and the password is not meant for the earlier one.
+        key = repr((config.saved_id, sorted(map(str, config.addresses)), config.credentials.username))
+        self._path = folder / "members" / f"{hashlib.sha256(key.encode()).hexdigest()[:32]}.json"
+        self._members = _read(self._path)
+        self._has_changed = asyncio.Event()
+
+    def addresses(self) -> Mapping[Address, Identity]:
+        """Return which member was at each address. Invalid addresses are left out."""
+        model = self._config.address
+        found = {}
+        for name, identity in self._members.items():
+            try:
+                address = parse_address(str(model).removesuffix(model.name) + name)
+            except AddressError:
+                continue
+            if address.name == name:
+                found[address] = identity
+        return found
+
+    def update(self, state: ClusterState) -> None:
+        """Remember the members that respond, and forget those that were removed, or belong to another cluster."""
+        present = {
+            observer.name: Identity(observer.report.cluster_id, state.members[observer.node].member_id)
+            for observer in state.observers.values()
+            if observer.node is not None and observer.node in state.members and not observer.is_stale
+            if observer.report.cluster_id
+        }
+        if not present:
+            return
+        cluster_id = next(iter(present.values())).cluster_id
+        silent = {Identity(cluster_id, member.member_id) for member in state.members.values()} - set(present.values())
+        members = {name: identity for name, identity in self._members.items() if identity in silent} | present
+        for address in self._config.addresses:
+            members.pop(address.name, None)
+        if members != self._members:
+            self._members = members
+            self._has_changed.set()
+
+    async def keep_saved(self) -> NoReturn:
+        """Write the file after each change. If that fails, only the next start lacks these members."""
+        while True:
+            await self._has_changed.wait()
+            self._has_changed.clear()
+            try:
+                await in_thread(partial(_write, self._path, self._members))
+            except OSError as error:
+                _log.warning("the members of %s were not saved: %s", self._config.name, error)
+
+
+def _read(path: Path) -> dict[str, Identity]:
+    try:
+        check_trusted(path)  # it decides where a password is sent
+        if not path.is_file():
+            return {}
+        with path.open("rb") as file:
+            members: dict[str, Identity] = msgspec.json.decode(file.read(_MAX_BYTES), type=_Members)
+    except (OSError, *DECODE_ERRORS) as error:
+        _log.warning("%s is ignored: %s", path, error)
+        return {}
+    return members
+
+
+def _write(path: Path, members: Mapping[str, Identity]) -> None:
+    check_trusted(path)
+    path.parent.mkdir(parents=True, exist_ok=True)
+    with AtomicFile(path) as target:
+        target.file.write(msgspec.json.encode(members))
+        target.sync()
+        target.commit()

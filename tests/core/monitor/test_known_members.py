@@ -1,0 +1,116 @@
+"""The members that were found are remembered, and the file with them is not trusted."""
+
+import asyncio
+import json
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.monitor.known_members import KnownMembers
+from helios_desktop.core.sources.address_parser import parse_addresses
+from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.source import Identity
+from helios_desktop.core.system.tasks import in_background
+from tests.core.sources.etcd.polled import PolledCluster
+
+CONFIG = ClusterConfig("prod", parse_addresses("etcds://a:1"), Credentials())
+IDS = {"cluster_id": "7", "member_id": "2"}
+
+
+def names(known: KnownMembers) -> list[str]:
+    return sorted(map(str, known.addresses()))
+
+
+def seen(folder: Path, config: ClusterConfig = CONFIG) -> tuple[KnownMembers, PolledCluster]:
+    known, cluster = KnownMembers(config, folder), PolledCluster(3)
+    cluster.run(2)
+    known.update(cluster.state)
+    return known, cluster
+
+
+def with_file(folder: Path, content: str, config: ClusterConfig = CONFIG) -> KnownMembers:
+    path = KnownMembers(config, folder)._path
+    path.parent.mkdir()
+    path.write_text(content)
+    return KnownMembers(config, folder)
+
+
+def test_only_members_that_have_responded_are_remembered(tmp_path: Path) -> None:
+    known, cluster = KnownMembers(CONFIG, tmp_path), PolledCluster(3)
+    cluster.responding.remove("c:1")
+    cluster.run(2)
+    known.update(cluster.state)
+    assert known.addresses() == {parse_addresses("etcds://b:1")[0]: Identity("7", "2")}
+
+
+def test_stopped_member_is_remembered_until_it_is_removed(tmp_path: Path) -> None:
+    known, cluster = seen(tmp_path)
+    cluster.responding.remove("c:1")
+    cluster.fail("c:1")
+    cluster.run(5)
+    known.update(cluster.state)
+    assert names(known) == ["etcds://b:1", "etcds://c:1"]
+    del cluster.members[2]
+    cluster.run(2)
+    known.update(cluster.state)
+    assert names(known) == ["etcds://b:1"]
+
+
+def test_outage_forgets_nothing(tmp_path: Path) -> None:
+    known, _cluster = seen(tmp_path)
+    known.update(PolledCluster(3).state)
+    assert len(known.addresses()) == 2
+
+
+def test_members_of_an_earlier_cluster_at_this_address_are_forgotten(tmp_path: Path) -> None:
+    known = with_file(tmp_path, json.dumps({"old:1": IDS | {"cluster_id": "6"}}))
+    cluster = PolledCluster(2)
+    cluster.responding.remove("b:1")
+    cluster.run(2)
+    known.update(cluster.state)
+    assert names(known) == []
+
+
+async def test_members_are_saved_for_these_addresses_and_this_user_only(tmp_path: Path) -> None:
+    known, _cluster = seen(tmp_path)
+    async with in_background(known.keep_saved(), "saving"):
+        while not KnownMembers(CONFIG, tmp_path).addresses():  # noqa: ASYNC110 - a thread writes the file
+            await asyncio.sleep(0.01)
+    assert names(KnownMembers(CONFIG, tmp_path)) == ["etcds://b:1", "etcds://c:1"]
+    for other in (
+        replace(CONFIG, addresses=parse_addresses("etcd://a:1")),
+        replace(CONFIG, credentials=Credentials("root", "secret")),
+        replace(CONFIG, saved_id="1"),
+    ):
+        assert names(KnownMembers(other, tmp_path)) == []
+
+
+def test_ssh_addresses_keep_the_user(tmp_path: Path) -> None:
+    config = replace(CONFIG, addresses=parse_addresses("ssh://admin@cp1"))
+    hostile = ["-oProxyCommand=x", "root@cp3", "a$(id)", "cp1/a;b:1"]
+    known = with_file(tmp_path, json.dumps(dict.fromkeys(["10.0.0.2", "cp1/10.0.0.3:2379", *hostile], IDS)), config)
+    assert names(known) == ["ssh://admin@10.0.0.2", "ssh://admin@cp1/10.0.0.3:2379"]
+
+
+@pytest.mark.parametrize(
+    "content",
+    [
+        "",
+        "[" * 100_000,
+        '{"b:1": 5}',
+        json.dumps(dict.fromkeys(["http://b:1", "b:1,c:1", "root:secret@b:1", "b\n:1", ""], IDS)),
+        json.dumps({f"b:{port}": IDS for port in range(1, 5000)}),
+    ],
+    ids=["empty", "nested", "type", "addresses", "many"],
+)
+def test_hostile_file_has_no_members(tmp_path: Path, content: str) -> None:
+    assert names(with_file(tmp_path, content)) == []
+
+
+def test_root_ignores_a_file_that_another_user_can_change(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    assert names(with_file(tmp_path, json.dumps({"b:1": IDS}))) == ["etcds://b:1"]
+    (tmp_path / "members").chmod(0o777)
+    monkeypatch.setattr("helios_desktop.core.system.root.is_root", lambda: True)
+    assert names(KnownMembers(CONFIG, tmp_path)) == []

@@ -1,0 +1,86 @@
+"""A cluster whose one address fails is watched through the members that were found before, and no other cluster is."""
+
+import random
+from collections.abc import AsyncIterator, Mapping
+from contextlib import asynccontextmanager
+from dataclasses import replace
+from pathlib import Path
+
+import msgspec
+import pytest
+
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.core.monitor.known_members import KnownMembers
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.sources.address_parser import parse_addresses
+from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.etcd.calls import Call
+from helios_desktop.core.sources.source import Identity
+from helios_desktop.core.system.tasks import in_background
+from tests.core.sources.etcd.fake_member import FakeMember
+from tests.e2e.etcd.cluster import free_port, until
+
+
+def name_of(member: FakeMember) -> str:
+    return f"127.0.0.1:{member.port}"
+
+
+def stopped_cluster() -> ClusterConfig:
+    return ClusterConfig("prod", parse_addresses(f"etcd://127.0.0.1:{free_port()}"), Credentials("root", "secret"))
+
+
+@asynccontextmanager
+async def started(config: ClusterConfig, folder: Path, earlier: Mapping[str, Identity]) -> AsyncIterator[Monitor]:
+    path = KnownMembers(config, folder)._path
+    path.parent.mkdir()
+    path.write_bytes(msgspec.json.encode(earlier))
+    monitor = Monitor(config, now_ns=make_clock(), rng=random.Random(1), folder=folder)
+    async with in_background(monitor.run(), "monitor"):
+        yield monitor
+
+
+def has_phase(monitor: Monitor, name: str, phase: Phase) -> bool:
+    return name in monitor.state.observers and monitor.state.observers[name].phase is phase
+
+
+@pytest.mark.parametrize(
+    ("has_users", "earlier", "is_watched"),
+    [
+        (False, Identity("9", "2"), True),
+        (True, Identity("9", "2"), True),
+        (False, Identity("8", "2"), False),
+        (True, Identity("8", "5"), False),
+    ],
+)
+async def test_another_cluster_at_an_earlier_address_is_not_watched_and_gets_no_password(
+    tmp_path: Path, has_users: bool, earlier: Identity, is_watched: bool
+) -> None:
+    async with FakeMember(number=2).serving() as member:
+        member.has_users = has_users
+        config, name = replace(stopped_cluster(), metrics_port=member.metrics_port), name_of(member)
+        async with started(config, tmp_path, {name: earlier}) as monitor:
+            await until(lambda: bool(monitor.state.members) or has_phase(monitor, name, Phase.REJECTED))
+            assert bool(monitor.state.members) is is_watched
+            assert monitor.state.observers[name].cause is (Cause.NONE if is_watched else Cause.OTHER_CLUSTER)
+    assert member.count(Call.LOGIN) == (has_users and is_watched)
+
+
+async def test_earlier_addresses_are_not_used_if_the_own_one_responds(tmp_path: Path) -> None:
+    async with FakeMember().serving() as own, FakeMember(number=5).serving() as former:
+        config = replace(stopped_cluster(), addresses=(own.endpoint().address,))
+        async with started(config, tmp_path, {name_of(former): Identity("8", "5")}) as monitor:
+            await until(lambda: not monitor.knows_members)
+    assert former.calls == []
+
+
+async def test_member_that_has_moved_is_watched_at_its_new_address(tmp_path: Path) -> None:
+    async with FakeMember(number=2).serving() as second, FakeMember(number=3).serving() as third:
+        second.members, third.members = {3: [third.url]}, {2: [second.url]}
+        config, old = stopped_cluster(), f"127.0.0.1:{free_port()}"
+        async with started(config, tmp_path, {name_of(second): Identity("9", "2"), old: Identity("9", "3")}) as monitor:
+            await until(lambda: has_phase(monitor, name_of(third), Phase.LIVE))
+            assert has_phase(monitor, old, Phase.CLOSED)
+            expected = {name_of(second), name_of(third)}
+            await until(lambda: {one.name for one in KnownMembers(config, tmp_path).addresses()} == expected)

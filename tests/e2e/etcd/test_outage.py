@@ -1,0 +1,62 @@
+"""Commands that are started during an outage of a real etcd cluster stay, and say what they see."""
+
+import asyncio
+import subprocess
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from tests.e2e.conftest import Shell
+from tests.e2e.etcd.cluster import Cluster, free_port, until
+
+
+def read_until(process: subprocess.Popen[str], wanted: str) -> str:
+    """Return the output up to the line with this text, which must come before the process ends."""
+    assert process.stdout is not None
+    text = ""
+    for line in process.stdout:
+        text += line
+        if wanted in line:
+            return text
+    pytest.fail(text + process.communicate()[1])
+
+
+async def test_members_are_remembered_and_a_missing_quorum_is_named(
+    create_cluster: Callable[..., Cluster], shell: Shell, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for name in ("DISPLAY", "WAYLAND_DISPLAY", "QT_QPA_PLATFORM"):
+        monkeypatch.delenv(name, raising=False)
+    cluster, metrics_port = create_cluster(), free_port()
+    first, *others = cluster.members.values()
+    first.options = [f"--listen-metrics-urls=http://127.0.0.1:{metrics_port}"]
+    await cluster.start()
+
+    async def shown(wanted: str, *options: str, then: Callable[[], bool] = lambda: True) -> str:
+        with shell.start(first.url.replace("http", "etcd"), *options) as process:
+            try:
+                text = await asyncio.to_thread(read_until, process, wanted)
+                await until(then)
+                return text
+            finally:
+                process.terminate()
+
+    def are_saved() -> bool:
+        return any(all(f":{one.port}" in path.read_text() for one in others) for path in shell.home.rglob("*.json"))
+
+    await shown("Healthy", then=are_saved)
+    first.kill()
+    await shown("n1 is probably stopped")
+    for member in others:
+        member.kill()
+    cluster.restart(first)
+    text = await shown("quorum", f"--metrics-port={metrics_port}")
+    assert "firewall" not in text
+
+
+def test_record_keeps_the_file_of_an_outage_and_exits_with_3(shell: Shell, tmp_path: Path) -> None:
+    path = tmp_path / "outage.helios"
+    done = shell.run_for(1, "record", f"etcd://127.0.0.1:{free_port()}", "--out", str(path), "--force", code=3)
+    assert "Check the port, and that the member is running. Still trying." in done.stderr
+    assert done.returncode == 3
+    assert "refused" in shell.run("tail", str(path)).stdout.lower()
