@@ -96,6 +96,9 @@ truth: venv
 lab: venv
 	@.venv/bin/python -m tests.tools.lab $(ARGS)
 
+layouts: venv
+	@.venv/bin/python -m tests.e2e.etcd.layouts
+
 laptop: venv
 	@.venv/bin/python -m tests.tools.lab.laptop $(ARGS)
 

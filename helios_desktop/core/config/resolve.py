@@ -87,7 +87,7 @@ async def resolve_cluster(
     """
     saved_cluster = _saved_cluster(source.name, saved_clusters)
     if saved_cluster is None:
-        source, environment = _with_local_access(source, environment)
+        source, environment = await _with_local_access(source, environment)
     tls = _tls(source, saved_cluster)
     addresses = with_tls(_addresses(source.name, saved_cluster, saved_clusters), tls)
     username = source.username or ("" if saved_cluster is None else saved_cluster.username)
@@ -177,19 +177,21 @@ async def _refuse_plain_text(addresses: Sequence[Address]) -> None:
             raise InvalidSourceError(f"{sentence} Use https://, or allow it with --allow-plain-text.")
 
 
-def _with_local_access(
+async def _with_local_access(
     source: SourceOptions, environment: Mapping[str, str]
 ) -> tuple[SourceOptions, Mapping[str, str]]:
     """Add what the variables and files of this machine say about the source, such as `etcd` or `etcd://one:2379`.
 
-    What is on the command line takes precedence.
+    What is on the command line takes precedence. Raises `ResolveError`.
     """
     name, has_address, _address = source.name.partition("://")
     kind = source_of_scheme(name)
     if kind is None or kind.local_access is None:
         return source, environment
-    access = kind.local_access({**os.environ, **environment}, not has_address)
+    access = await kind.local_access({**os.environ, **environment}, not has_address)
     if not (source.ca_file or source.cert_file):
+        if access.problem:
+            raise ResolveError(access.problem)
         source = replace(
             source, ca_file=_path(access.ca_file), cert_file=_path(access.cert_file), key_file=_path(access.key_file)
         )

@@ -156,7 +156,10 @@ class ComparingSession(SourceSession, Protocol):
 
 @dataclass(frozen=True)
 class LocalAccess:
-    """How to connect to a cluster according to the environment variables and files of this machine."""
+    """How to connect to a cluster according to the environment variables and files of this machine.
+
+    problem: why its certificates cannot be used, and what helps; "" if they can
+    """
 
     addresses: str = ""
     ca_file: str = ""
@@ -165,6 +168,7 @@ class LocalAccess:
     username: str = ""
     password: str = field(repr=False, default="")
     skips_verify: bool = False
+    problem: str = ""
 
 
 @dataclass(frozen=True)
@@ -195,7 +199,7 @@ class Source:
     check_steps: Callable[[Endpoint, CheckOptions], AbstractAsyncContextManager[Steps]] | None = None
     open_download: Callable[[Endpoint], AbstractAsyncContextManager[Download]] | None = None
     needs_login: bool = True
-    local_access: Callable[[Mapping[str, str], bool], LocalAccess] | None = None
+    local_access: Callable[[Mapping[str, str], bool], Awaitable[LocalAccess]] | None = None
     compares_data: bool = False
     max_bytes_per_minute: int = 2_000_000
     finds_members: bool = False

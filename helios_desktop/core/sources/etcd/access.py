@@ -1,32 +1,40 @@
-"""Finds out how to connect to the etcd of this machine: from etcdctl's variables, or the files of kubeadm and k3s."""
+"""Finds out how to connect to the etcd of this machine: from etcdctl's variables, or the files of its distribution."""
 
-import os.path
-from collections.abc import Mapping
+import asyncio
+import ipaddress
+import os
+import platform
+import re
+import sys
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
+from pathlib import Path
 from typing import Final
 
-from helios_desktop.core.sources.address import etcd_endpoints
-from helios_desktop.core.sources.etcd.distributions import DEFAULT_PORT
-from helios_desktop.core.sources.source import LocalAccess
+from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.sources.address import Address, etcd_endpoints
+from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.etcd.distributions import DEFAULT_PORT, DISTRIBUTIONS, Distribution
+from helios_desktop.core.sources.failures import CallError
+from helios_desktop.core.sources.source import Endpoint, LocalAccess
+from helios_desktop.core.sources.tls import Tls
 
-_ENDPOINT: Final = f"127.0.0.1:{DEFAULT_PORT}"
-_KUBEADM: Final = "/etc/kubernetes/pki/etcd"
-_K3S: Final = "/var/lib/rancher/k3s/server/tls/etcd"
-_CERTIFICATES: Final = (
-    (f"{_KUBEADM}/ca.crt", f"{_KUBEADM}/healthcheck-client.crt", f"{_KUBEADM}/healthcheck-client.key"),
-    (f"{_K3S}/server-ca.crt", f"{_K3S}/client.crt", f"{_K3S}/client.key"),
-)
-"""CA, client certificate and key, as their documentation passes them to etcdctl."""
+_LOOPBACK: Final = "127.0.0.1"
+_SOCKET_TABLES: Final = (Path("/proc/net/tcp"), Path("/proc/net/tcp6"))
+_LISTENING: Final = re.compile(r"^ *\d+: ([0-9A-F]+):([0-9A-F]{4}) \S+ 0A ", re.MULTILINE)
+_HANDSHAKE_TIMEOUT_S: Final = 1.5
+_PLAIN: Final = Distribution("", "", "", "")
 
 
-def local_access(environment: Mapping[str, str], searches_files: bool) -> LocalAccess:
-    """Return how `etcdctl` would connect. With `searches_files`, try the files of kubeadm and k3s as well.
+async def local_access(environment: Mapping[str, str], searches_files: bool) -> LocalAccess:
+    """Return how `etcdctl` would connect. With `searches_files`, look for the files of each distribution as well.
 
     These are used only if no variable names a certificate or an endpoint.
     """
     username, has_password, password = environment.get("ETCDCTL_USER", "").partition(":")
     access = LocalAccess(
-        etcd_endpoints(environment.get("ETCDCTL_ENDPOINTS", _ENDPOINT)),
+        etcd_endpoints(environment.get("ETCDCTL_ENDPOINTS", f"{_LOOPBACK}:{DEFAULT_PORT}")),
         environment.get("ETCDCTL_CACERT", ""),
         environment.get("ETCDCTL_CERT", ""),
         environment.get("ETCDCTL_KEY", ""),
@@ -36,7 +44,108 @@ def local_access(environment: Mapping[str, str], searches_files: bool) -> LocalA
     )
     if not searches_files or access.ca_file or access.cert_file or "ETCDCTL_ENDPOINTS" in environment:
         return access
-    for ca_file, cert_file, key_file in _CERTIFICATES:
-        if os.path.exists(ca_file):  # noqa: PTH110 - `Path.exists` raises an error for a folder without permission
-            return replace(access, ca_file=ca_file, cert_file=cert_file, key_file=key_file)
+    found = await _running([one for one in map(_installed, DISTRIBUTIONS) if one is not None])
+    access = replace(access, addresses=str(_local_address(found.port)))
+    if found is _PLAIN:
+        return access
+    access = replace(access, ca_file=found.ca_file, cert_file=found.cert_file, key_file=found.key_file)
+    if path := _unreadable(found):
+        problem = f"Permission denied: only root can read the certificates of {found.name} ({path})."
+        return replace(access, problem=f"{problem} Run this with sudo, or connect with ssh:// and this machine's name.")
     return access
+
+
+def _installed(distribution: Distribution) -> Distribution | None:
+    """Return it with the names of this machine's files; None if it has none. A closed folder may have them."""
+    prefix, star, suffix = distribution.key_file.partition("*")
+    try:
+        Path(distribution.ca_file).stat()
+        if not star:
+            Path(distribution.key_file).stat()
+            return distribution
+        paths = sorted(str(path) for path in Path(prefix).parent.iterdir() if path.match(distribution.key_file))
+    except PermissionError:
+        return distribution
+    except OSError:
+        return None
+    # A machine can have the files of all nodes. Each of them works, but its own is the one that is renewed first.
+    names = [path.removeprefix(prefix).removesuffix(suffix) for path in paths]
+    own = platform.node().partition(".")[0]
+    name = min(names, key=lambda name: name.partition(".")[0] != own, default=None)
+    if name is None:
+        return None
+    return distribution._replace(cert_file=distribution.cert_file.replace("*", name), key_file=prefix + name + suffix)
+
+
+def _unreadable(distribution: Distribution) -> str:
+    """Return the first of its files that this user cannot read; "" if there is none."""
+    paths = (distribution.ca_file, distribution.cert_file, distribution.key_file)
+    return next((path for path in paths if not os.access(path, os.R_OK)), "")
+
+
+async def _running(installed: Sequence[Distribution]) -> Distribution:
+    """Return the distribution whose etcd runs here. The files of others can be left over from an earlier installation.
+
+    If no member responds, it is the one with the latest certificate.
+    """
+    listening = [one for one in installed if _listening_hosts(one.port)]
+    readable = [one for one in listening if not _unreadable(one)]
+    causes = await asyncio.gather(
+        *(_handshake(one.port, Tls(one.ca_file, one.cert_file, one.key_file)) for one in readable)
+    )
+    if Cause.NONE in causes:
+        return readable[causes.index(Cause.NONE)]
+    if installed and _listening_hosts(DEFAULT_PORT):
+        is_plain = await _handshake(DEFAULT_PORT, Tls(skips_verify=True)) not in {Cause.NONE, Cause.TIMEOUT}
+        if is_plain:
+            return _PLAIN
+    foreign = [one for one, cause in zip(readable, causes, strict=True) if cause is Cause.TLS]
+    return max(listening or installed, key=lambda one: (one not in foreign, _changed_s(one)), default=_PLAIN)
+
+
+def _changed_s(distribution: Distribution) -> float:
+    try:
+        return Path(distribution.cert_file).stat().st_mtime
+    except OSError:
+        return 0.0
+
+
+async def _handshake(port: int, tls: Tls) -> Cause:
+    """Return why a TLS handshake with this port of this machine fails; `Cause.NONE` if the certificate is trusted."""
+    # aiohttp takes 0.2 s to import, so it is not imported at the start.
+    from helios_desktop.core.sources.etcd.routes import open_route  # noqa: PLC0415 - see above
+
+    route = open_route(Endpoint(replace(_local_address(port), scheme="https"), Credentials(), tls))
+    try:
+        async with asyncio.timeout(_HANDSHAKE_TIMEOUT_S):
+            await route.read_certificate_expiry()
+    except TimeoutError:
+        return Cause.TIMEOUT
+    except CallError as error:
+        return error.failure.cause
+    finally:
+        await route.close()
+    return Cause.NONE
+
+
+def _local_address(port: int) -> Address:
+    return Address("http", next(iter(_listening_hosts(port)), _LOOPBACK), port, source="etcd")
+
+
+def _listening_hosts(port: int) -> list[str]:
+    """Return the addresses of this machine at which the port is open, loopback first; none except on Linux."""
+    addresses = [
+        ipaddress.ip_address(_LOOPBACK) if address.is_unspecified else address
+        for address, its_port in _listening_sockets()
+        if its_port == port
+    ]
+    return [str(one) for one in sorted(addresses, key=lambda one: (not one.is_loopback, one.version, one.packed))]
+
+
+def _listening_sockets() -> Iterator[tuple[ipaddress.IPv4Address | ipaddress.IPv6Address, int]]:
+    for table in _SOCKET_TABLES:
+        with suppress(OSError):
+            for host, port in _LISTENING.findall(table.read_text("ascii")):
+                # The address is written as 32-bit numbers in the byte order of this machine.
+                words = (int(host[at : at + 8], 16).to_bytes(4, sys.byteorder) for at in range(0, len(host), 8))
+                yield ipaddress.ip_address(b"".join(words)), int(port, 16)
