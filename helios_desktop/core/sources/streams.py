@@ -24,6 +24,7 @@ from helios_desktop.core.sources.x509 import X509, read_der
 HAPPY_EYEBALLS_DELAY_S: Final = 0.25
 """How long to wait before the next IP address of a name is tried in parallel, as in aiohttp."""
 _MAX_RECEIVED_BYTES: Final = 64 * 1024
+_IP_ADDRESS: Final = re.compile(r"[\d.]+|.*:.*")
 _STATUS_LINE: Final = re.compile(rb"HTTP/1\.[01] (\d{3}[^\r\n]*)")
 _END_OF_HEADERS: Final = b"\r\n\r\n"
 
@@ -100,7 +101,8 @@ async def _connect(
             address.port,
             ssl=tls,
             server_hostname=name,
-            happy_eyeballs_delay=HAPPY_EYEBALLS_DELAY_S,
+            # Only for a name: if the race is cancelled, asyncio leaves its socket to the garbage collector.
+            happy_eyeballs_delay=None if _IP_ADDRESS.fullmatch(address.host) else HAPPY_EYEBALLS_DELAY_S,
         )
         return transport
     if sys.platform == "win32":
