@@ -28,6 +28,7 @@ _OUTAGE_CAUSES: Final = frozenset(
         Cause.SERVER_ERROR,
         Cause.SERVER_CLOSED,
         Cause.SILENT,
+        Cause.SSH_UNREACHABLE,
     }
 )
 """A cluster can recover from these, while the user changes nothing here."""
@@ -153,9 +154,9 @@ class FirstConnection:
     def _is_outage(self, observer: ObserverState) -> bool:
         if observer.phase is not Phase.BACKOFF or not (self._is_known or observer.capabilities.is_own_process):
             return False
-        # The name of a pod disappears with it.
-        is_gone = observer.cause is Cause.UNKNOWN_HOST and self._is_known
-        return observer.cause in _OUTAGE_CAUSES or is_gone or has_server_certificate_expired(observer.detail)
+        if observer.cause in {Cause.UNKNOWN_HOST, Cause.NO_ETCD} or "Could not resolve" in observer.detail:
+            return self._is_known  # then it is no typo: the name of a pod, for example, disappears with it
+        return observer.cause in _OUTAGE_CAUSES or has_server_certificate_expired(observer.detail)
 
     def _missing_status(self, name: str) -> ConnectionFailure:
         if name not in self._connected_ns:

@@ -135,6 +135,8 @@ def test_first_connection_is_not_retried() -> None:
         ("etcd", False, Cause.TLS, "self-signed certificate", False),
         ("etcd", False, Cause.UNKNOWN_HOST, "", False),
         ("etcd", True, Cause.UNKNOWN_HOST, "", True),
+        ("etcd", False, Cause.SSH_UNREACHABLE, "connect to host cp1 port 22: No route to host", True),
+        ("etcd", False, Cause.SSH_UNREACHABLE, "Could not resolve hostname cp1", False),
         ("", False, Cause.REFUSED, "", False),
         ("", True, Cause.REFUSED, "", True),
     ],
