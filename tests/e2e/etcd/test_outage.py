@@ -50,7 +50,7 @@ async def test_members_are_remembered_and_a_missing_quorum_is_named(
     for member in others:
         member.kill()
     cluster.restart(first)
-    text = await shown("quorum", f"--metrics-port={metrics_port}")
+    text = await shown("quorum")
     assert "firewall" not in text
 
 
