@@ -1,5 +1,5 @@
 # All commands for developers. Each target first creates .venv if it is missing, or updates it if the lock has changed.
-.PHONY: help demo test suite test-pythons test-lowest etcd nats chaos lint docs screenshots bench gallery monkey fuzz truth lab laptop layouts mutants hostile soak package package-test lock venv clean
+.PHONY: help demo test suite test-pythons test-lowest etcd nats chaos lint docs screenshots bench gallery monkey fuzz truth lab laptop layouts mutants hostile hostile-etcd soak package package-test lock venv clean
 PYTHON ?= python3
 export PYTHON
 VENV = .venv
@@ -26,6 +26,7 @@ help:
 	@echo "make gallery  draw every panel in every state on one page; fails if text is cut off or too faint"
 	@echo "make monkey   use the window at random for ten minutes, while its gateways fail"
 	@echo "make hostile  attack a running gateway in every known way, about a minute"
+	@echo "make hostile-etcd  let a hostile etcd member attack a recorder, and measure what that costs; five minutes"
 	@echo "make soak     run the gateway under a constant load for an hour (HELIOS_SOAK_S), one line per minute"
 	@echo "make chaos    kill gateways, the NATS server and etcd members at random, with 1 500 clients, for about an hour"
 	@echo "make truth    count how often the monitor says something false about a cluster with random faults"
@@ -89,6 +90,9 @@ fuzz: venv
 
 chaos: venv
 	@.venv/bin/python -m tests.e2e.nats.chaos
+
+hostile-etcd: venv
+	@.venv/bin/python -m tests.tools.hostile_etcd $(ARGS)
 
 truth: venv
 	@PYTHONPATH=packaging .venv/bin/python -m tests.tools.truth $(ARGS)

@@ -12,6 +12,8 @@ from helios_desktop.core.model.timestamps import NS
 
 MINUTE_NS: Final = 60 * NS
 NEW_SESSIONS_PER_MINUTE: Final = MAX_MEMBERS
+TRIES_PER_MINUTE: Final = 2 * MAX_MEMBERS
+"""Connections that find out which of its addresses leads to a member."""
 FULL_ALLOWANCES: Final = 16
 """More sessions than this share so many allowances, since one server can list itself as many members."""
 _LINE_BYTES: Final = 100

@@ -55,7 +55,13 @@ from helios_desktop.core.model.observation import (
 from helios_desktop.core.model.report import safe_name
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
-from helios_desktop.core.monitor.allowance import FULL_ALLOWANCES, NEW_SESSIONS_PER_MINUTE, Allowance, journal_bytes
+from helios_desktop.core.monitor.allowance import (
+    FULL_ALLOWANCES,
+    NEW_SESSIONS_PER_MINUTE,
+    TRIES_PER_MINUTE,
+    Allowance,
+    journal_bytes,
+)
 from helios_desktop.core.monitor.clock import shifted
 from helios_desktop.core.monitor.data_comparison import ComparisonResult, compare_data
 from helios_desktop.core.monitor.known_members import KnownMembers
@@ -150,6 +156,7 @@ class Monitor:
         self._allowances: dict[str, Allowance] = {}
         """By session: how many bytes it can add to the journal."""
         self._new_sessions = Allowance(NEW_SESSIONS_PER_MINUTE)
+        self._tries = Allowance(TRIES_PER_MINUTE)
         self._discovered: dict[str, str] = {}
         """The members that a source has discovered, by session. An address may have belonged to another member."""
         finds_members = any(SOURCES[address.source].finds_members for address in config.addresses)
@@ -350,6 +357,7 @@ class Monitor:
             refused=self._refused,
             on_members=self._watch_members,
             earlier=self._recalled.get(name),
+            may_try=lambda: self._spend_one(self._tries, "addresses of members to try"),
             relay_protocol=PROTOCOL if len(self.config.addresses) == 1 and not self.config.follows_members else "",
             on_relayed=self._on_relayed,
         )
@@ -362,12 +370,13 @@ class Monitor:
 
     def _may_start_session(self, name: str) -> bool:
         """Count a session that a member list asks for. One that is refused is asked for again later."""
-        if safe_name(name) != name:
-            return False
-        is_first_refusal = not self._new_sessions.is_exceeded
-        is_allowed = self._new_sessions.spend(1, self._steady_ns())
+        return safe_name(name) == name and self._spend_one(self._new_sessions, "new members")
+
+    def _spend_one(self, allowance: Allowance, what: str) -> bool:
+        is_first_refusal = not allowance.is_exceeded
+        is_allowed = allowance.spend(1, self._steady_ns())
         if not is_allowed and is_first_refusal:
-            _log.warning("more than %d new members in one minute; the others must wait", NEW_SESSIONS_PER_MINUTE)
+            _log.warning("more than %d %s in one minute; the others must wait", allowance.per_minute, what)
         return is_allowed
 
     def _update_sessions(self) -> None:
@@ -423,8 +432,7 @@ class Monitor:
             if has_failed or (observer is not None and not observer.is_stale):
                 del self._recalled[name]
             if has_failed and name in self._sessions:
-                self._discovered.pop(name, None)
-                self._sessions.pop(name).stop()
+                self._stop_session(name)
 
     def _update_polling(self) -> None:
         now_ns = self.now_ns()

@@ -14,6 +14,7 @@ from aiohttp import hdrs
 from aiohttp.abc import ResolveResult
 from yarl import URL
 
+from helios_desktop.core.model.formatting import size_text
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.failures import CallError, Failure
@@ -24,6 +25,8 @@ from helios_desktop.core.sources.source import Endpoint
 from helios_desktop.core.sources.tls_diagnosis import diagnose, diagnose_closed
 
 CONNECT_TIMEOUT_S: Final = 10.0
+_READ_BYTES: Final = 256 * 1024
+"""aiohttp inflates about as much ahead as is asked for at once."""
 
 
 class HttpClient:
@@ -152,11 +155,22 @@ def _loopback_socket(address_info: aiohttp.AddrInfoType) -> socket.socket:
     return socket.socket(family, kind, protocol)
 
 
+async def read_whole_body(response: aiohttp.ClientResponse, max_bytes: int) -> bytes:
+    """Return the body of a response. Raises `CallError` if it is larger, before or after inflating.
+
+    aiohttp inflates only as much as is read.
+    """
+    body = await read_body(response, max_bytes + 1)
+    if max(len(body), response.content.total_raw_bytes if body else 0) > max_bytes:
+        raise CallError(Failure(Cause.MESSAGE_TOO_BIG, f"{response.url.path}: more than {size_text(max_bytes)}"))
+    return body
+
+
 async def read_body(response: aiohttp.ClientResponse, max_bytes: int) -> bytes:
     """Return the body of a response, or its first `max_bytes`."""
     body = bytearray()
     while len(body) < max_bytes:
-        chunk = await response.content.read(max_bytes - len(body))
+        chunk = await response.content.read(min(max_bytes - len(body), _READ_BYTES))
         if not chunk:
             break
         body += chunk

@@ -94,6 +94,7 @@ class SessionOptions:
     on_members:     is called regularly with the address of each member, if this machine can reach these addresses
     earlier:        the member that had this address at an earlier time. If another server has it now, the session
                     is rejected: it sends no password and observes nothing
+    may_try:        must be asked before each connection that only tries an address from a member list
     relay_protocol: the subprotocol of gateways that pass on their observations; such messages go to `on_relayed`
     """
 
@@ -108,6 +109,7 @@ class SessionOptions:
     refused: RefusedPasswords = field(default_factory=RefusedPasswords)
     on_members: Callable[[Mapping[str, Address]], None] = lambda _members: None
     earlier: Identity | None = None
+    may_try: Callable[[], bool] = lambda: True
     relay_protocol: str = ""
     on_relayed: Callable[[str], None] = lambda _text: None
 

@@ -131,7 +131,7 @@ async def observe(rounds: list[dict[Any, str]]) -> tuple[list[Observation], dict
         patch.object(Scraper, "read", scrape),
         patch.object(DirectRoute, "measure_connect", return_value=0.001),
     ):
-        async with aclosing(etcd_session._Link(endpoint)) as link:
+        async with aclosing(etcd_session._Link(endpoint, lambda: True)) as link:
             while waiting:
                 try:
                     await session._poll_status(link)

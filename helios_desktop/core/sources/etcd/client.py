@@ -12,6 +12,7 @@ from google.protobuf.message import Message
 from grpclib.const import Status
 from grpclib.exceptions import GRPCError
 
+from helios_desktop.core.model.messages import MAX_MEMBERS
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.etcd.calls import Call
 from helios_desktop.core.sources.etcd.channel import Connection
@@ -24,7 +25,9 @@ STATUS_TIMEOUT_S: Final = 3.0
 LOGIN_TIMEOUT_S: Final = 10.0
 """Longer than etcd's own limit of 7 s, after which it says that there is no quorum."""
 LOGIN_PAUSE_S: Final = 60.0
-_TOKEN: Final = re.compile("[!-~]+")
+MAX_LISTED: Final = 10 * MAX_MEMBERS
+"""The URLs in a member list, or the errors in a status."""
+_TOKEN: Final = re.compile("[!-~]{1,4096}")
 """It is sent in a header."""
 # Only the text identifies an error: some have the code UNKNOWN.
 _NEEDS_LOGIN: Final = re.compile("user name is empty|invalid auth token|revision of auth store is old")
@@ -79,6 +82,7 @@ class EtcdClient:
                 response = await self._call(call, request, timeout_s)
         except GRPCError as error:
             raise CallError(self._failure(error)) from None
+        _check_lengths(response)
         text = msgspec.json.encode(MessageToDict(response, preserving_proto_field_name=True)).decode()
         return self._redactor.data(text)
 
@@ -151,3 +155,12 @@ class EtcdClient:
         if error.status is Status.UNIMPLEMENTED or "content-type" in text:
             return Failure(Cause.NOT_FOUND, detail)
         return Failure(Cause.SERVER_ERROR, detail)
+
+
+def _check_lengths(response: Message) -> None:
+    """Raise `CallError` if a list is too long. An item can have two bytes, and converting it takes far longer."""
+    members, errors = getattr(response, "members", ()), getattr(response, "errors", ())
+    if len(members) > MAX_MEMBERS:
+        raise CallError(Failure(Cause.SERVER_ERROR, f"the member list has more than {MAX_MEMBERS} members"))
+    if len(errors) + sum(len(member.clientURLs) + len(member.peerURLs) for member in members) > MAX_LISTED:
+        raise CallError(Failure(Cause.SERVER_ERROR, f"the response has more than {MAX_LISTED} URLs or errors"))

@@ -8,7 +8,7 @@ import asyncio
 import logging
 import time
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Final
 
@@ -38,7 +38,8 @@ class MemberFinder:
     seen: the members that have responded at the address, if that can be a front
     """
 
-    def __init__(self, endpoint: Endpoint, route: Route) -> None:
+    def __init__(self, endpoint: Endpoint, route: Route, may_try: Callable[[], bool]) -> None:
+        self._may_try = may_try
         self._endpoint = endpoint
         self._route = route
         self._confirmed: dict[str, Address] = {}
@@ -103,6 +104,8 @@ class MemberFinder:
                 self._confirmed[member_id] = addresses[senders.index(member_id)]
 
     async def _sender_at(self, address: Address) -> str:
+        if not self._may_try():
+            return ""
         endpoint = replace(self._endpoint, address=address)
         route = open_route(endpoint)
         client = EtcdClient(endpoint, route)

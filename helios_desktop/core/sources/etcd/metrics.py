@@ -5,7 +5,7 @@ A recording contains what is new since the last response: 1 kB instead of 200 kB
 
 import re
 from collections.abc import Mapping
-from itertools import pairwise
+from itertools import islice, pairwise
 from typing import Annotated, Final, NamedTuple
 
 from msgspec import Meta, Struct
@@ -53,7 +53,9 @@ _NAME: Final = (
     rf'(?:{"|".join(_NAMES)})(?:\{{(?:From|To)="[0-9a-f]{{1,16}}"\}})?'
     rf'|(?:{"|".join(histogram.family for histogram in _HISTOGRAMS)})_bucket\{{le="(?:{_LIMIT}|\+Inf)"\}}'
 )
-_USED_LINE: Final = re.compile(rf"\n({_NAME}) (\S+)(?=\n)")
+_USED_LINE: Final = re.compile(rf"\n({_NAME}) (\S{{1,100}})(?=\n)")
+MAX_LINES: Final = 100_000
+"""The metrics usually have 2 000."""
 _MAX_USED: Final = 1_000
 """A member has about 50 of the metrics that are used, and three more for each peer that it ever had."""
 _CLOCK_TOLERANCE_S: Final = 2.0
@@ -94,8 +96,11 @@ def read_metrics(text: str, member_id: str = "") -> Metrics:
     """
     if '\netcd_server_id{server_id="' + (f'{member_id}"' if member_id else "") not in f"\n{text}":
         raise ValueError("no metrics of this etcd member")
-    found = {name: float(value) for name, value in _USED_LINE.findall(f"\n{text}\n")}
-    if not all(0 <= value < MAX_INT64 for value in found.values()) or not 0 < len(found) <= _MAX_USED:
+    if text.count("\n") > MAX_LINES:
+        raise ValueError(f"the metrics have more than {MAX_LINES} lines")
+    lines = list(islice(_USED_LINE.finditer(f"\n{text}\n"), _MAX_USED + 1))
+    found = {line[1]: float(line[2]) for line in lines}
+    if not all(0 <= value < MAX_INT64 for value in found.values()) or not 0 < len(lines) <= _MAX_USED:
         raise ValueError("no metrics of etcd")
     return found
 

@@ -3,20 +3,18 @@
 import asyncio
 import logging
 import time
-import zlib
 from typing import Any, Final, NamedTuple
 
 import aiohttp
 from aiohttp import hdrs
 from aiohttp.client_proto import ResponseHandler
 
-from helios_desktop.core.model.formatting import size_text
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.address import Address
-from helios_desktop.core.sources.etcd.metrics import Metrics, read_metrics
+from helios_desktop.core.sources.etcd.metrics import MAX_LINES, Metrics, read_metrics
 from helios_desktop.core.sources.etcd.route import Route
 from helios_desktop.core.sources.failures import CallError, Failure
-from helios_desktop.core.sources.http import parse_date, read_body
+from helios_desktop.core.sources.http import parse_date, read_whole_body
 
 METRICS_TIMEOUT_S: Final = 3.0
 KEPT_STREAM_TIMEOUT_S: Final = 600.0
@@ -24,8 +22,9 @@ KEPT_STREAM_TIMEOUT_S: Final = 600.0
 MAX_METRICS_BYTES: Final = 8 * 1024 * 1024
 """Before and after inflating. The metrics usually have 160 kB, and 11 kB if they are compressed."""
 _TIMED_OUT: Final = Failure(Cause.TIMEOUT, "no metrics in time")
-
-_TOO_LARGE: Final = Failure(Cause.SERVER_ERROR, f"the metrics have more than {size_text(MAX_METRICS_BYTES)}")
+_MAX_RESPONSES: Final = 4
+"""To one request, with the interim ones."""
+_SLICE_BYTES: Final = 8 * 1024
 
 _log = logging.getLogger(__name__)
 
@@ -42,13 +41,39 @@ class MetricsResponse(NamedTuple):
     time_s: int | None
 
 
+class _Handler(ResponseHandler):
+    """Limits what arrives from one request to the next, also what is not a body, and what nobody has asked for."""
+
+    _bytes = _lines = _responses = 0
+
+    def set_response_params(self, **params: Any) -> None:
+        self._bytes = self._lines = self._responses = 0
+        super().set_response_params(**params)
+
+    def feed_data(self, *response: Any) -> None:
+        self._responses += 1
+        super().feed_data(*response)
+
+    def data_received(self, data: bytes) -> None:
+        # In slices, because thousands of tiny chunks or responses take long. Without data, aiohttp resumes inflating.
+        for at in range(0, len(data) or 1, _SLICE_BYTES):
+            part = data[at : at + _SLICE_BYTES]
+            self._bytes += len(part)
+            self._lines += part.count(b"\n")
+            if self._bytes > 2 * MAX_METRICS_BYTES or self._lines > MAX_LINES or self._responses > _MAX_RESPONSES:
+                if self.transport is not None:
+                    self.transport.abort()
+                return
+            super().data_received(part)
+
+
 class _RouteConnector(aiohttp.BaseConnector):
     def __init__(self, route: Route, port: Address) -> None:
         super().__init__()
         self._route, self._port = route, port
 
     async def _create_connection(self, *_request: Any, **_options: Any) -> ResponseHandler:
-        protocol = self._factory()
+        protocol = _Handler(asyncio.get_running_loop())
         await self._route.open_metrics(self._port, protocol)
         return protocol
 
@@ -86,7 +111,6 @@ class Scraper:
                 cookie_jar=aiohttp.DummyCookieJar(),
                 timeout=aiohttp.ClientTimeout(total=None),
                 headers={hdrs.USER_AGENT: "helios-desktop", hdrs.ACCEPT_ENCODING: "gzip"},
-                auto_decompress=False,  # a few kilobytes can expand to gigabytes
             )
             try:
                 response = await self._request(self._http, member_id)
@@ -105,7 +129,7 @@ class Scraper:
                 asyncio.timeout(KEPT_STREAM_TIMEOUT_S if self._route.keeps_streams else METRICS_TIMEOUT_S),
                 http.get("/metrics", allow_redirects=False) as response,
             ):
-                body = await read_body(response, MAX_METRICS_BYTES + 1)
+                body = await read_whole_body(response, MAX_METRICS_BYTES)
         except TimeoutError:
             raise CallError(_TIMED_OUT) from None
         except (aiohttp.ClientError, OSError) as error:
@@ -114,11 +138,7 @@ class Scraper:
         if took_s > METRICS_TIMEOUT_S and self.port is not None:
             raise CallError(_TIMED_OUT)
         try:
-            if len(body) <= MAX_METRICS_BYTES and response.headers.get(hdrs.CONTENT_ENCODING) == "gzip":
-                body = zlib.decompressobj(16 + zlib.MAX_WBITS).decompress(body, MAX_METRICS_BYTES + 1)
-            if len(body) > MAX_METRICS_BYTES:
-                raise CallError(_TOO_LARGE)
             metrics = read_metrics(body.decode(errors="replace"), member_id)
-        except (ValueError, zlib.error) as error:
+        except ValueError as error:
             raise CallError(Failure(Cause.NOT_FOUND, str(error))) from None
         return MetricsResponse(metrics, took_s, parse_date(response.headers))

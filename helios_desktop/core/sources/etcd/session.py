@@ -7,6 +7,7 @@ whether the machine is there.
 import asyncio
 import contextlib
 import logging
+from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -77,11 +78,11 @@ _log = logging.getLogger(__name__)
 class _Link:
     """All that is connected to one address."""
 
-    def __init__(self, endpoint: Endpoint) -> None:
+    def __init__(self, endpoint: Endpoint, may_try: Callable[[], bool]) -> None:
         self.route = open_route(endpoint)
         self.client = EtcdClient(endpoint, self.route)
         self.scraper = Scraper(self.route)
-        self.finder = MemberFinder(endpoint, self.route)
+        self.finder = MemberFinder(endpoint, self.route, may_try)
 
     async def aclose(self) -> None:
         await self.client.close()
@@ -100,6 +101,7 @@ class EtcdSession:
         self._on_members = options.on_members
         self._earlier = options.earlier
         """None as soon as the server has proved to be of that cluster."""
+        self._may_try = options.may_try
         self._now_ns = options.now_ns
         self._phase_ns = options.phase_ns
         self._epoch = options.epoch
@@ -136,7 +138,7 @@ class EtcdSession:
         if self._phase is Phase.IDLE:
             self._announce(Phase.CONNECTING)
         while not self._is_stopping:
-            async with contextlib.aclosing(_Link(self._endpoint)) as link:
+            async with contextlib.aclosing(_Link(self._endpoint, self._may_try)) as link:
                 self._link = link
                 link.client.before_login = partial(self._confirm_earlier_member, link)
                 try:

@@ -29,7 +29,7 @@ from helios_desktop.core.sources.helios.rest import (
     login_paths,
     socket_url,
 )
-from helios_desktop.core.sources.http import HttpClient, parse_retry_after, read_body
+from helios_desktop.core.sources.http import HttpClient, parse_retry_after, read_body, read_whole_body
 from helios_desktop.core.sources.source import Download, Endpoint
 
 REQUEST_TIMEOUT_S: Final = 15.0
@@ -129,9 +129,7 @@ class GatewayClient:
             middlewares=(),
         ) as response:
             status, retry_after_s = response.status, parse_retry_after(response.headers)
-            body = await read_body(response, MAX_MESSAGE_BYTES + 1)
-        if len(body) > MAX_MESSAGE_BYTES:
-            raise CallError(Failure(Cause.MESSAGE_TOO_BIG, f"{call.value}: {TOO_BIG}"))
+            body = await read_whole_body(response, MAX_MESSAGE_BYTES)
         text = body.decode("utf-8", "replace")
         failure = None
         if status != 200:

@@ -1,0 +1,151 @@
+"""`make hostile-etcd`: a hostile etcd member attacks a process that records its cluster, and a healthy one beside it.
+
+Each attack has its own two processes. The hostile member is honest until it was watched for a moment. With
+`--members 100`, it poses as that many members, and all of them attack.
+"""
+
+import argparse
+import asyncio
+import gc
+import logging
+import random
+import resource
+import sys
+import tempfile
+import time
+from collections.abc import AsyncIterator, Iterable
+from contextlib import asynccontextmanager
+from itertools import pairwise
+from pathlib import Path
+from typing import Final
+
+from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
+from helios_desktop.core.cluster.health import Health
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.journal.recorder import Recorder
+from helios_desktop.core.journal.writer_thread import RecorderRun
+from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.sources.address_parser import parse_address
+from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.system.tasks import in_background
+from tests.core.sources.etcd.hostile_member import ATTACKS, Asked, honest, serving
+
+MAX_LAG_S: Final = 0.5
+MAX_GROWTH_MIB: Final = 100
+_STEP_S: Final = 0.01
+_THIS: Final = (sys.executable, "-W", "error", "-m", "tests.tools.hostile_etcd")
+
+
+async def _serve(attack: str, members: int) -> None:
+    """Print the ports of a healthy and of a hostile cluster. Attack after a line on stdin, until that ends."""
+    is_attacking = False
+
+    def respond(asked: Asked) -> Iterable[bytes]:
+        return ATTACKS[attack](asked) if is_attacking else honest(asked)
+
+    async with serving(respond, members) as ports:
+        print(ports[0], flush=True)
+        await asyncio.to_thread(sys.stdin.readline)
+        is_attacking = True
+        await asyncio.to_thread(sys.stdin.read)
+
+
+@asynccontextmanager
+async def _recording(port: int, path: Path) -> AsyncIterator[Monitor]:
+    config = ClusterConfig(path.stem, (parse_address(f"etcd://127.0.0.1:{port}"),), Credentials())
+    recorder = Recorder(path, RecorderRun(time.time_ns(), "0.1.0", FOLD_VERSION))
+    await recorder.open()
+    monitor = Monitor(config, now_ns=time.time_ns, rng=random.Random(1), recorder=recorder)
+    try:
+        async with in_background(monitor.run(), path.stem):
+            yield monitor
+    finally:
+        await monitor.close_recording()
+
+
+class _Errors(logging.Handler):
+    def __init__(self) -> None:
+        super().__init__(logging.ERROR)
+        self.found: list[str] = []
+
+    def emit(self, record: logging.LogRecord) -> None:
+        """Keep the message."""
+        self.found.append(self.format(record))
+
+
+def _peak_mib() -> float:
+    return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1024
+
+
+async def _watch(attack: str, members: int, seconds: float, folder: Path) -> bool:
+    """Print a line about the attack. Return whether it did no harm."""
+    errors = _Errors()
+    logging.getLogger().addHandler(errors)
+    pipe = asyncio.subprocess.PIPE
+    server = await asyncio.create_subprocess_exec(
+        *_THIS, "--serve", f"--members={members}", attack, stdin=pipe, stdout=pipe
+    )
+    assert server.stdin is not None
+    assert server.stdout is not None
+    async with (
+        serving(honest) as (healthy_port,),
+        _recording(healthy_port, folder / "healthy.helios") as healthy,
+        _recording(int(await server.stdout.readline()), folder / "hostile.helios") as hostile,
+    ):
+        while healthy.state.health.level is not Health.HEALTHY or len(hostile.state.observers) < members:  # noqa: ASYNC110
+            await asyncio.sleep(0.1)
+        server.stdin.write(b"\n")
+        before_mib, end_s = _peak_mib(), time.monotonic() + seconds
+        # The processor time of the loop's thread, which a busy machine does not stretch.
+        turns_s, levels = [time.thread_time()], set()
+        while time.monotonic() < end_s:
+            await asyncio.sleep(_STEP_S)
+            turns_s.append(time.thread_time())
+            levels.add(healthy.state.health.level.value)
+        first = next(iter(hostile.state.observers.values()))
+        causes = {one.cause for one in hostile.state.observers.values()}
+    server.stdin.close()
+    await server.wait()
+    gc.collect()  # an exception that no one has retrieved is logged now
+    lag_s, growth_mib = max(after - before for before, after in pairwise(turns_s)), _peak_mib() - before_mib
+    is_fine = lag_s < MAX_LAG_S and growth_mib < MAX_GROWTH_MIB and levels == {Health.HEALTHY.value}
+    is_fine = is_fine and not errors.found and Cause.INTERNAL_ERROR not in causes
+    load = (turns_s[-1] - turns_s[0]) / seconds
+    cost = f"lag {1000 * lag_s:4.0f} ms, CPU {load:4.0%}, +{growth_mib:3.0f} MiB"
+    said = " ".join([first.cause, first.detail[:60], *errors.found[:1]])
+    sys.stdout.write(f"{'ok  ' if is_fine else 'HARM'} {attack:26} {cost}, other cluster {'/'.join(levels)}; {said}\n")
+    return is_fine
+
+
+async def _run_all(attacks: list[str], options: list[str], jobs: int) -> bool:
+    slots = asyncio.Semaphore(jobs)
+
+    async def run(attack: str) -> int:
+        async with slots:
+            return await (await asyncio.create_subprocess_exec(*_THIS, *options, attack)).wait()
+
+    return not any(await asyncio.gather(*map(run, attacks)))
+
+
+def main() -> int:
+    """Return 1 if an attack did harm."""
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("attacks", nargs="*", metavar="ATTACK", help=f"of: {', '.join(ATTACKS)}")
+    parser.add_argument("--members", type=int, default=1)
+    parser.add_argument("--seconds", type=float, default=6)
+    parser.add_argument("--jobs", type=int, default=3)
+    parser.add_argument("--serve", action="store_true", help=argparse.SUPPRESS)
+    args = parser.parse_args()
+    if args.serve:
+        asyncio.run(_serve(args.attacks[0], args.members))
+        return 0
+    if len(args.attacks) == 1:
+        with tempfile.TemporaryDirectory() as folder:
+            return not asyncio.run(_watch(args.attacks[0], args.members, args.seconds, Path(folder)))
+    options = [f"--members={args.members}", f"--seconds={args.seconds}"]
+    return not asyncio.run(_run_all(args.attacks or list(ATTACKS), options, args.jobs))
+
+
+if __name__ == "__main__":
+    sys.exit(main())
