@@ -44,7 +44,7 @@ from helios_desktop.core.model.observation import (
     Phase,
     connection_change,
 )
-from helios_desktop.core.model.report import MemberReport, Sourced
+from helios_desktop.core.model.report import MemberReport, Sourced, safe_name
 from helios_desktop.core.sources.reader import Reading
 from helios_desktop.core.sources.registry import SOURCES
 
@@ -163,6 +163,8 @@ def _enter_phase(observer: ObserverState, change: ConnectionChange, now_ns: int)
     is_new_phase = change.phase is not observer.phase
     if observer.phase in CONNECTED and change.phase not in CONNECTED:
         observer = close_connection(observer)
+    if change.node is not None and observer.node is None and change.phase is Phase.BACKOFF:
+        observer = replace(observer, report=replace(observer.report, node=safe_name(change.node)))
     return replace(
         observer,
         phase=change.phase,

@@ -126,6 +126,7 @@ class ConnectionChange(Struct, frozen=True, gc=False, omit_defaults=True):
     token_expires_at_ns: when the present token expires
     login_path:          where the last login worked; "" before the first
     source:              the name of the source in the registry; "" keeps the known one, which is at first Helios
+    node:                the member for which a member list has named this address, until a server has responded there
     """
 
     phase: Phase
@@ -136,6 +137,7 @@ class ConnectionChange(Struct, frozen=True, gc=False, omit_defaults=True):
     token_expires_at_ns: int | None = None
     login_path: str = ""
     source: str = ""
+    node: str | None = None
 
 
 _decode_connection_change = msgspec.json.Decoder(ConnectionChange).decode

@@ -400,13 +400,21 @@ class Monitor:
             name: self._discovered.get(name) or (name in observers and observers[name].node) for name in self._sessions
         }
         for name, node in nodes.items():
-            if node and node not in self.state.members:
+            if node and (node not in self.state.members or self._has_moved(name, members.get(node))):
                 self._stop_session(name)
-        for node in sorted((members.keys() & self.state.members.keys()) - set(nodes.values())):
+        watched = {node for name, node in nodes.items() if name in self._sessions}
+        for node in sorted((members.keys() & self.state.members.keys()) - watched):
             address = members[node]
             if address.name not in self._sessions and self._may_start_session(address.name):
                 self._discovered[address.name] = node
-                self._start_session(self._group, address.name, address, None)
+                self._start_session(self._group, address.name, address, node)
+
+    def _has_moved(self, name: str, address: Address | None) -> bool:
+        """Return whether a discovered address does not lead to its member, and a list has one that was never tried."""
+        observer = self.state.observers.get(name)
+        if address is None or observer is None or name not in self._discovered or address.name in self.state.observers:
+            return False
+        return observer.is_down or observer.node not in {None, self._discovered[name]}
 
     def _recall_members(self, known: KnownMembers, observations: Sequence[Observation]) -> None:
         """Update the known members, and open sessions with those from before this start if all addresses have failed.

@@ -150,6 +150,10 @@ _MEMBER_MESSAGES: Final = {
     Cause.NOT_FOUND: ("This is not the client port of etcd.", "Check the port; it is 2379 by default."),
     Cause.SERVER_ERROR: ("The member returned an error.", "If it persists, check the member's log."),
     Cause.BAD_CREDENTIALS: ("Login failed.", "Check the username and the password of the etcd user."),
+    Cause.NOT_ADMIN: (
+        "Access denied: this etcd user lacks a role.",
+        "Run `etcdctl user grant-role USER root`. Without --user, USER is the common name of the client certificate.",
+    ),
 }
 """They replace the messages above for the members of etcd."""
 _RENEWAL: Final = "The new file is used without a restart."

@@ -88,7 +88,7 @@ class SessionOptions:
     on_observation: must return quickly, since nothing is received meanwhile
     now_ns:         the time in epoch nanoseconds, by a clock that is never set
     phase_ns:       a session that polls does so this long after each multiple of its period
-    node:           the node to ask the server about, None for its own
+    node:           the node to ask the server about, or that a member list has named for this address; otherwise None
     epoch:          that of the last connection of an earlier session with this name, since epochs must be unique
     refused:        shared by all sessions of a program
     on_members:     is called regularly with the address of each member, if this machine can reach these addresses

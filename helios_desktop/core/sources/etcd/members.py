@@ -17,7 +17,7 @@ from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.etcd.calls import Call
 from helios_desktop.core.sources.etcd.client import EtcdClient
 from helios_desktop.core.sources.etcd.front import sample_members, through_front
-from helios_desktop.core.sources.etcd.responses import MemberList, sender_of, split_url
+from helios_desktop.core.sources.etcd.responses import MemberList, sender_of
 from helios_desktop.core.sources.etcd.route import Route
 from helios_desktop.core.sources.etcd.routes import open_route
 from helios_desktop.core.sources.failures import CallError
@@ -90,7 +90,7 @@ class MemberFinder:
         users = Counter(address for addresses in advertised.values() for address in addresses)
         found = {}
         for member in listed.members:
-            peer_hosts = {split_url(url)[1].rpartition(":")[0].strip("[]") for url in member.peer_urls}
+            peer_hosts = member.peer_hosts
             own = [address for address in advertised[member.id] if users[address] == 1]
             own.sort(key=lambda address: (address.host not in peer_hosts, address.is_loopback))
             if own:

@@ -64,9 +64,16 @@ class Member(Struct, frozen=True, gc=False):
         return bool(self.name or self.client_urls)
 
     @property
+    def peer_hosts(self) -> frozenset[str]:
+        """Where the other members reach it. Unlike the hosts of its client URLs, these must be its own."""
+        return frozenset(map(_host_of, self.peer_urls))
+
+    @property
     def address(self) -> str:
         """Its host and port for the user: where it serves clients, otherwise its peers."""
-        return next((split_url(url)[1] for url in (*self.client_urls, *self.peer_urls)), "")
+        own = self.peer_hosts
+        urls = (*sorted(self.client_urls, key=lambda url: _host_of(url) not in own), *self.peer_urls)
+        return next((split_url(url)[1] for url in urls), "")
 
 
 class MemberList(Struct, frozen=True, gc=False):
@@ -196,6 +203,10 @@ def split_url(url: str) -> tuple[str, str]:
     """
     match = _URL.match(url)
     return ("", "") if match is None else (match[1].lower(), _BRACKETED_IPV4.sub(r"\1", match[2])[:MAX_TEXT])
+
+
+def _host_of(url: str) -> str:
+    return split_url(url)[1].rpartition(":")[0].strip("[]")
 
 
 def is_count(text: str) -> bool:

@@ -99,6 +99,7 @@ class EtcdSession:
         self._endpoint = endpoint
         self._on_observation = options.on_observation
         self._on_members = options.on_members
+        self._node = options.node
         self._earlier = options.earlier
         """None as soon as the server has proved to be of that cluster."""
         self._may_try = options.may_try
@@ -452,8 +453,8 @@ class EtcdSession:
         self._phase, self._cause = phase, failure.cause
         level = logging.WARNING if phase in {Phase.BACKOFF, Phase.REJECTED} else logging.INFO
         _log.log(level, "%s: connection %s (cause: %s) %s", self._name, phase, failure.cause, failure.detail)
-        attempt = int(phase is Phase.BACKOFF)
-        change = ConnectionChange(phase, failure.cause, failure.detail, attempt=attempt, source="etcd")
+        attempt, node = int(phase is Phase.BACKOFF), None if self._has_worked else self._node
+        change = ConnectionChange(phase, failure.cause, failure.detail, attempt=attempt, source="etcd", node=node)
         self._on_observation(connection_observation(self._name, self._epoch, self._now_ns(), change))
 
 

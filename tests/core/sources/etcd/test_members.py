@@ -1,8 +1,17 @@
 """At which address the members of a list are watched."""
 
+import random
+
 import pytest
 
-from tests.core.sources.etcd.fake_member import FakeMember, watching
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.model.observation import Phase
+from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.system.tasks import in_background
+from tests.core.sources.etcd.fake_member import FakeMember, status_of, watching
+from tests.e2e.etcd.cluster import until
 
 pytestmark = pytest.mark.usefixtures("short_periods")
 CLOSED = "http://127.0.0.1:1"
@@ -40,3 +49,19 @@ async def test_members_are_watched_if_only_the_first_advertises_a_wrong_url() ->
         async with watching(first) as watched:
             await watched.until(lambda: watched.found)
     assert watched.found["n2"].port == second.port
+
+
+async def test_member_that_is_down_at_first_is_named_and_later_watched_at_its_new_address() -> None:
+    first = FakeMember()
+    first.members = {2: ["http://127.0.0.1:2", CLOSED], 3: ["http://127.0.0.1:2"]}
+    async with first.serving(), FakeMember(number=2).serving() as second:
+        config = ClusterConfig("Test", (first.endpoint().address,), Credentials())
+        monitor = Monitor(config, now_ns=make_clock(), rng=random.Random(1))
+
+        def phases() -> dict[str, Phase]:
+            return {one.name: one.phase for one in monitor.state.observers.values() if one.node == "n2"}
+
+        async with in_background(monitor.run(), "monitor"):
+            await until(lambda: phases() == {"127.0.0.1:1": Phase.BACKOFF})
+            first.members[2], first.statuses = [second.url], [status_of(1, index=6)]
+            await until(lambda: phases() == {"127.0.0.1:1": Phase.CLOSED, f"127.0.0.1:{second.port}": Phase.LIVE})

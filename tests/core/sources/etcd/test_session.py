@@ -17,7 +17,7 @@ from helios_desktop.core.sources.etcd.channel import MAX_RESPONSE_BYTES
 from helios_desktop.core.sources.etcd.client import EtcdClient
 from helios_desktop.core.sources.etcd.responses import DATA_HASH, MEMBER_LIST
 from helios_desktop.core.sources.etcd.scraper import Scraper
-from helios_desktop.core.sources.failures import CallError, Failure
+from helios_desktop.core.sources.failures import CallError, Failure, explain
 from tests.core.sources.etcd.fake_member import FakeMember, Reply, session_with, status_of, watching
 
 pytestmark = pytest.mark.usefixtures("short_periods")
@@ -74,6 +74,12 @@ async def test_refused_login_is_not_repeated() -> None:
     async with watching(member, ROOT) as watched:
         await watched.until(lambda: watched.phases[-1:] == [(Phase.REJECTED, Cause.BAD_CREDENTIALS)])
     assert member.count(Call.LOGIN) == 1
+
+
+async def test_user_without_a_role_learns_how_to_get_one() -> None:
+    async with watching(FakeMember(GRPCError(Status.PERMISSION_DENIED, "etcdserver: permission denied"))) as watched:
+        await watched.until(lambda: watched.phases[-1:] == [(Phase.REJECTED, Cause.NOT_ADMIN)])
+    assert "etcdctl user grant-role" in explain(Cause.NOT_ADMIN, "", "member").next_step
 
 
 async def test_login_without_quorum_is_not_repeated_immediately() -> None:
