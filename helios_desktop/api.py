@@ -137,6 +137,8 @@ async def connect(
     ca_file: str = "",
     cert_file: str = "",
     key_file: str = "",
+    insecure_skip_tls_verify: bool = False,
+    metrics_port: int = 0,
     allows_plain_text: bool = False,
     ask: Ask | None = None,
 ) -> AsyncIterator[Cluster]:
@@ -147,7 +149,9 @@ async def connect(
     source:            an address like ssh://cp1, several separated by commas, or the name of a saved cluster, whose
                        login is used
     password, token:   one of them, if the cluster needs a login
-    ca_file, cert_file, key_file: PEM files for TLS
+    ca_file, cert_file, key_file: PEM files for TLS. If they are renewed, the new ones are used
+    insecure_skip_tls_verify: accept any certificate, so that anyone on the network path can pose as the cluster
+    metrics_port:      where the members of etcd have their metrics, 0 to try the usual ports
     allows_plain_text: send the password or the token unencrypted to another machine
     ask:               answers the questions of SSH (a new host key, a passphrase, a password), and gives a missing
                        password. Without it, a connection that needs an answer fails
@@ -160,6 +164,8 @@ async def connect(
         ca_file=Path(ca_file) if ca_file else None,
         cert_file=Path(cert_file) if cert_file else None,
         key_file=Path(key_file) if key_file else None,
+        insecure_skip_tls_verify=insecure_skip_tls_verify,
+        metrics_port=metrics_port,
         allows_plain_text=allows_plain_text,
     )
     given = {"HELIOS_PASSWORD": password, "HELIOS_TOKEN": token}

@@ -16,6 +16,7 @@ from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.sources.tls import NOT_VERIFIED
 from helios_desktop.core.system.terminal import escaped, escaped_line, printable, unescaped
 
 MAX_INCIDENTS: Final = 10
@@ -60,7 +61,9 @@ async def show_overview(monitor: Monitor, *, out: TextIO, err: TextIO, colour: b
             content = health.headline, health.writes, health.tolerance, causes, rows
             if is_terminal:
                 now = time_text(state.now_ns, None)
-                output.write(f"{_CLEAR}{printable(monitor.config.name)}  {now}\n\n" + "\n".join(lines))
+                # The warning at the start is no longer on the screen.
+                warning = f"Warning: {NOT_VERIFIED}\n" if monitor.config.skips_verify else ""
+                output.write(f"{_CLEAR}{printable(monitor.config.name)}  {now}\n{warning}\n" + "\n".join(lines))
             elif content != shown:
                 output.write("\n".join(lines) + "\n")
             shown = content

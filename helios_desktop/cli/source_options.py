@@ -14,6 +14,7 @@ import click
 from click.shell_completion import CompletionItem
 
 from helios_desktop.cli.options import FILE, Callback, Decorator, combined, number
+from helios_desktop.cli.output import print_message
 from helios_desktop.cli.prompt import prompt_at
 from helios_desktop.cli.time_options import TimeRange
 from helios_desktop.core.config.cluster_config import ClusterConfig
@@ -21,7 +22,9 @@ from helios_desktop.core.config.resolve import SourceOptions, resolve_cluster
 from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX
+from helios_desktop.core.sources.address import etcd_endpoints
 from helios_desktop.core.sources.address_parser import is_link
+from helios_desktop.core.sources.tls import NOT_VERIFIED
 from helios_gateway.demo.demo_cluster import DemoOptions, demo_cluster
 
 SOURCE_HELP: Final = (
@@ -83,7 +86,10 @@ async def open_cluster_config(source: GivenSource, *, allows_anonymous: bool = F
         async with demo_cluster(source.demo) as demo:
             yield demo.config()
     else:
-        yield await source.resolve(SavedClusters(), Secrets(), allows_anonymous=allows_anonymous)
+        config = await source.resolve(SavedClusters(), Secrets(), allows_anonymous=allows_anonymous)
+        if config.skips_verify:
+            print_message(sys.stderr, f"Warning: {NOT_VERIFIED}")
+        yield config
 
 
 def _complete(context: click.Context, _argument: click.Parameter, incomplete: str) -> list[CompletionItem]:
@@ -95,11 +101,12 @@ def _file_option(*names: str, meaning: str) -> Decorator:
     return click.option(*names, metavar="FILE", type=FILE, help=meaning)
 
 
-# Apart from the first two, each parameter has the name of a field of `SourceOptions` or `DemoOptions`.
+# Apart from the first three, each parameter has the name of a field of `SourceOptions` or `DemoOptions`.
 _OPTIONS: Final = combined(
     [
         click.argument("name", metavar="[SOURCE]", required=False, shell_complete=_complete),
         click.option("--connect", metavar="SOURCE", help="A cluster, even if its name is that of a file or a command."),
+        click.option("--endpoints", metavar="URLS", help="The members of etcd, as for etcdctl."),
         click.option("--user", "username", metavar="NAME", default="", help="Username."),
         _file_option("--password-file", meaning="File with the password in its first line."),
         _file_option("--token-file", meaning="File with the token in its first line."),
@@ -110,7 +117,19 @@ _OPTIONS: Final = combined(
             "--tls-server-name",
             metavar="HOST",
             default="",
-            help="Host name in the gateway's certificate, if it differs from the address, as with an SSH tunnel.",
+            help="Host name in the server's certificate, if it differs from the address, as with an SSH tunnel.",
+        ),
+        click.option(
+            "--insecure-skip-tls-verify",
+            is_flag=True,
+            help="Accept any certificate. Anyone on the network path can then pose as the cluster.",
+        ),
+        click.option(
+            "--metrics-port",
+            metavar="PORT",
+            type=number(int, 0, 65_535),
+            default="0",
+            help="Port of etcd's metrics (default: the client port, and those of the known distributions).",
         ),
         click.option(
             "--allow-plain-text",
@@ -148,7 +167,11 @@ def cluster_argument(callback: Callback) -> Callback:
 
 def _with_source(callback: Callback, check: Callable[[GivenSource], None], explanation: str) -> Callback:
     @wraps(callback)
-    def with_source(name: str | None, connect: str | None, **values: Any) -> Any:
+    def with_source(name: str | None, connect: str | None, endpoints: str | None, **values: Any) -> Any:
+        if endpoints is not None:
+            if connect is not None or name not in {None, "etcd"}:
+                raise click.UsageError("use either SOURCE or --endpoints, not both.")
+            name, connect = None, etcd_endpoints(endpoints)
         access = {one.name: values.pop(one.name) for one in fields(SourceOptions) if one.name != "name"}
         demo = {one.name: values.pop(one.name) for one in fields(DemoOptions)}
         given = {key: value for key, value in demo.items() if value is not None and value is not False}

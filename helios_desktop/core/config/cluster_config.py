@@ -75,6 +75,11 @@ class ClusterConfig:
         )
 
     @property
+    def skips_verify(self) -> bool:
+        """Return whether TLS is used with any certificate. Each front end must show a warning then."""
+        return self.tls.skips_verify and any(address.is_encrypted for address in self.addresses)
+
+    @property
     def lacks_login(self) -> bool:
         """Return whether the user must sign in before it makes sense to connect."""
         return needs_login(self.addresses) and not (self.credentials.password or self.credentials.token)

@@ -1,9 +1,11 @@
 """Resolves the name of a cluster, or its addresses, to a `ClusterConfig` with credentials and TLS."""
 
 import asyncio
+import logging
 import os
 import socket
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
@@ -22,14 +24,17 @@ from helios_desktop.core.sources.address import Address, AddressError, short_nam
 from helios_desktop.core.sources.address_parser import parse_addresses, parse_server_name
 from helios_desktop.core.sources.credentials import Credentials, clean_token
 from helios_desktop.core.sources.failures import explain
-from helios_desktop.core.sources.registry import source_of_scheme
+from helios_desktop.core.sources.registry import SOURCES, source_of_scheme
 from helios_desktop.core.sources.source import Ask, Question
-from helios_desktop.core.sources.tls import Tls, TrustError
+from helios_desktop.core.sources.tls import NOT_VERIFIED, NOT_VERIFIED_ADVICE, Tls, TrustError
 from helios_desktop.core.system.root import open_secret
 
 _PASSWORD_VARIABLE: Final = "HELIOS_PASSWORD"  # noqa: S105 - the variable's name
 _TOKEN_VARIABLE: Final = "HELIOS_TOKEN"  # noqa: S105 - the variable's name
+_MAX_PORT: Final = 65_535
 _MAX_SECRET_BYTES: Final = 64 * 1024
+
+_log = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True)
@@ -49,6 +54,8 @@ class SourceOptions:
     cert_file: Path | None = None
     key_file: Path | None = None
     tls_server_name: str = ""
+    insecure_skip_tls_verify: bool = False
+    metrics_port: int = 0
     allows_plain_text: bool = False
 
     @property
@@ -93,6 +100,8 @@ async def resolve_cluster(
     username = source.username or ("" if saved_cluster is None else saved_cluster.username)
     allows_plain_text = source.allows_plain_text or (saved_cluster is not None and saved_cluster.allows_plain_text)
     _check_tls(source, addresses, tls)
+    if not 0 <= source.metrics_port <= _MAX_PORT:
+        raise InvalidSourceError(f"{source.metrics_port} is not a port: leave it out, or use one up to {_MAX_PORT}.")
     if not allows_plain_text and (username or needs_login(addresses)):
         await _refuse_plain_text(addresses)
     # Without a username, secrets in the environment are not for a source that needs no login.
@@ -110,8 +119,11 @@ async def resolve_cluster(
         credentials,
         tls=tls,
         allows_plain_text=allows_plain_text,
+        metrics_port=source.metrics_port or (0 if saved_cluster is None else saved_cluster.metrics_port),
         ask=prompt,
     )
+    if config.skips_verify:
+        _log.warning("%s: %s %s", config.name, NOT_VERIFIED, NOT_VERIFIED_ADVICE)
     if saved_cluster is None:
         return config
     return replace(
@@ -184,17 +196,23 @@ async def _with_local_access(
 
     What is on the command line takes precedence. Raises `ResolveError`.
     """
-    name, has_address, _address = source.name.partition("://")
-    kind = source_of_scheme(name)
+    kind = source_of_scheme(source.name)
+    has_address = kind is None
+    with suppress(AddressError):
+        if has_address and not (address := parse_addresses(source.name)[0]).is_ssh:
+            kind = SOURCES[address.source]
     if kind is None or kind.local_access is None:
         return source, environment
     access = await kind.local_access({**os.environ, **environment}, not has_address)
-    if not (source.ca_file or source.cert_file):
-        if access.problem:
-            raise ResolveError(access.problem)
-        source = replace(
-            source, ca_file=_path(access.ca_file), cert_file=_path(access.cert_file), key_file=_path(access.key_file)
-        )
+    if access.problem and not (source.ca_file or source.cert_file):
+        raise ResolveError(access.problem)
+    if not source.cert_file:
+        source = replace(source, cert_file=_path(access.cert_file), key_file=source.key_file or _path(access.key_file))
+    source = replace(
+        source,
+        ca_file=source.ca_file or _path(access.ca_file),
+        insecure_skip_tls_verify=source.insecure_skip_tls_verify or access.skips_verify,
+    )
     if access.password and source.username in {"", access.username}:
         environment = {_PASSWORD_VARIABLE: access.password, **environment}
     username = source.username or access.username
@@ -214,11 +232,13 @@ def _tls(source: SourceOptions, saved_cluster: SavedCluster | None) -> Tls:
         str(source.cert_file or saved.cert_file),
         str(source.key_file or "") if source.cert_file else saved.key_file,
         _server_name(source.tls_server_name or saved.tls_server_name),
+        source.insecure_skip_tls_verify or saved.insecure_skip_tls_verify,
     )
 
 
 def _check_tls(source: SourceOptions, addresses: Sequence[Address], tls: Tls) -> None:
-    if (source.ca_file or source.tls_server_name) and not any(address.is_encrypted for address in addresses):
+    # For etcd they are ignored, as etcdctl does, since they often come from the environment.
+    if (source.ca_file or source.tls_server_name) and not any(one.is_encrypted or one.is_plain for one in addresses):
         option = "A CA file" if source.ca_file else "A TLS server name"
         listed = ", ".join(map(str, addresses))
         raise InvalidSourceError(f"{option} has no effect with {listed}: use https://, or leave it out.")

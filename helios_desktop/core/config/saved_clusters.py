@@ -46,6 +46,7 @@ Colour = Annotated[str, Meta(pattern=r"\A(#[0-9A-Fa-f]{6})?\Z")]
 """`#rrggbb`, or "" for the default colour."""
 LoginPath = Annotated[str, Meta(pattern=r"\A(/[^\s?#]*)?\Z")]
 """`/like/this`, or "" if unknown."""
+Port = Annotated[int, Meta(ge=0, le=65_535)]
 TokenLife = Annotated[float, Meta(gt=0, le=31_536_000)]
 
 
@@ -58,6 +59,8 @@ class _ClusterEntry(Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tru
     ca_file:     certificates to trust instead of the system's, "" for the system's
     cert_file:   the client certificate, "" for none; key_file: its private key
     tls_server_name: the name in the gateways' certificates, "" for the host of each address
+    insecure_skip_tls_verify: whether any certificate is accepted
+    metrics_port: where the members of etcd have their metrics, 0 to try the usual ports
     allows_plain_text: whether secrets can be sent over http to another machine
     topics:      what to subscribe to
     opaque_token_life_s: the lifetime of tokens that do not contain it
@@ -73,6 +76,8 @@ class _ClusterEntry(Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tru
     cert_file: str = ""
     key_file: str = ""
     tls_server_name: str = ""
+    insecure_skip_tls_verify: bool = False
+    metrics_port: Port = 0
     allows_plain_text: bool = False
     topics: frozenset[Topic] = ALL_TOPICS
     opaque_token_life_s: TokenLife = OPAQUE_TOKEN_LIFE_S

@@ -172,6 +172,8 @@ class ConnectDialog(ModalDialog):
             cert_file=self.more.cert_file.text().strip(),
             key_file=self.more.key_file.text().strip(),
             tls_server_name=self.more.server_name.text().strip(),
+            insecure_skip_tls_verify=self.more.skips_verify.isChecked(),
+            metrics_port=self.more.port,
             allows_plain_text=self.plain_text.isVisibleTo(self) and self.plain_text.isChecked(),
             opaque_token_life_s=self.more.life_s,
         )
@@ -238,6 +240,8 @@ class ConnectDialog(ModalDialog):
         self.more.cert_file.setText(saved_cluster.cert_file)
         self.more.key_file.setText(saved_cluster.key_file)
         self.more.server_name.setText(saved_cluster.tls_server_name)
+        self.more.skips_verify.setChecked(saved_cluster.insecure_skip_tls_verify)
+        self.more.metrics_port.setText(str(saved_cluster.metrics_port or ""))
         self.more.show_lifetime(saved_cluster.opaque_token_life_s)
         self.more.expand_if_used()
         self.plain_text.setChecked(saved_cluster.allows_plain_text)
@@ -255,8 +259,9 @@ class ConnectDialog(ModalDialog):
         self.address.textChanged.connect(self.test.clear)
         self.plain_text.toggled.connect(self.test.clear)
         more = self.more
+        more.skips_verify.toggled.connect(self.test.clear)
         files = (more.ca_file, more.cert_file, more.key_file)
-        for line in (self.username, self.password, more.token, *files, more.server_name):
+        for line in (self.username, self.password, more.token, *files, more.server_name, more.metrics_port):
             line.textChanged.connect(self.test.clear)
         self.test.requested.connect(self._start_test)
         self.test.resized.connect(self.fit)

@@ -3,12 +3,22 @@
 import math
 from typing import Final
 
-from PySide6.QtCore import Qt
-from PySide6.QtGui import QIntValidator, QKeyEvent, QShowEvent
-from PySide6.QtWidgets import QFormLayout, QHBoxLayout, QLabel, QLineEdit, QPlainTextEdit, QPushButton, QWidget
+from PySide6.QtCore import QRegularExpression, Qt
+from PySide6.QtGui import QIntValidator, QKeyEvent, QRegularExpressionValidator, QShowEvent
+from PySide6.QtWidgets import (
+    QCheckBox,
+    QFormLayout,
+    QHBoxLayout,
+    QLabel,
+    QLineEdit,
+    QPlainTextEdit,
+    QPushButton,
+    QWidget,
+)
 
 from helios_desktop.core.sources.address_parser import split_addresses
 from helios_desktop.core.sources.credentials import OPAQUE_TOKEN_LIFE_S
+from helios_desktop.core.sources.tls import NOT_VERIFIED
 from helios_desktop.qt.style.style_sheet import GAP
 from helios_desktop.qt.widgets.dialogs import add_row, file_to_open, stacked
 from helios_desktop.qt.widgets.fields import ColourButton
@@ -23,6 +33,8 @@ _ENTER: Final = frozenset({Qt.Key.Key_Return, Qt.Key.Key_Enter})
 _MINUTE_S: Final = 60
 _MAX_MINUTES: Final = 365 * 24 * 60
 _LIFE_WIDTH_PX: Final = 64
+_PORT: Final = QRegularExpression("[0-9]{0,5}")
+_MAX_PORT: Final = 65_535
 
 
 class AddressField(QPlainTextEdit):
@@ -83,6 +95,8 @@ class AdvancedFields:
     ca_file:     the path, "" for the system's certificates
     cert_file:   the path of the client certificate, "" for none; key_file: that of its private key
     server_name: the name that the certificate must be for, "" for the host of the address
+    skips_verify: whether any certificate is accepted
+    metrics_port: that of etcd, "" to try the usual ones
     life:        the lifetime of a token that does not contain it, in minutes; invalid input is ignored
     """
 
@@ -92,6 +106,8 @@ class AdvancedFields:
         self.ca_file = QLineEdit()
         self.cert_file, self.key_file = QLineEdit(), QLineEdit()
         self.server_name = QLineEdit()
+        self.skips_verify = QCheckBox("Do not verify (insecure)")
+        self.metrics_port = QLineEdit()
         self.life = QLineEdit()
         self.label = QLineEdit()
         self.colour = ColourButton()
@@ -111,6 +127,12 @@ class AdvancedFields:
         is_changed = self.life.hasAcceptableInput() and text != _minutes(self._life_s)
         return float(int(text) * _MINUTE_S) if is_changed else self._life_s
 
+    @property
+    def port(self) -> int:
+        """The metrics port; 0 if there is no valid one."""
+        port = int(self.metrics_port.text() or 0)
+        return port if port <= _MAX_PORT else 0
+
     def show_lifetime(self, life_s: float) -> None:
         """Show this lifetime of a token, rounded up to minutes."""
         self._life_s = life_s
@@ -119,8 +141,8 @@ class AdvancedFields:
     def expand_if_used(self) -> None:
         """Show the rows if one of them does not have its default."""
         files = (self.ca_file.text(), self.cert_file.text())
-        texts = (*files, self.server_name.text(), self.colour.colour)
-        if any(texts) or self.life_s != OPAQUE_TOKEN_LIFE_S:
+        texts = (*files, self.server_name.text(), self.metrics_port.text(), self.colour.colour)
+        if any(texts) or self.skips_verify.isChecked() or self.life_s != OPAQUE_TOKEN_LIFE_S:
             self.switch.setChecked(True)
 
     def show_error(self, label: QLabel, sentence: str) -> None:
@@ -155,6 +177,9 @@ class AdvancedFields:
         self.server_name.setPlaceholderText("Host name of the address")
         tip = "The host name in the server's certificate, if it differs from the address, as with an SSH tunnel"
         show_tip(self.server_name, tip)
+        show_tip(self.skips_verify, NOT_VERIFIED)
+        self.metrics_port.setPlaceholderText("Only for etcd, if it is not a usual one")
+        self.metrics_port.setValidator(QRegularExpressionValidator(_PORT, self.metrics_port))
         self.label.setPlaceholderText("Another label, for example EU-PROD")
         self._choose.setAutoDefault(False)
         self._choose.clicked.connect(self._choose_ca_file)
@@ -169,7 +194,13 @@ class AdvancedFields:
             ("Token lifetime", "Token lifetime in minutes", self.life, life),
             ("CA file", "CA file", self.ca_file, stacked(_beside(self.ca_file, self._choose), self.ca_error)),
             ("Client", "Client certificate", self.cert_file, _beside(self.cert_file, self.key_file)),
-            ("TLS name", "TLS server name", self.server_name, stacked(self.server_name, self.name_error)),
+            (
+                "TLS name",
+                "TLS server name",
+                self.server_name,
+                stacked(_beside(self.server_name, self.skips_verify), self.name_error),
+            ),
+            ("Metrics port", "Metrics port", self.metrics_port, stacked(self.metrics_port)),
             ("Label", "Environment label", self.label, _beside(self.label, self.colour)),
         ):
             field.setAccessibleName(name)

@@ -39,7 +39,13 @@ def make_config(saved_cluster: SavedCluster, credentials: Credentials) -> Cluste
     except AddressError:
         sentence = "Invalid TLS server name: enter the host name in the server's certificate."
         raise TargetError("tls_server_name", sentence) from None
-    tls = Tls(saved_cluster.ca_file, saved_cluster.cert_file, saved_cluster.key_file, tls_server_name)
+    tls = Tls(
+        saved_cluster.ca_file,
+        saved_cluster.cert_file,
+        saved_cluster.key_file,
+        tls_server_name,
+        saved_cluster.insecure_skip_tls_verify,
+    )
     try:
         addresses = with_tls(parse_addresses("\n".join(saved_cluster.addresses)), tls)
     except AddressError as error:
@@ -69,6 +75,7 @@ def make_config(saved_cluster: SavedCluster, credentials: Credentials) -> Cluste
         opaque_token_life_s=saved_cluster.opaque_token_life_s,
         login_path=saved_cluster.login_path,
         saved_id=saved_cluster.id,
+        metrics_port=saved_cluster.metrics_port,
     )
 
 
@@ -85,6 +92,8 @@ def unsaved_cluster(config: ClusterConfig) -> SavedCluster:
         cert_file=config.tls.cert_file,
         key_file=config.tls.key_file,
         tls_server_name=config.tls.server_name,
+        insecure_skip_tls_verify=config.tls.skips_verify,
+        metrics_port=config.metrics_port,
         allows_plain_text=config.allows_plain_text,
         topics=config.topics,
         opaque_token_life_s=config.opaque_token_life_s,

@@ -13,6 +13,7 @@ from helios_desktop.core.model.formatting import age_text, date_text, time_text
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import environment_of
+from helios_desktop.core.sources.tls import NOT_VERIFIED, NOT_VERIFIED_ADVICE
 from helios_desktop.qt.alerts.bell import AlertBell
 from helios_desktop.qt.style.icons import LEVEL_SYMBOLS, draw_symbol
 from helios_desktop.qt.style.measures import MARGIN, measures_for
@@ -65,6 +66,8 @@ class Header(QWidget):
         self._has_replay_bar = False
         self.cluster = FlatButton(opens=True)
         self.badge = _Badge()
+        self.insecure = _Badge()
+        """Shown for as long as certificates are not verified."""
         self.tools = QHBoxLayout()
         """Buttons that only some clusters have, to the right of the badge."""
         self.time = FlatButton()
@@ -119,6 +122,10 @@ class Header(QWidget):
         show_tip(self.cluster, "\n".join(str(address) for address in source.config.addresses))
         environment = environment_of(source)
         is_wide = self.width() >= _WORDS_FROM_PX
+        warning = "TLS NOT VERIFIED" if is_wide else "INSECURE"
+        self.insecure.show_text(
+            warning if source.config.skips_verify else "", view.theme.warning, view.theme.background
+        )
         self.time.setVisible(view.is_replay)
         if view.is_replay:
             at = time_text(view.now_ns, view.times, digits=3, with_zone=True)
@@ -266,6 +273,8 @@ class Header(QWidget):
         self.cluster.set_font_size(BODY, QFont.Weight.DemiBold)
         row.addWidget(self.cluster)
         row.addWidget(self.badge)
+        row.addWidget(self.insecure)
+        show_tip(self.insecure, f"{NOT_VERIFIED} {NOT_VERIFIED_ADVICE}")
         row.addLayout(self.tools)
         row.addWidget(self.time)
         row.addStretch(1)

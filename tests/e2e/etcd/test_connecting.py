@@ -1,0 +1,253 @@
+"""The program connects wherever etcdctl does, and otherwise says why. Real etcd, with etcdctl as the judge."""
+
+import asyncio
+import re
+import ssl
+import subprocess
+import time
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime
+from pathlib import Path
+
+import pytest
+import trustme
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
+
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.config.resolve import SourceOptions, resolve_cluster
+from helios_desktop.core.config.saved_clusters import SavedClusters
+from helios_desktop.core.config.secrets import Secrets
+from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase, connection_change
+from helios_desktop.core.monitor.connection_check import check
+from helios_desktop.core.sources.address import etcd_endpoints
+from helios_desktop.core.sources.check_results import CheckResult, CheckStep, Outcome
+from helios_desktop.core.sources.etcd import ETCD as SOURCE
+from helios_desktop.core.sources.failures import explain
+from helios_desktop.core.sources.source import SessionOptions
+from helios_desktop.core.system.tasks import in_background
+from tests.e2e.etcd.cluster import ETCD, free_port
+from tests.trust import pem_file
+
+PAST = {"not_before": datetime(2020, 1, 1, tzinfo=UTC), "not_after": datetime(2021, 2, 3, 4, 5, tzinfo=UTC)}
+FUTURE = {"not_before": datetime(2090, 2, 3, 4, 5, tzinfo=UTC), "not_after": datetime(2091, 1, 1, tzinfo=UTC)}
+ROOT = trustme.CA()
+ISSUER = ROOT.create_child_ca()
+CLIENT = ISSUER.issue_cert("client")
+
+
+def without_key_usage(authority: trustme.CA) -> trustme.Blob:
+    """Return the certificate of a root as `openssl req -x509` makes it."""
+    old = x509.load_pem_x509_certificate(authority.cert_pem.bytes())
+    key = serialization.load_pem_private_key(authority.private_key_pem.bytes(), None)
+    kept = [one for one in old.extensions if not isinstance(one.value, x509.KeyUsage)]
+    times = (old.not_valid_before_utc.replace(tzinfo=None), old.not_valid_after_utc.replace(tzinfo=None))
+    builder = x509.CertificateBuilder(old.issuer, old.subject, old.public_key(), 1, *times, kept)
+    return trustme.Blob(builder.sign(key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM))  # type: ignore[arg-type]
+
+
+def client_file(certificate: trustme.LeafCert) -> Path:
+    return Path(pem_file(certificate.private_key_and_cert_chain_pem))
+
+
+@dataclass(frozen=True)
+class Server:
+    """One member with a port and a socket with TLS, one of each without, and a port for its metrics."""
+
+    folder: Path
+    port: int
+    plain_port: int
+    metrics_port: int
+    certificate: Path
+
+    def options(self, endpoint: str = "https://127.0.0.1:{0.port}", **changes: object) -> SourceOptions:
+        """Return options that work, with these changes."""
+        name = etcd_endpoints(endpoint.format(self))
+        options = SourceOptions(name=name, ca_file=Path(pem_file(ROOT.cert_pem)), cert_file=client_file(CLIENT))
+        return replace(options, **changes)  # type: ignore[arg-type]
+
+    def present(self, certificate: trustme.LeafCert) -> None:
+        """Replace the server's certificate, which etcd reads for each connection."""
+        certificate.private_key_and_cert_chain_pem.write_to_path(self.certificate)
+
+
+def etcdctl_connects(options: SourceOptions) -> bool:
+    endpoint = options.name.replace("etcds:", "https:").replace("etcd+", "").replace("etcd://", "")
+    command = [str(Path(ETCD).with_name("etcdctl")), f"--endpoints={endpoint}", "endpoint", "status"]
+    command += [f"--cacert={options.ca_file}"] if options.ca_file else []
+    command += [f"--cert={options.cert_file}", f"--key={options.cert_file}"] if options.cert_file else []
+    command += ["--insecure-skip-tls-verify"] if options.insecure_skip_tls_verify else []
+    return subprocess.run([*command, "--command-timeout=30s"], capture_output=True, check=False).returncode == 0
+
+
+@pytest.fixture(scope="module")
+def running(etcd_version: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
+    folder = tmp_path_factory.mktemp("etcd")
+    server = Server(folder, free_port(), free_port(), free_port(), folder / "server.pem")
+    server.present(ISSUER.issue_cert("127.0.0.1", "localhost"))
+    urls = f"https://127.0.0.1:{server.port},http://127.0.0.1:{server.plain_port},unix://plain:0,unixs://localhost:0"
+    command = [ETCD, f"--listen-client-urls={urls}", f"--advertise-client-urls=https://127.0.0.1:{server.port}"]
+    command += [
+        f"--listen-peer-urls=http://127.0.0.1:{free_port()}",
+        "--election-timeout=100",
+        "--heartbeat-interval=10",
+    ]
+    command += [f"--listen-metrics-urls=http://127.0.0.1:{server.metrics_port}", "--client-cert-auth"]
+    command += [f"--cert-file={server.certificate}", f"--key-file={server.certificate}"]
+    command += [f"--trusted-ca-file={pem_file(ROOT.cert_pem)}", "--unsafe-no-fsync"]
+    with (folder / "log").open("w") as log, subprocess.Popen(command, cwd=folder, stderr=log) as process:
+        try:
+            assert etcdctl_connects(server.options())
+            yield server
+        finally:
+            process.kill()
+
+
+@pytest.fixture
+def server(running: Server, monkeypatch: pytest.MonkeyPatch) -> Server:
+    """Also gives an older Python the strict defaults of 3.13."""
+    create = ssl.create_default_context
+
+    def create_strict(cafile: str | None = None) -> ssl.SSLContext:
+        context = create(cafile=cafile)
+        context.verify_flags |= ssl.VERIFY_X509_STRICT
+        return context
+
+    monkeypatch.setattr(ssl, "create_default_context", create_strict)
+    monkeypatch.chdir(running.folder)
+    running.present(ISSUER.issue_cert("127.0.0.1", "localhost"))
+    return running
+
+
+async def resolved(options: SourceOptions) -> ClusterConfig:
+    return await resolve_cluster(
+        options, saved_clusters=SavedClusters(), secrets=Secrets(), environment={}, prompt=None
+    )
+
+
+async def checked(options: SourceOptions) -> dict[CheckStep, CheckResult]:
+    config = await resolved(options)
+    return {result.step: result async for result in check(config, config.address, now_ns=time.time_ns)}
+
+
+async def watch(options: SourceOptions, changes: asyncio.Queue[tuple[Phase, Cause, str]]) -> None:
+    """Run a session, and put each connection and failure into the queue, with its message."""
+
+    def on_observation(observation: Observation) -> None:
+        change = connection_change(observation) if observation.kind is Kind.CONNECTION else None
+        if change is not None and change.phase is not Phase.CONNECTING:
+            changes.put_nowait((change.phase, change.cause, str(explain(change.cause, change.detail, "member"))))
+
+    config = await resolved(options)
+    await SOURCE.open_session(config.endpoint(config.address), SessionOptions("n1", on_observation, time.time_ns)).run()
+
+
+async def first_change(options: SourceOptions) -> tuple[Phase, Cause, str]:
+    changes: asyncio.Queue[tuple[Phase, Cause, str]] = asyncio.Queue()
+    async with in_background(watch(options, changes), "session"):
+        return await changes.get()
+
+
+@pytest.mark.parametrize(
+    "endpoint",
+    [
+        "https://127.0.0.1:{0.port}",
+        "localhost:{0.port}",
+        "http://127.0.0.1:{0.plain_port}",
+        "unixs://localhost:0",
+        "unixs:localhost:0",
+        "unix://localhost:0",
+    ],
+)
+async def test_endpoint_of_etcdctl_works(server: Server, endpoint: str) -> None:
+    assert etcdctl_connects(server.options(endpoint))
+    assert (await first_change(server.options(endpoint)))[0] is Phase.LIVE
+
+
+@pytest.mark.parametrize("endpoint", ["unix://plain:0", "unix:./plain:0", "unix:///proc/self/cwd/plain:0"])
+async def test_unix_socket_works_without_tls(server: Server, endpoint: str) -> None:
+    options = server.options(endpoint, ca_file=None, cert_file=None)
+    assert etcdctl_connects(options)
+    assert (await first_change(options))[0] is Phase.LIVE
+
+
+@pytest.mark.parametrize("trusted", [without_key_usage(ROOT), ISSUER.cert_pem], ids=["no key usage", "intermediate"])
+async def test_ca_that_etcdctl_accepts_is_trusted(server: Server, trusted: trustme.Blob) -> None:
+    options = server.options(ca_file=Path(pem_file(trusted)))
+    assert etcdctl_connects(options)
+    assert (await first_change(options))[0] is Phase.LIVE
+
+
+async def test_check_has_the_steps_of_etcd_and_warns_if_verification_is_skipped(server: Server) -> None:
+    server.present(trustme.CA().issue_cert("other.example", **PAST))  # type: ignore[arg-type]
+    options = server.options(ca_file=None, insecure_skip_tls_verify=True, metrics_port=server.metrics_port)
+    assert etcdctl_connects(options)
+    results = await checked(options)
+    assert list(results) == ["address", "tls", "client_certificate", "member_status", "members", "metrics"]
+    assert results[CheckStep.TLS].outcome is Outcome.NOTE
+    assert "not verified" in results[CheckStep.TLS].text
+    assert results[CheckStep.MEMBERS].text == "The cluster has 1 member: default."
+    assert results[CheckStep.METRICS].outcome is Outcome.OK
+
+
+async def assert_failure(options: SourceOptions, step: CheckStep, pattern: str) -> None:
+    """A session and the check must both say this, and the session must go on trying."""
+    phase, cause, message = await first_change(options)
+    assert (phase, cause) == (Phase.BACKOFF, Cause.TLS)
+    results = await checked(options)
+    assert [one.step for one in results.values() if one.outcome is Outcome.FAILED] == [step]
+    for text in (message, f"{results[step].text} {results[step].advice}"):
+        assert re.search(pattern, text), text
+        assert not re.search("Helios|gateway|WebSocket", text)
+
+
+@pytest.mark.parametrize(
+    ("certificate", "pattern"),
+    [
+        (None, "requires a client certificate.*--cert"),
+        (ISSUER.issue_cert("c", **PAST), "your client certificate expired on 2021-02-03 04:05 UTC: .*file.pem.*Renew"),  # type: ignore[arg-type]
+        (ISSUER.issue_cert("c", **FUTURE), "your client certificate is not valid before 2090-02-03.*clock"),  # type: ignore[arg-type]
+        (
+            trustme.CA(organization_name="Other").issue_cert("c"),
+            "rejected your client certificate, issued by Other.*CA",
+        ),
+    ],
+    ids=["none", "expired", "not yet valid", "foreign"],
+)
+async def test_rejected_client_certificate_is_named(
+    server: Server, certificate: trustme.LeafCert | None, pattern: str
+) -> None:
+    options = server.options(cert_file=certificate and client_file(certificate))
+    await assert_failure(options, CheckStep.CLIENT_CERTIFICATE, pattern)
+
+
+@pytest.mark.parametrize(
+    ("certificate", "pattern"),
+    [
+        (trustme.CA(organization_name="Other").issue_cert("127.0.0.1"), "its issuer, Other, is not in .*--cacert"),
+        (ISSUER.issue_cert("a.example", "::1"), "not valid for 127.0.0.1, but for a.example, ::1.*--tls-server-name"),
+        (ISSUER.issue_cert("127.0.0.1", **PAST), "server's certificate has expired.*2021-02-03.*Renew the certificate"),  # type: ignore[arg-type]
+    ],
+    ids=["foreign", "wrong name", "expired"],
+)
+async def test_untrusted_server_certificate_is_named(
+    server: Server, certificate: trustme.LeafCert, pattern: str
+) -> None:
+    server.present(certificate)
+    await assert_failure(server.options(), CheckStep.TLS, pattern)
+
+
+async def test_port_with_the_other_kind_of_transport_is_named(server: Server) -> None:
+    await assert_failure(server.options("127.0.0.1:{0.plain_port}"), CheckStep.TLS, "does not use TLS.*etcd://")
+    plain = server.options("127.0.0.1:{0.port}", ca_file=None, cert_file=None)
+    await assert_failure(plain, CheckStep.MEMBER_STATUS, "requires TLS.*--cacert")
+
+
+async def test_renewed_client_certificate_is_used_without_a_restart(server: Server) -> None:
+    path = client_file(ISSUER.issue_cert("client", **PAST))  # type: ignore[arg-type]
+    changes: asyncio.Queue[tuple[Phase, Cause, str]] = asyncio.Queue()
+    async with in_background(watch(server.options(cert_file=path), changes), "session"):
+        assert (await changes.get())[1] is Cause.TLS
+        CLIENT.private_key_and_cert_chain_pem.write_to_path(path)
+        assert (await changes.get())[0] is Phase.LIVE
