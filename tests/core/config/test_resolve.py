@@ -310,3 +310,20 @@ async def test_ca_file_needs_an_encrypted_gateway(user: User, tmp_path: Path) ->
     assert found.tls.ca_file == str(authority)
     plain = await user.refusal("localhost:1,localhost:2", username="ops", ca_file=authority)
     assert "http://localhost:1, http://localhost:2" in str(plain)
+
+
+async def test_variables_of_etcdctl_apply_to_a_pasted_endpoint(user: User, caplog: pytest.LogCaptureFixture) -> None:
+    user.environment["ETCDCTL_INSECURE_SKIP_TLS_VERIFY"] = "true"
+    assert not (await user.find("https://one:8443", username="ops")).skips_verify
+    assert not (await user.find("http://one:2379")).skips_verify
+    assert not caplog.text
+    found = await user.find("one:2379")
+    assert (str(found.address), found.skips_verify) == ("etcds://one:2379", True)
+    assert "not verified" in caplog.text
+
+
+async def test_skipped_verification_and_metrics_port_come_from_the_saved_cluster(user: User) -> None:
+    user.saved_clusters.save(replace(PROD, insecure_skip_tls_verify=True, metrics_port=9090))
+    found = await user.find("Production")
+    assert (found.skips_verify, found.metrics_port) == (True, 9090)
+    assert (await user.find("Production", metrics_port=2381)).metrics_port == 2381

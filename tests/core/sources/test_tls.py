@@ -1,5 +1,7 @@
-"""TLS certificates from a CA file."""
+"""The files for TLS, and their renewal."""
 
+import os
+import sys
 from pathlib import Path
 
 import pytest
@@ -7,7 +9,7 @@ import trustme
 
 from helios_desktop.core.config.cluster_config import check_tls_files
 from helios_desktop.core.sources.address import Address
-from helios_desktop.core.sources.tls import Tls, TrustError
+from helios_desktop.core.sources.tls import HTTP_2, Tls, TrustError
 
 ENCRYPTED = Address("https", "raft.example.com", 8443)
 PLAIN = Address("http", "localhost", 8080)
@@ -55,3 +57,29 @@ def test_folder_is_not_a_ca_file(tmp_path: Path) -> None:
 def test_invalid_path_of_a_ca_file_is_reported() -> None:
     with pytest.raises(TrustError):
         Tls("ca\0.pem").context()
+
+
+def test_earlier_certificate_stays_in_use_until_both_files_are_renewed(tmp_path: Path) -> None:
+    authority, certificate, key = trustme.CA(), tmp_path / "client.crt", tmp_path / "client.key"
+    old, new = authority.issue_cert("old"), authority.issue_cert("new")
+    tls = Tls("", str(certificate), str(key))
+    old.cert_chain_pems[0].write_to_path(certificate)
+    with pytest.raises(TrustError, match=r"Cannot read \S*client.key: No such file"):
+        tls.context()
+    old.private_key_pem.write_to_path(key)
+    first = tls.context()
+    assert tls.context() is first
+    new.cert_chain_pems[0].write_to_path(certificate)
+    assert tls.context() is first
+    new.private_key_pem.write_to_path(key)
+    assert tls.context() is not first
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="needs files in memory")
+def test_pipe_can_be_used_for_several_protocols() -> None:
+    reading, writing = os.pipe()
+    os.write(writing, trustme.CA().cert_pem.bytes())
+    os.close(writing)
+    with open(reading, "rb"):
+        tls = Tls(f"/dev/fd/{reading}")
+        assert len(tls.context().get_ca_certs()) == len(tls.context(HTTP_2).get_ca_certs()) == 1

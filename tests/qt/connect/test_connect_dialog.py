@@ -367,3 +367,15 @@ def test_a_sentence_is_never_cut_off(asked: Asked) -> None:
     for label in asked.dialog.findChildren(QLabel):
         if label.isVisible() and label.wordWrap():
             assert label.height() >= label.heightForWidth(label.width()), label.text()
+
+
+def test_etcd_has_its_own_steps_and_options(asked: Asked) -> None:
+    dialog = asked.dialog
+    dialog.more.skips_verify.setChecked(True)
+    dialog.more.metrics_port.setText("9090")
+    dialog.address.setText("https://one:2379")
+    shown = [step for step, row in dialog.test.rows.items() if not row.isHidden()]
+    assert shown == ["address", "tls", "client_certificate", "member_status", "members", "metrics"]
+    dialog.accept()
+    assert dialog.answer is not None
+    assert (dialog.answer.config.skips_verify, dialog.answer.config.metrics_port) == (True, 9090)

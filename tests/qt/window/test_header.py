@@ -11,17 +11,21 @@ from PySide6.QtWidgets import QApplication
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.cluster.health import ClusterHealth, Health
+from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.replay import open_replay
+from helios_desktop.core.sources.address_parser import parse_address
+from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.tls import Tls
 from helios_desktop.qt.style.theme import DARK, LIGHT
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import FlatButton
 from helios_desktop.qt.window.header import Header, headline_of
 from helios_gateway.simulation.engine.faults import Add, Start, Stop
 from tests.qt.recordings import Until, begin, written
-from tests.qt.scene import Story
+from tests.qt.scene import SpyMonitor, Story
 from tests.qt.simulated import SimulatedStory
 
 
@@ -191,3 +195,12 @@ async def test_replay_has_its_own_bar_even_if_the_health_is_the_same(
     assert painted.region.contains(QPoint(header.width() // 2, 2))
     await replay.close()
     await story.monitor.close_recording()
+
+
+def test_warning_is_shown_while_certificates_are_not_verified(header: Header, view: ViewContext) -> None:
+    for skips_verify in (True, False):
+        config = ClusterConfig(
+            "Test", (parse_address("etcds://one"),), Credentials(), tls=Tls(skips_verify=skips_verify)
+        )
+        view.show(SpyMonitor(config, lambda: NS))
+        assert header.insecure.isVisible() is skips_verify

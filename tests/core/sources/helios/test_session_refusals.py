@@ -158,3 +158,13 @@ async def test_plain_http_to_a_tls_port_suggests_https() -> None:
         change = await watcher.until_phase(Phase.BACKOFF)
     assert change.detail == f"127.0.0.1:{address.port}: closed without a response; the port may require https"
     assert gateway.calls == []
+
+
+async def test_renewed_ca_file_is_used_without_a_restart() -> None:
+    authority, tls = trustme.CA(), trusting(trustme.CA())
+    context = serving_context(authority)
+    async with served(SmallGateway(), context) as address, watched(address, tls=tls) as (watcher, session):
+        assert tls.ca_file in (await watcher.until_phase(Phase.BACKOFF)).detail
+        authority.cert_pem.write_to_path(tls.ca_file)
+        session.reconnect_now()
+        await watcher.until_phase(Phase.LIVE)

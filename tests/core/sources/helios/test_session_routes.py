@@ -1,14 +1,10 @@
 """Connecting through a proxy or a tunnel, and to names that may belong to another machine."""
 
-import asyncio
-import base64
 import errno
 import io
 import socket
 import ssl
 from collections import deque
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -24,6 +20,7 @@ from helios_desktop.core.sources.helios import client as calls
 from helios_desktop.core.sources.helios.rest import RECORDING_PATH
 from helios_desktop.core.sources.proxies import proxy_of
 from tests.core.sources.helios.small_gateway import SmallGateway, served, watched
+from tests.core.sources.proxy import proxied
 from tests.trust import trusting
 
 INTERNAL = "gw.raft.internal"
@@ -47,46 +44,6 @@ def server_tls(authority: trustme.CA) -> ssl.SSLContext:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     authority.issue_cert(INTERNAL).configure_cert(context)
     return context
-
-
-class Proxy:
-    """A proxy that forwards every CONNECT to `port`. `asked` has the first line of each request."""
-
-    def __init__(self, port: int, login: str) -> None:
-        self.asked: list[str] = []
-        self._port = port
-        self._login = base64.b64encode(login.encode()).decode()
-
-    async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        """Serve one connection."""
-        head = (await reader.readuntil(b"\r\n\r\n")).decode()
-        self.asked.append(head.splitlines()[0])
-        if self._login and f"Proxy-Authorization: Basic {self._login}" not in head:
-            writer.write(b"HTTP/1.1 407 Proxy Authentication Required\r\nContent-Length: 0\r\n\r\n")
-        else:
-            there_reader, there_writer = await asyncio.open_connection("127.0.0.1", self._port)
-            writer.write(b"HTTP/1.1 200 Connection established\r\n\r\n")
-            await asyncio.gather(_copy(reader, there_writer), _copy(there_reader, writer))
-        writer.close()
-
-
-async def _copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-    try:
-        while data := await reader.read(65536):
-            writer.write(data)
-            await writer.drain()
-    except ConnectionError:
-        pass
-    finally:
-        writer.close()
-
-
-@asynccontextmanager
-async def proxied(port: int, login: str = "") -> AsyncIterator[tuple[Proxy, str]]:
-    proxy = Proxy(port, login)
-    server = await asyncio.start_server(proxy.serve, "127.0.0.1", 0)
-    async with server:
-        yield proxy, f"127.0.0.1:{server.sockets[0].getsockname()[1]}"
 
 
 async def test_a_tls_server_name_replaces_the_host_of_the_address(authority: trustme.CA) -> None:
