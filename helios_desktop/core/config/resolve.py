@@ -54,9 +54,9 @@ class SourceOptions:
     cert_file: Path | None = None
     key_file: Path | None = None
     tls_server_name: str = ""
+    allows_plain_text: bool = False
     insecure_skip_tls_verify: bool = False
     metrics_port: int = 0
-    allows_plain_text: bool = False
 
     @property
     def is_given(self) -> bool:
@@ -204,8 +204,10 @@ async def _with_local_access(
     if kind is None or kind.local_access is None:
         return source, environment
     access = await kind.local_access({**os.environ, **environment}, not has_address)
-    if access.problem and not (source.ca_file or source.cert_file):
-        raise ResolveError(access.problem)
+    if access.problem:
+        if not (source.ca_file or source.cert_file):
+            raise ResolveError(access.problem)
+        access = replace(access, ca_file="", cert_file="", key_file="")
     if not source.cert_file:
         source = replace(source, cert_file=_path(access.cert_file), key_file=source.key_file or _path(access.key_file))
     source = replace(

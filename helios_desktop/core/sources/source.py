@@ -169,7 +169,7 @@ class LocalAccess:
     key_file: str = ""
     username: str = ""
     password: str = field(repr=False, default="")
-    skips_verify: bool = False
+    skips_verify: bool = field(default=False, kw_only=True)
     problem: str = ""
 
 

@@ -1,4 +1,4 @@
-"""TLS for all sources: whom to trust, the client certificate, and their renewal without a restart."""
+"""TLS for all sources: the trusted certificates, the client certificate, and their renewal without a restart."""
 
 import functools
 import logging

@@ -7,11 +7,12 @@ import asyncio
 import ssl
 import time
 from contextlib import suppress
-from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final
 
+from helios_desktop.core.model.formatting import TimeStyle, date_time_text
 from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.failures import CallError, Failure, detail_of
 from helios_desktop.core.sources.network_errors import CONNECT_ERRORS, failure_of_error, ssl_error_in
@@ -167,4 +168,4 @@ async def _responds_in_plain_text(address: Address) -> bool:
 
 
 def _date(time_s: int) -> str:
-    return f"{datetime.fromtimestamp(time_s, UTC):%Y-%m-%d %H:%M} UTC"
+    return date_time_text(time_s * NS, TimeStyle.UTC, with_zone=True)

@@ -80,6 +80,6 @@ def test_pipe_can_be_used_for_several_protocols() -> None:
     reading, writing = os.pipe()
     os.write(writing, trustme.CA().cert_pem.bytes())
     os.close(writing)
-    with open(reading, "rb"):
+    with os.fdopen(reading, "rb"):
         tls = Tls(f"/dev/fd/{reading}")
         assert len(tls.context().get_ca_certs()) == len(tls.context(HTTP_2).get_ca_certs()) == 1

@@ -2,6 +2,7 @@
 
 import asyncio
 import re
+import shutil
 import ssl
 import subprocess
 import time
@@ -27,9 +28,10 @@ from helios_desktop.core.sources.etcd import ETCD as SOURCE
 from helios_desktop.core.sources.failures import explain
 from helios_desktop.core.sources.source import SessionOptions
 from helios_desktop.core.system.tasks import in_background
-from tests.e2e.etcd.cluster import ETCD, free_port
+from tests.e2e.etcd.cluster import ETCD, free_port, until
 from tests.trust import pem_file
 
+ETCDCTL = shutil.which("etcdctl", path=Path(ETCD).parent)
 PAST = {"not_before": datetime(2020, 1, 1, tzinfo=UTC), "not_after": datetime(2021, 2, 3, 4, 5, tzinfo=UTC)}
 FUTURE = {"not_before": datetime(2090, 2, 3, 4, 5, tzinfo=UTC), "not_after": datetime(2091, 1, 1, tzinfo=UTC)}
 ROOT = trustme.CA()
@@ -72,13 +74,16 @@ class Server:
         certificate.private_key_and_cert_chain_pem.write_to_path(self.certificate)
 
 
-def etcdctl_connects(options: SourceOptions) -> bool:
+def confirm_with_etcdctl(options: SourceOptions) -> None:
+    """Fail if etcdctl is installed beside etcd, and does not connect with these options."""
+    if not ETCDCTL:
+        return
     endpoint = options.name.replace("etcds:", "https:").replace("etcd+", "").replace("etcd://", "")
-    command = [str(Path(ETCD).with_name("etcdctl")), f"--endpoints={endpoint}", "endpoint", "status"]
+    command = [ETCDCTL, f"--endpoints={endpoint}", "endpoint", "status"]
     command += [f"--cacert={options.ca_file}"] if options.ca_file else []
     command += [f"--cert={options.cert_file}", f"--key={options.cert_file}"] if options.cert_file else []
     command += ["--insecure-skip-tls-verify"] if options.insecure_skip_tls_verify else []
-    return subprocess.run([*command, "--command-timeout=30s"], capture_output=True, check=False).returncode == 0
+    subprocess.run([*command, "--command-timeout=30s"], check=True)
 
 
 @pytest.fixture(scope="module")
@@ -98,7 +103,7 @@ def running(etcd_version: str, tmp_path_factory: pytest.TempPathFactory) -> Iter
     command += [f"--trusted-ca-file={pem_file(ROOT.cert_pem)}", "--unsafe-no-fsync"]
     with (folder / "log").open("w") as log, subprocess.Popen(command, cwd=folder, stderr=log) as process:
         try:
-            assert etcdctl_connects(server.options())
+            asyncio.run(until(lambda: (folder / "log").read_text().count("serving client traffic") >= 4))
             yield server
         finally:
             process.kill()
@@ -161,28 +166,28 @@ async def first_change(options: SourceOptions) -> tuple[Phase, Cause, str]:
     ],
 )
 async def test_endpoint_of_etcdctl_works(server: Server, endpoint: str) -> None:
-    assert etcdctl_connects(server.options(endpoint))
+    confirm_with_etcdctl(server.options(endpoint))
     assert (await first_change(server.options(endpoint)))[0] is Phase.LIVE
 
 
 @pytest.mark.parametrize("endpoint", ["unix://plain:0", "unix:./plain:0", "unix:///proc/self/cwd/plain:0"])
 async def test_unix_socket_works_without_tls(server: Server, endpoint: str) -> None:
     options = server.options(endpoint, ca_file=None, cert_file=None)
-    assert etcdctl_connects(options)
+    confirm_with_etcdctl(options)
     assert (await first_change(options))[0] is Phase.LIVE
 
 
 @pytest.mark.parametrize("trusted", [without_key_usage(ROOT), ISSUER.cert_pem], ids=["no key usage", "intermediate"])
 async def test_ca_that_etcdctl_accepts_is_trusted(server: Server, trusted: trustme.Blob) -> None:
     options = server.options(ca_file=Path(pem_file(trusted)))
-    assert etcdctl_connects(options)
+    confirm_with_etcdctl(options)
     assert (await first_change(options))[0] is Phase.LIVE
 
 
 async def test_check_has_the_steps_of_etcd_and_warns_if_verification_is_skipped(server: Server) -> None:
     server.present(trustme.CA().issue_cert("other.example", **PAST))  # type: ignore[arg-type]
     options = server.options(ca_file=None, insecure_skip_tls_verify=True, metrics_port=server.metrics_port)
-    assert etcdctl_connects(options)
+    confirm_with_etcdctl(options)
     results = await checked(options)
     assert list(results) == ["address", "tls", "client_certificate", "member_status", "members", "metrics"]
     assert results[CheckStep.TLS].outcome is Outcome.NOTE
@@ -206,7 +211,7 @@ async def assert_failure(options: SourceOptions, step: CheckStep, pattern: str) 
     ("certificate", "pattern"),
     [
         (None, "requires a client certificate.*--cert"),
-        (ISSUER.issue_cert("c", **PAST), "your client certificate expired on 2021-02-03 04:05 UTC: .*file.pem.*Renew"),  # type: ignore[arg-type]
+        (ISSUER.issue_cert("c", **PAST), "your client certificate expired on 2021-02-03 04:05.*UTC: .*file.pem.*Renew"),  # type: ignore[arg-type]
         (ISSUER.issue_cert("c", **FUTURE), "your client certificate is not valid before 2090-02-03.*clock"),  # type: ignore[arg-type]
         (
             trustme.CA(organization_name="Other").issue_cert("c"),

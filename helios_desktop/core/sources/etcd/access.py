@@ -40,7 +40,7 @@ async def local_access(environment: Mapping[str, str], searches_files: bool) -> 
         environment.get("ETCDCTL_KEY", ""),
         username,
         password if has_password else environment.get("ETCDCTL_PASSWORD", ""),
-        environment.get("ETCDCTL_INSECURE_SKIP_TLS_VERIFY", "").lower() in {"1", "t", "true"},
+        skips_verify=environment.get("ETCDCTL_INSECURE_SKIP_TLS_VERIFY", "").lower() in {"1", "t", "true"},
     )
     if not searches_files or access.ca_file or access.cert_file or "ETCDCTL_ENDPOINTS" in environment:
         return access

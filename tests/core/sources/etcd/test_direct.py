@@ -27,6 +27,7 @@ class Greeter(asyncio.Protocol):
     """Sends something before the client does, as a gRPC server does, and closes."""
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        """Greet the client."""
         assert isinstance(transport, asyncio.Transport)
         transport.write(b"hello")
         transport.close()
