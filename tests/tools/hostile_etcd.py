@@ -25,6 +25,7 @@ from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.journal.writer_thread import RecorderRun
 from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.monitor.allowance import MAX_FOUND_SESSIONS
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
@@ -80,7 +81,7 @@ def _peak_mib() -> float:
 
 async def _watch(attack: str, members: int, seconds: float, folder: Path) -> bool:
     """Print a line about the attack. Return whether it did no harm."""
-    errors = _Errors()
+    errors, sessions = _Errors(), min(members, 1 + MAX_FOUND_SESSIONS)
     logging.getLogger().addHandler(errors)
     pipe = asyncio.subprocess.PIPE
     server = await asyncio.create_subprocess_exec(
@@ -93,7 +94,7 @@ async def _watch(attack: str, members: int, seconds: float, folder: Path) -> boo
         _recording(healthy_port, folder / "healthy.helios") as healthy,
         _recording(int(await server.stdout.readline()), folder / "hostile.helios") as hostile,
     ):
-        while healthy.state.health.level is not Health.HEALTHY or len(hostile.state.observers) < members:  # noqa: ASYNC110
+        while healthy.state.health.level is not Health.HEALTHY or len(hostile.state.observers) < sessions:  # noqa: ASYNC110
             await asyncio.sleep(0.1)
         server.stdin.write(b"\n")
         before_mib, end_s = _peak_mib(), time.monotonic() + seconds

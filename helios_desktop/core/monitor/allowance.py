@@ -6,16 +6,15 @@ from typing import Final
 
 from helios_desktop.core.journal.events import MAX_COPIED_CHARACTERS, is_periodic
 from helios_desktop.core.model.event import RecordedObservation
-from helios_desktop.core.model.messages import MAX_MEMBERS
 from helios_desktop.core.model.observation import MONITOR
 from helios_desktop.core.model.timestamps import NS
 
 MINUTE_NS: Final = 60 * NS
-NEW_SESSIONS_PER_MINUTE: Final = MAX_MEMBERS
-TRIES_PER_MINUTE: Final = 2 * MAX_MEMBERS
+MAX_FOUND_SESSIONS: Final = 16
+"""The sessions that member lists can open. Each has its own limits, and one server can pose as many members."""
+NEW_SESSIONS_PER_MINUTE: Final = 2 * MAX_FOUND_SESSIONS
+TRIES_PER_MINUTE: Final = 200
 """Connections that find out which of its addresses leads to a member."""
-FULL_ALLOWANCES: Final = 16
-"""More sessions than this share so many allowances, since one server can list itself as many members."""
 _LINE_BYTES: Final = 100
 _ROW_BYTES: Final = 400
 """About what the journal stores for an observation and for an event, apart from the texts."""
@@ -27,12 +26,12 @@ class Allowance:
     def __init__(self, per_minute: int) -> None:
         self.per_minute = per_minute
         self._since_ns = 0
-        self._spent = 0.0
+        self._spent = 0
 
-    def spend(self, amount: float, now_ns: int) -> bool:
+    def spend(self, amount: int, now_ns: int) -> bool:
         """Count an amount. Return whether this minute is still within the allowance."""
         if now_ns - self._since_ns >= MINUTE_NS:
-            self._since_ns, self._spent = now_ns, 0.0
+            self._since_ns, self._spent = now_ns, 0
         self._spent += amount
         return not self.is_exceeded
 

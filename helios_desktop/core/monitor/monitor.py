@@ -56,7 +56,7 @@ from helios_desktop.core.model.report import safe_name
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.allowance import (
-    FULL_ALLOWANCES,
+    MAX_FOUND_SESSIONS,
     NEW_SESSIONS_PER_MINUTE,
     TRIES_PER_MINUTE,
     Allowance,
@@ -156,6 +156,7 @@ class Monitor:
         self._allowances: dict[str, Allowance] = {}
         """By session: how many bytes it can add to the journal."""
         self._new_sessions = Allowance(NEW_SESSIONS_PER_MINUTE)
+        self._has_too_many_members = False
         self._tries = Allowance(TRIES_PER_MINUTE)
         self._discovered: dict[str, str] = {}
         """The members that a source has discovered, by session. An address may have belonged to another member."""
@@ -370,6 +371,11 @@ class Monitor:
 
     def _may_start_session(self, name: str) -> bool:
         """Count a session that a member list asks for. One that is refused is asked for again later."""
+        if len(self._sessions) >= len(self.config.addresses) + MAX_FOUND_SESSIONS:
+            if not self._has_too_many_members:
+                _log.warning("only %d members are connected to without being named", MAX_FOUND_SESSIONS)
+            self._has_too_many_members = True
+            return False
         return safe_name(name) == name and self._spend_one(self._new_sessions, "new members")
 
     def _spend_one(self, allowance: Allowance, what: str) -> bool:
@@ -497,11 +503,11 @@ class Monitor:
 
     def _spend(self, applied: Sequence[RecordedObservation]) -> None:
         """Count what was added to the journal, and end each session that has exceeded its allowance."""
-        now_ns, share = self._steady_ns(), max(1.0, len(self._sessions) / FULL_ALLOWANCES)
+        now_ns = self._steady_ns()
         relay = next(iter(self._sessions), None) if self._is_relayed else None
         for observer, size in journal_bytes(applied).items():
             name = relay or observer
-            is_exceeded = name in self._allowances and not self._allowances[name].spend(size * share, now_ns)
+            is_exceeded = name in self._allowances and not self._allowances[name].spend(size, now_ns)
             if is_exceeded and not self._fold_errors[name].done():
                 self._fold_errors[name].set_result(_TooMuchDataError())
 

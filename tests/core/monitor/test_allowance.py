@@ -21,7 +21,14 @@ from helios_desktop.core.model.observation import (
     connection_observation,
 )
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.monitor.allowance import MINUTE_NS, NEW_SESSIONS_PER_MINUTE, Allowance, journal_bytes
+from helios_desktop.core.monitor.allowance import (
+    MAX_FOUND_SESSIONS,
+    MINUTE_NS,
+    NEW_SESSIONS_PER_MINUTE,
+    TRIES_PER_MINUTE,
+    Allowance,
+    journal_bytes,
+)
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
@@ -150,13 +157,20 @@ async def test_changing_member_lists_open_a_limited_number_of_sessions(
         watched.list_members(numbers)
         watched.sessions[0].options.on_members({f"n{n}": parse_address(f"etcd://127.0.0.1:{n}") for n in numbers})
 
-    find(range(100, 160))
-    find(range(200, 260))
+    find(range(100, 130))
+    assert len(watched.sessions) == 1 + MAX_FOUND_SESSIONS
+    find(range(200, 230))
+    find(range(300, 330))
     assert len(watched.sessions) == 1 + NEW_SESSIONS_PER_MINUTE
-    assert sum("the others must wait" in message for message in caplog.messages) == 1
+    assert len(caplog.messages) == 2  # one for each limit
     watched.now_ns += MINUTE_NS
-    find(range(200, 260))
-    assert len(watched.sessions) == 1 + 120
+    find(range(300, 330))
+    assert len(watched.sessions) == 1 + NEW_SESSIONS_PER_MINUTE + MAX_FOUND_SESSIONS
+
+
+async def test_all_sessions_of_a_cluster_share_the_tries_of_addresses(watched: Watched) -> None:
+    allowed = [watched.sessions[0].options.may_try() for _try in range(TRIES_PER_MINUTE + 1)]
+    assert allowed == [True] * TRIES_PER_MINUTE + [False]
 
 
 @pytest.mark.parametrize("fault", ["crash-loop", "learner-by-snapshot"])  # the most events, and the most text
