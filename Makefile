@@ -1,5 +1,5 @@
 # All commands for developers. Each target first creates .venv if it is missing, or updates it if the lock has changed.
-.PHONY: help demo test suite test-pythons test-lowest etcd nats chaos lint docs screenshots bench gallery monkey fuzz truth lab laptop layouts mutants hostile hostile-etcd soak package package-test lock venv clean
+.PHONY: help demo test suite test-pythons test-lowest etcd nats chaos lint docs screenshots bench gallery monkey fuzz truth lab laptop ssh-proofs layouts mutants hostile hostile-etcd soak package package-test lock venv clean
 PYTHON ?= python3
 export PYTHON
 VENV = .venv
@@ -33,6 +33,7 @@ help:
 	@echo "make lab      the same for real etcd members under faults; as root, about a quarter of an hour"
 	@echo "make layouts  rebuild the files and ports of each etcd distribution, and connect to it; about two minutes"
 	@echo "make laptop   a shell on a laptop that reaches three real etcd nodes over SSH; as root"
+	@echo "make ssh-proofs  try there what the docs promise about ssh://; as root, about ten minutes"
 	@echo "make fuzz     test the simulation and the decoder with random input for some minutes"
 	@echo "make mutants  run mutation tests of the pure core, which take hours; ONLY=a.module for one module"
 	@echo "make package  build wheel, archive, .deb and .rpm in dist/; make package-test tests them"
@@ -105,6 +106,9 @@ layouts: venv
 
 laptop: venv
 	@.venv/bin/python -m tests.tools.lab.laptop $(ARGS)
+
+ssh-proofs: venv
+	@.venv/bin/python -m tests.tools.lab.proofs $(ARGS)
 
 mutants: venv
 	nice .venv/bin/python -m tests.tools.mutation $(ONLY)

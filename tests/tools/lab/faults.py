@@ -143,6 +143,15 @@ async def power_off_follower(lab: Lab) -> None:
     await _power_off(lab, [follower], leader)
 
 
+@fault(POWER_OFF)
+async def grpc_only_client_port(lab: Lab) -> None:
+    """As k3s and RKE2 start etcd: the client port has neither the JSON gateway nor metrics."""
+    lab.is_grpc_only = True
+    await lab.build()
+    leader, follower, _ = await lab.watch()
+    await _power_off(lab, [leader], follower)
+
+
 @fault(QUORUM_OFF)
 async def power_off_two(lab: Lab) -> None:
     await lab.build()

@@ -114,8 +114,9 @@ class Machine:
         return found
 
     def files(self) -> Iterator[Path]:
-        """Return the files and sockets that were created or changed on it, as paths on the machine."""
-        return ("/" / path.relative_to(self.written) for path in self.written.rglob("*") if not path.is_dir())
+        """Return the files, sockets and empty folders that were created or changed on it, as paths on the machine."""
+        leaves = (path for path in self.written.rglob("*") if not path.is_dir() or not any(path.glob("*")))
+        return ("/" / path.relative_to(self.written) for path in leaves)
 
 
 class Laptop(Machine):

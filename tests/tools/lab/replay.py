@@ -34,10 +34,11 @@ def read_run(path: Path) -> Run:
     """Read the folder of a run, or what `keep` has written. Raises `ValueError` if the run is incomplete."""
     if not path.is_dir():
         return msgspec.json.decode(lzma.decompress(path.read_bytes()), type=Run)
-    return Run(read_truth(path), _observations(path / "product.helios"), _observations(path / "late.helios"))
+    return Run(read_truth(path), read_observations(path / "product.helios"), read_observations(path / "late.helios"))
 
 
-def _observations(path: Path) -> list[Observation]:
+def read_observations(path: Path) -> list[Observation]:
+    """Return all that a recording contains; nothing if it is missing."""
     if not path.exists():
         return []
     with JournalReader(path) as reader:

@@ -18,6 +18,7 @@ from tests.tools.lab.network import PRIVATE, shell
 
 PROGRAMS: Final = ("etcd", "unshare", "ip", "nft")
 """What every fault needs."""
+_ISOLATED: Final = "LAB_IS_ISOLATED"
 _Result = TypeVar("_Result")
 
 
@@ -34,12 +35,12 @@ def require_programs(*, over_ssh: bool) -> None:
 def isolated(module: str, *arguments: object) -> list[str]:
     """Return the command that runs a module in private namespaces."""
     unshare = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
-    return [*unshare, sys.executable, "-m", module, *map(str, arguments)]
+    return [*unshare, "env", f"{_ISOLATED}=1", sys.executable, "-m", module, *map(str, arguments)]
 
 
 def is_isolated() -> bool:
-    """Return whether this process was started by `isolated`, and so is the first of its PID namespace."""
-    return os.getpid() == 1
+    """Return whether this process was started by `isolated`. The first process of a container was not."""
+    return os.getpid() == 1 and _ISOLATED in os.environ
 
 
 def run_isolated(module: str, folder: Path, *arguments: object) -> str:
