@@ -98,8 +98,8 @@ class Program:
         arrivals: dict[str, int] = {}
         for one in self.observations():
             if one.kind is Kind.REST and one.status == 200 and one.received_ns >= since_ns:
-                if one.source.lower().endswith("status"):
-                    ids[one.observer] = json.loads(one.text)["header"]["member_id"]
+                if one.source.endswith("/maintenance/status"):
+                    ids[one.observer] = json.loads(one.text)["response"]["header"]["member_id"]
                 elif one.source.endswith("/metrics"):
                     with_metrics.add(one.observer)
                 if one.observer in ids and one.observer in with_metrics:

@@ -80,9 +80,10 @@ async def power_loss(lab: Lab) -> str:
 
 
 _KEPT_FILES: Final = re.compile(
-    r"/var/log|/run/sudo|/var/lib/sudo|/run/motd|/run/sshd\.pid|/home/me/\.(local|cache|config)"
+    r"/var/log|/run/sudo|/var/lib/sudo|/run/motd|/run/sshd\.pid|/home/\w+/\.sudo_as_admin"
+    r"|/tmp$|/home/me/\.(local|cache|config)"
 )
-"""The records of a login and of sudo, and the program's own log and settings."""
+"""The records of a login and of sudo, and an empty /tmp, and the program's own log and settings."""
 
 
 def _traces(lab: Lab) -> set[str]:
@@ -134,7 +135,7 @@ async def calm(lab: Lab) -> str:
     await _assert_no_lines(lab, lab.fault_s)
     await program.hears()
     logged = sum(path.stat().st_size for path in lab.members[0].node.path("/var/log/sudo-io").rglob("std*"))
-    return f"no line in {lab.fault_s:.0f} s, {len(_log_lines(lab))} before; sudo on n1 logged {logged / 1e6:.1f} MB"
+    return f"no line in {lab.fault_s:.0f} s, {len(_log_lines(lab))} before; sudo on n1 logged {logged / 1000:.0f} kB"
 
 
 async def etcd_down(lab: Lab) -> str:
