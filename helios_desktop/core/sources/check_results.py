@@ -31,6 +31,9 @@ class CheckStep(StrEnum):
     KINDS = "kinds"
     LIMIT = "limit"
     CLIENT_CERTIFICATE = "client_certificate"
+    SSH_LOGIN = "ssh_login"
+    SUDO = "sudo"
+    LAYOUT = "layout"
     MEMBER_STATUS = "member_status"
     MEMBERS = "members"
     METRICS = "metrics"
@@ -50,6 +53,9 @@ _NAMES: Final = {
     CheckStep.KINDS: "Message types",
     CheckStep.LIMIT: "Rate limit",
     CheckStep.CLIENT_CERTIFICATE: "Client certificate",
+    CheckStep.SSH_LOGIN: "SSH login",
+    CheckStep.SUDO: "sudo",
+    CheckStep.LAYOUT: "Layout",
     CheckStep.MEMBER_STATUS: "Status",
     CheckStep.MEMBERS: "Members",
     CheckStep.METRICS: "Metrics",

@@ -80,7 +80,12 @@ async def find_rejection(address: Address, tls: Tls, protocol: str = HTTP_1) -> 
                 await receiver.wait_for()
     finally:
         transport.abort()
-    return _failure(address, _rejected_text(tls)) if _is_rejection(receiver.error, tls) else None
+    return rejection(receiver.error, address, tls)
+
+
+def rejection(error: BaseException | None, address: Address, tls: Tls) -> Failure | None:
+    """Return why the server has rejected this client, if the error is its alert. It does not connect."""
+    return _failure(address, _rejected_text(tls)) if _is_rejection(error, tls) else None
 
 
 def client_certificate(tls: Tls) -> X509 | None:

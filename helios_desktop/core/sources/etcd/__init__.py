@@ -1,9 +1,10 @@
 """etcd, over gRPC on its client port."""
 
+from contextlib import AbstractAsyncContextManager, nullcontext
 from typing import Final
 
 from helios_desktop.core.sources.address import Address
-from helios_desktop.core.sources.check_results import CheckStep
+from helios_desktop.core.sources.check_results import CheckOptions, CheckStep, Steps
 from helios_desktop.core.sources.etcd.access import local_access
 from helios_desktop.core.sources.etcd.distributions import DEFAULT_PORT
 from helios_desktop.core.sources.etcd.reader import READER
@@ -17,9 +18,17 @@ def _open_session(endpoint: Endpoint, options: SessionOptions) -> SourceSession:
     return EtcdSession(endpoint, options)
 
 
+def _check_steps(endpoint: Endpoint, _options: CheckOptions) -> AbstractAsyncContextManager[Steps]:
+    from helios_desktop.core.sources.etcd.ssh_check_steps import ssh_steps  # noqa: PLC0415 - see above
+
+    return ssh_steps(endpoint) if endpoint.address.is_ssh else nullcontext(())
+
+
 def _check_plan(address: Address) -> tuple[CheckStep, ...]:
     tls = (CheckStep.TLS, CheckStep.CLIENT_CERTIFICATE) if address.is_encrypted else ()
-    connecting = () if address.is_ssh else (CheckStep.ADDRESS, *tls)
+    connecting = (
+        (CheckStep.SSH_LOGIN, CheckStep.SUDO, CheckStep.LAYOUT) if address.is_ssh else (CheckStep.ADDRESS, *tls)
+    )
     return (*connecting, CheckStep.MEMBER_STATUS, CheckStep.MEMBERS, CheckStep.METRICS)
 
 
@@ -29,6 +38,7 @@ ETCD: Final = Source(
     DEFAULT_PORT,
     reader=READER,
     check_plan=_check_plan,
+    check_steps=_check_steps,
     needs_login=False,
     local_access=local_access,
     compares_data=True,

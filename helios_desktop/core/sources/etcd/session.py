@@ -132,6 +132,7 @@ class EtcdSession:
         self._is_settled = asyncio.Event()
         """Set after each status but the first of a connection: other servers that the user named may be members."""
         self._is_stopping = False
+        self._was_closed = asyncio.Event()
         self._wake_up = asyncio.Event()
 
     async def run(self) -> None:
@@ -144,10 +145,18 @@ class EtcdSession:
                 link.client.before_login = partial(self._confirm_earlier_member, link)
                 try:
                     await run_until_first_end(
-                        self._poll_statuses(link), self._poll_metrics(link), self._find_members(link)
+                        self._poll_statuses(link),
+                        self._poll_metrics(link),
+                        self._find_members(link),
+                        self._until_closed(),
                     )
                 finally:
                     self._link = None
+
+    async def _until_closed(self) -> None:
+        """Return when the user disconnects, so that no login or question outlasts that."""
+        await self._was_closed.wait()
+        self._was_closed.clear()
 
     async def read_revision(self) -> int:
         """Return the latest revision of the member's data. Raises `CallError`."""
@@ -199,6 +208,7 @@ class EtcdSession:
         """Stop polling until `reconnect_now`."""
         if self._phase is not Phase.CLOSED:
             self._announce(Phase.CLOSED, Failure(Cause.ASKED))
+            self._was_closed.set()
 
     def stop(self) -> None:
         """Stop polling permanently."""

@@ -18,14 +18,16 @@ from helios_desktop.core.sources.etcd.distributions import DEFAULT_PORT, METRICS
 from helios_desktop.core.sources.etcd.responses import Member, split_url
 from helios_desktop.core.sources.etcd.ssh_site import Site, visit
 from helios_desktop.core.sources.failures import CallError, Failure, detail_of
-from helios_desktop.core.sources.network_errors import failure_of_error
+from helios_desktop.core.sources.network_errors import CONNECT_ERRORS, failure_of_error
 from helios_desktop.core.sources.retry import MAX_BACKOFF_S, needs_user
 from helios_desktop.core.sources.source import Endpoint
 from helios_desktop.core.sources.ssh.machine import Attempts, Machine, Machines, PasswordNeededError
 from helios_desktop.core.sources.ssh.master import Channel
-from helios_desktop.core.sources.tls import HTTP_1, HTTP_2
+from helios_desktop.core.sources.tls import HTTP_1, HTTP_2, Tls
+from helios_desktop.core.sources.tls_diagnosis import rejection
 
 _FREE_STREAMS: Final = 3
+_NEW_STREAM_S: Final = 5.0
 _FORGET_STREAMS_S: Final = 4 * MAX_BACKOFF_S
 _CLOSED: Final = Failure(Cause.UNREACHABLE, "etcd closed the connection")
 
@@ -55,40 +57,47 @@ class _Port:
 
 @dataclass
 class SshStream:
-    """See `Stream`."""
+    """See `Stream`. With an encrypted `address`, TLS ends here and not on the machine."""
 
     site: Site
     port: _Port
     address: Address
+    tls: Tls
     channel: Channel
     transport: asyncio.Transport
     may_carry_secrets: bool
+    opened_s: float = field(default_factory=time.monotonic)
 
     async def explain(self, error: BaseException | None) -> Failure:
-        """See `Stream`. The reason arrives after the end of the stream."""
+        """See `Stream`."""
+        is_new = time.monotonic() - self.opened_s < _NEW_STREAM_S
         try:
-            failure = self.site.tls_failure(await self.channel.finish())
-            if failure is None and self.address.is_encrypted and isinstance(error, OSError):
-                failure = failure_of_error(error, self.address)
+            self.port.failure = await self._find_cause(error, is_new=is_new) or _CLOSED
         except CallError as ended:
-            failure = ended.failure
-        self.port.failure = failure or _CLOSED
-        if failure is None and self.port.count > 1 and self.site.distribution is None and not self.address.is_encrypted:
-            detail = f"{self.site.machine.name} has no certificates in a known place, and etcd closes plain connections"
-            self.port.failure = Failure(Cause.TLS, detail)
+            self.port.failure = ended.failure
+        if not is_new and self.port.failure.cause is not Cause.TLS:
+            self.port.count = 0
         return self.port.failure
+
+    async def _find_cause(self, error: BaseException | None, *, is_new: bool) -> Failure | None:
+        errors = await self.channel.finish()
+        if self.address.is_encrypted:
+            return rejection(error, self.address, self.tls)
+        if self.site.distribution is not None:
+            return self.site.tls_failure(self.site.distribution, errors, is_new=is_new)
+        if is_new and await self.site.read_certificate_expiry(self.address) is not None:
+            name = self.site.machine.name
+            return Failure(Cause.TLS, f"etcd uses TLS, but {name} has no certificates in a known place")
+        return None
 
 
 class SshRoute:
-    """See `Route`.
-
-    site: the login that it uses; None before `prepare` has succeeded
-    """
+    """See `Route`."""
 
     keeps_streams = True
 
     def __init__(self, endpoint: Endpoint) -> None:
-        self.site: Site | None = None
+        self._site: Site | None = None
         self._endpoint = endpoint
         self._address = endpoint.address
         self._target, self._target_port = endpoint.address.ssh_target
@@ -107,21 +116,26 @@ class SshRoute:
     @property
     def port(self) -> int:
         """The member's client port."""
-        return self._target_port or (DEFAULT_PORT if self.site is None else self.site.default_port)
+        return self._target_port or (DEFAULT_PORT if self._site is None else self._site.default_port)
+
+    @property
+    def own_failure(self) -> Failure | None:
+        """Why the last login to the member's own machine has failed; None if it has not."""
+        return None if self._own is None else self._own.logins.failure
 
     async def prepare(self) -> None:
         """Log in and find the certificates, unless that is done."""
         async with self._preparing:
-            site = self.site
+            site = self._site
             if site is not None and site.master.failure is None:
                 if not self._is_down or (site.is_local and site.distribution is not None):
                     return
                 # If the member has started, its machine may have, too; or it may have just been installed.
                 await self.locate()
-                if self._own is not None and not _is_final(self._own.logins.failure):
+                if self._own is not None and not _is_final(self.own_failure):
                     self._own.logins.reset()
-            self.site = None
-            self.site = await self._choose_site()
+            self._site = None
+            self._site = await self._choose_site()
 
     def retry_now(self) -> None:
         """See `Route`."""
@@ -178,14 +192,15 @@ class SshRoute:
                 await site.find_distribution()
             return site
 
-    def _prepared_site(self) -> Site:
-        if self.site is None:
+    def prepared_site(self) -> Site:
+        """Return the login that `prepare` has chosen. Raises `CallError` if there is none."""
+        if self._site is None:
             raise CallError(Failure(Cause.SSH_UNREACHABLE, "not logged in"))
-        return self.site
+        return self._site
 
     async def locate(self) -> Address:
         """Return where the machine reaches the client port. Raises `CallError` if nothing listens there."""
-        site = self._prepared_site()
+        site = self.prepared_site()
         try:
             address = await site.locate(self.port)
         except CallError as error:
@@ -210,7 +225,7 @@ class SshRoute:
     @property
     def is_encrypted(self) -> bool:
         """Whether the client port is expected to use TLS."""
-        return self._endpoint.tls.is_requested or (self.site is not None and self.site.distribution is not None)
+        return self._endpoint.tls.is_requested or (self._site is not None and self._site.distribution is not None)
 
     async def open_api(self, protocol: asyncio.Protocol) -> SshStream:
         """See `Route`."""
@@ -219,7 +234,7 @@ class SshRoute:
     def metrics_ports(self) -> Sequence[Address]:
         """Return the ports of the distribution before the client port, which may serve only gRPC."""
         client = MetricsPort(self.port, self.is_encrypted)
-        distribution = None if self.site is None else self.site.distribution
+        distribution = None if self._site is None else self._site.distribution
         ports = (client, *METRICS_PORTS) if distribution is None else (*distribution.metrics, client)
         if given := self._endpoint.metrics_port:
             ports = (MetricsPort(given, is_encrypted=False), MetricsPort(given, is_encrypted=True))
@@ -228,39 +243,44 @@ class SshRoute:
 
     async def open_metrics(self, port: Address, protocol: asyncio.Protocol) -> SshStream:
         """See `Route`."""
-        address = await self._prepared_site().locate(port.port)
+        address = await self.prepared_site().locate(port.port)
         return await self._open(address, protocol, HTTP_1 if port.is_encrypted else "")
 
     async def _open(self, address: Address, protocol: asyncio.Protocol, alpn: str) -> SshStream:
         """Open a stream, with TLS unless `alpn` is empty."""
-        site, tls, port = self._prepared_site(), self._endpoint.tls, self._ports[address.port]
+        site, tls, port = self.prepared_site(), self._endpoint.tls, self._ports[address.port]
         port.count_stream()
         try:
             if alpn and site.distribution is not None:
-                channel = await site.open_tls(site.distribution, address, alpn, tls)
+                context, channel = None, await site.open_tls(site.distribution, address, alpn, tls)
             else:
-                channel, address = await site.open_plain(address), replace(address, scheme="https" if alpn else "http")
-            try:
-                context = tls.context(alpn) if address.is_encrypted else None
-                transport, _protocol = await asyncio.get_running_loop().create_connection(
-                    lambda: protocol, sock=channel.socket, ssl=context, server_hostname=context and tls.name_of(address)
-                )
-            except OSError as error:
-                raise CallError(failure_of_error(error, address)) from None
+                address = replace(address, scheme="https") if alpn else address
+                context, channel = tls.context(alpn) if alpn else None, await site.open_plain(address)
+            transport, _protocol = await asyncio.get_running_loop().create_connection(
+                lambda: protocol,
+                sock=channel.socket,
+                ssl=context,
+                server_hostname=tls.name_of(address) if context else None,
+            )
         except PasswordNeededError:
-            self.site = None  # the next `prepare` asks
+            self._site = None  # the next `prepare` asks
             raise CallError(Failure(Cause.SSH_UNREACHABLE, "sudo needs another password")) from None
+        except CONNECT_ERRORS as error:
+            port.failure = rejection(error, address, tls) or failure_of_error(error, address)
+            raise CallError(port.failure) from None
         except CallError as error:
             port.failure = error.failure
             raise
         is_safe = bool(alpn) or site.is_local or self._endpoint.allows_plain_text
-        port.streams.append(SshStream(site, port, address, channel, transport, is_safe))
+        port.streams.append(SshStream(site, port, address, tls, channel, transport, is_safe))
         return port.streams[-1]
 
     async def measure_connect(self, timeout_s: float) -> float | None:
         """Return the round trip to the machine's shell; through another machine, including a handshake from there."""
-        site, since_s = self._prepared_site(), time.monotonic()
+        site, since_s = self.prepared_site(), time.monotonic()
         await site.master.ping(timeout_s)
+        if site.master.is_opening:
+            return None  # a slow sudo is not a frozen member
         if site.is_local:
             return time.monotonic() - since_s
         streams = [stream for port in self._ports.values() for stream in port.streams]
@@ -275,7 +295,7 @@ class SshRoute:
 
     async def read_certificate_expiry(self) -> int | None:
         """See `Route`."""
-        return await self._prepared_site().read_certificate_expiry(await self.locate()) if self.is_encrypted else None
+        return await self.prepared_site().read_certificate_expiry(await self.locate()) if self.is_encrypted else None
 
     def addresses_of(self, member: Member) -> Sequence[Address]:
         """Return at most one address: the host of its peer URL, since some advertise only loopback to clients."""

@@ -158,19 +158,17 @@ class Site:
                 return int(ssl.cert_time_to_seconds(line.removeprefix("notAfter=")))
         return None
 
-    def tls_failure(self, errors: str) -> Failure | None:
+    def tls_failure(self, files: Distribution, errors: str, *, is_new: bool) -> Failure | None:
         """Return what the messages of `open_tls` say about its end; None if the connection was just closed."""
-        if self.distribution is None:
-            return None
-        name, files = self.machine.name, self.distribution
         if "openssl: not found" in errors:
-            return Failure(Cause.SSH_UNUSABLE, f"{name} has no openssl for root")
+            return Failure(Cause.SSH_UNUSABLE, f"{self.machine.name} has no openssl for root")
         if "verify error" in errors and "verify failed" in errors:
             reason = errors.rpartition("verify error")[2].partition("\n")[0].rpartition(":")[2]
             text = f"etcd's certificate is not trusted by the node's CA: {reason}"
+        elif is_new and "Certificate will expire" in errors:  # so `-checkend 0` words it
+            text = f"the node's client certificate has expired: {files.cert_file}"
         elif re.search(r"alert number (?!0\b)", errors):
-            state = "has expired" if "Certificate will expire" in errors else "was rejected by etcd"
-            text = f"the node's client certificate {state}: {files.cert_file}"
+            text = f"the node's client certificate was rejected by etcd: {files.cert_file}"
         elif re.search("(?i)unable to load|could not (open|read|find)|key values mismatch", errors):
             text = f"the node's client certificate cannot be loaded: {files.cert_file}"
         elif "wrong version number" in errors or "packet length too long" in errors:

@@ -16,7 +16,7 @@ _SSH_ERRORS: Final = (
     (Cause.SSH_HOST_KEY, r"Host key for \S+ has changed|\S+ host key for \S+ was revoked"),
     (Cause.SSH_HOST_KEY, r"No \S+ host key is known for \S+|Host key verification failed"),
     (Cause.SSH_DENIED, r"(\S+: )?Permission denied \([\w,@.-]*\)|Too many authentication failures"),
-    (Cause.SSH_UNUSABLE, r"Bad owner or permissions on .*|.*Bad configuration option.*|.*bad configuration options"),
+    (Cause.SSH_UNUSABLE, r"Bad owner or permissions on .*|^\S+ line \d+: .*"),
     (Cause.SSH_UNUSABLE, r"no matching [\w ]+ found"),
     # A jump host gives the reason before the last line.
     (Cause.SSH_UNREACHABLE, r"(?<=open failed: ).*|(?<=ssh: )(connect to|Could not resolve) .*"),
@@ -26,7 +26,7 @@ _SUDO_ERRORS: Final = {
     "not in the sudoers": "the user is not in sudoers",
     "is not allowed to": "sudoers does not allow bash as root",
     "may not run sudo": "the user is not in sudoers",
-    "No such file or directory": "sudo is not installed",
+    "sudo': No such file": "sudo is not installed",
 }
 
 

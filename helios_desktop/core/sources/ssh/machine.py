@@ -8,13 +8,14 @@ import time
 from collections.abc import Hashable, Iterator
 from dataclasses import replace
 from typing import ClassVar, Final
+from weakref import WeakValueDictionary
 
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.failures import CallError, Failure
 from helios_desktop.core.sources.retry import FIRST_BACKOFF_S, MAX_BACKOFF_S, needs_user
 from helios_desktop.core.sources.source import Endpoint
-from helios_desktop.core.sources.ssh.errors import last_line, needs_password, sudo_failure
+from helios_desktop.core.sources.ssh.errors import login_failure, needs_password, sudo_failure
 from helios_desktop.core.sources.ssh.master import QUERY_TIMEOUT_S, SUDO_PROMPT, Channel, Master, NotStartedError
 from helios_desktop.core.sources.ssh.process import Process
 from helios_desktop.core.sources.ssh.questions import Conversation, Questions, Secret, secrets_for
@@ -24,6 +25,8 @@ CONNECT_TIMEOUT_S: Final = 5
 LOGIN_TIMEOUT_S: Final = 30.0
 """For each step of a login. The time for questions does not count."""
 _STABLE_S: Final = 120.0
+_KEEP_SECRETS_S: Final = 10.0
+"""A check goes through the machines one after the other."""
 _SUDO_ATTEMPTS: Final = 3
 _MAX_ADDRESSES: Final = 8
 _HAS_ADDRESS: Final = (
@@ -100,6 +103,16 @@ class Machine:
         return self._settings.get("user", "")
 
     @property
+    def _host_name(self) -> str:
+        """How `ssh` names it in a question."""
+        return self.peer or self._settings.get("hostkeyalias") or self._settings.get("hostname", "")
+
+    @property
+    def _sudo_secrets(self) -> tuple[Secret, ...]:
+        own = Secret(f"sudo password of {self.user}", self.name)
+        return (own, own._replace(host="")) if self._may_share else (own,)
+
+    @property
     def _may_share(self) -> bool:
         """A member list is hostile. Its hosts get the password of another only if `ssh` accepts no key unasked."""
         return not self.peer or self._settings.get("stricthostkeychecking") in {"ask", "true"}
@@ -118,7 +131,7 @@ class Machine:
                     self._master = await self._start_master(conversation)
                 except CallError as error:
                     if error.failure.cause is Cause.SSH_UNREACHABLE:
-                        conversation.remember()  # such as the password of the jump host
+                        conversation.remember(except_for=self._host_name)  # such as the password of the jump host
                     elif error.failure.cause is Cause.SSH_DENIED:
                         conversation.forget()
                     raise
@@ -136,7 +149,7 @@ class Machine:
         await process.start(("ssh", "-G", "-T", *self._destination()))
         await process.finish(QUERY_TIMEOUT_S)
         if process.exit_code:
-            raise CallError(Failure(Cause.SSH_UNUSABLE, last_line(process.errors)))
+            raise CallError(login_failure(process.errors, process.exit_code))
         return {
             name: value
             for name, _, value in (line.partition(" ") for line in output.decode(errors="replace").splitlines())
@@ -159,7 +172,6 @@ class Machine:
 
     async def _start_master(self, conversation: Conversation) -> Master:
         self._settings = await self._read_settings()
-        host = self.peer or self._settings.get("hostkeyalias") or self._settings.get("hostname", "")
         questions: asyncio.Queue[tuple[str, bool]] = asyncio.Queue()
         is_waiting = needs_codes = False
 
@@ -171,7 +183,7 @@ class Machine:
                         text, is_confirmation = await questions.get()
                 except TimeoutError:
                     raise CallError(Failure(Cause.SSH_UNREACHABLE, "the login timed out")) from None
-                secrets = secrets_for(text, host, may_share=self._may_share)
+                secrets = secrets_for(text, self._host_name, may_share=self._may_share)
                 needs_codes |= not (secrets or is_confirmation)
                 is_waiting = True
                 master.askpass.answer(await conversation.answer(text, secrets, is_secret=not is_confirmation))
@@ -201,8 +213,6 @@ class Machine:
 
     async def run_as_root(self, master: Master, script: str, *arguments: str) -> list[str]:
         """Return the lines of a bash script under sudo. It asks for the password if it must, without a time limit."""
-        secret = Secret(f"sudo password of {self.user}", self.name)
-        secrets = (secret, secret._replace(host="")) if self._may_share else (secret,)
         text = f"[sudo] password for {self.user} on {self.name}:"
         with self._machines.questions.conversation(self.name) as conversation:
             for attempt in range(_SUDO_ATTEMPTS + 1):
@@ -215,11 +225,10 @@ class Machine:
                         ) from None
                     if attempt < _SUDO_ATTEMPTS:
                         again = "Sorry, try again.\n" if attempt else ""
-                        self._sudo_password = await conversation.answer(again + text, secrets)
+                        self._sudo_password = await conversation.answer(again + text, self._sudo_secrets)
                 else:
                     conversation.remember()
                     return await channel.read_all()
-            conversation.forget()
         raise CallError(Failure(Cause.SUDO, "wrong password for sudo"))
 
     async def open_as_root(self, master: Master, script: str, *arguments: str) -> Channel:
@@ -232,7 +241,7 @@ class Machine:
             is_wrong = error.errors.count(SUDO_PROMPT) > 1 or "incorrect password" in error.errors
             if is_wrong:
                 self._sudo_password = None
-                self._machines.questions.known.pop(Secret(f"sudo password of {self.user}", self.name), None)
+                self._machines.questions.forget(self._sudo_secrets)
             if is_wrong or needs_password(error.errors):
                 raise PasswordNeededError from None
             raise CallError(sudo_failure(error.errors.replace(SUDO_PROMPT, ""))) from None
@@ -251,7 +260,7 @@ class PasswordNeededError(Exception):
 def session_failure(error: NotStartedError) -> Failure:
     """Return why a command without sudo did not start."""
     detail = "sshd refused another session" if error.is_refused_by_sshd else str(error)
-    return Failure(Cause.SSH_UNUSABLE, detail)
+    return Failure(Cause.SSH_UNREACHABLE, detail)
 
 
 class Machines:
@@ -260,12 +269,11 @@ class Machines:
     may_ask: whether the next login may have to wait for the user
     """
 
-    _shared: ClassVar[dict[Hashable, "Machines"]] = {}
+    _shared: ClassVar[WeakValueDictionary[Hashable, "Machines"]] = WeakValueDictionary()
 
-    def __init__(self, key: Hashable, endpoint: Endpoint) -> None:
+    def __init__(self, endpoint: Endpoint) -> None:
         self.questions = Questions(endpoint.ask)
         self.may_ask = True
-        self._key = key
         self._users: dict[object, set[Machine]] = {}
         self._machines: dict[tuple[Address, str], Machine] = {}
 
@@ -273,10 +281,9 @@ class Machines:
     def acquire(cls, endpoint: Endpoint, user: object) -> "Machines":
         """Return the machines that all endpoints of this cluster share. `user` stands for the caller."""
         key = (asyncio.get_running_loop(), endpoint.cluster, endpoint.ask)
-        if key not in cls._shared:
-            cls._shared[key] = cls(key, endpoint)
-        cls._shared[key]._users[user] = set()
-        return cls._shared[key]
+        machines = cls._shared.setdefault(key, cls(endpoint))
+        machines._users[user] = set()
+        return machines
 
     def __iter__(self) -> Iterator[Machine]:
         return iter(self._machines.values())
@@ -290,11 +297,15 @@ class Machines:
         return self._machines[key]
 
     async def release(self, user: object) -> None:
-        """End the logins that only `user` has used. With the last user, the secrets are dropped."""
+        """End the logins that only `user` has used. Soon after the last user, the secrets are dropped."""
         if user not in self._users:
             return
         unused = self._users.pop(user).difference(*self._users.values())
         self._machines = {key: machine for key, machine in self._machines.items() if machine not in unused}
         if not self._users:
-            del self._shared[self._key]
+            asyncio.get_running_loop().call_later(_KEEP_SECRETS_S, self._drop_unused_secrets)
         await asyncio.gather(*(machine.close() for machine in unused))
+
+    def _drop_unused_secrets(self) -> None:
+        if not self._users:
+            self.questions.known.clear()

@@ -48,6 +48,7 @@ class Channel:
     master: "Master"
     socket: socket.socket
     process: Process = field(default_factory=Process)
+    has_started: bool = False
 
     @property
     def is_open(self) -> bool:
@@ -125,6 +126,11 @@ class Master:
             return Failure(Cause.SSH_UNREACHABLE, last_line(process.errors) or "the connection was closed")
         return login_failure(process.errors, process.exit_code)
 
+    @property
+    def is_opening(self) -> bool:
+        """Whether a channel is waiting for sshd or sudo."""
+        return any(channel.is_open and not channel.has_started for channel in self._channels)
+
     async def ping(self, timeout_s: float | None) -> None:
         """Return after one round trip to the shell."""
         await self._query("", timeout_s)
@@ -201,9 +207,9 @@ class Master:
         channel.process.on_change = answer
         answer()
         async with _until_started(channel):
-            has_started = await self._skip_greeting(channel.socket)
+            channel.has_started = await self._skip_greeting(channel.socket)
             channel.process.on_change = lambda: None
-            if not has_started:
+            if not channel.has_started:
                 raise NotStartedError(await channel.finish(), channel.process.exit_code)
         return channel
 
@@ -228,6 +234,7 @@ class Master:
                     raise NotStartedError(await channel.finish(), process.exit_code)
                 await changed.wait()
                 changed.clear()
+        channel.has_started = True
         return channel
 
     async def _start_channel(self, *arguments: str) -> Channel:

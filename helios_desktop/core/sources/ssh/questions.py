@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 import re
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Final, NamedTuple
 
 from helios_desktop.core.model.observation import Cause
@@ -47,6 +47,11 @@ class Questions:
         self.known: dict[Secret, str] = {}
         self.declined = Counter[Secret]()
 
+    def forget(self, secrets: Iterable[Secret]) -> None:
+        """Ask the user for these the next time."""
+        for secret in secrets:
+            self.known.pop(secret, None)
+
     @contextlib.contextmanager
     def conversation(self, host: str) -> Iterator["Conversation"]:
         """Yield the questions of one attempt. From the first to the end, others wait: so no wrong answer is reused."""
@@ -80,7 +85,7 @@ class Conversation:
             self.has_turn = await questions.turn.acquire()
         answer = None
         if secrets in self._given:
-            questions.known.pop(secrets[0], None)
+            questions.forget(secrets)
         else:
             answer = next((questions.known[secret] for secret in secrets if secret in questions.known), None)
         # The user has declined this while this attempt was waiting for its turn.
@@ -96,12 +101,13 @@ class Conversation:
             self._given[secrets] = answer
         return answer
 
-    def remember(self) -> None:
-        """Keep the last answers, because they were not refused."""
+    def remember(self, except_for: str | None = None) -> None:
+        """Keep the last answers, because they were not refused; except those for a host that may not have checked."""
         for secrets, answer in self._given.items():
-            self._questions.known.update(dict.fromkeys(secrets, answer))
+            if secrets[0].host != except_for:
+                self._questions.known.update(dict.fromkeys(secrets, answer))
 
     def forget(self) -> None:
-        """Do not send the last answers to this machine again."""
+        """Do not send the last answers again."""
         for secrets in self._given:
-            self._questions.known.pop(secrets[0], None)
+            self._questions.forget(secrets)

@@ -3,6 +3,7 @@
 import asyncio
 import json
 import socket
+import ssl
 import time
 from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import asynccontextmanager
@@ -113,11 +114,11 @@ class FakeMember:
         }
 
     @asynccontextmanager
-    async def serving(self) -> AsyncIterator["FakeMember"]:
-        """Serve on two free ports of the loopback interface."""
+    async def serving(self, tls: ssl.SSLContext | None = None) -> AsyncIterator["FakeMember"]:
+        """Serve on two free ports of the loopback interface. Only gRPC uses `tls`."""
         app, server, listener = web.Application(), Server([self]), socket.create_server(("127.0.0.1", 0))
         app.router.add_get("/metrics", self.respond_with_metrics)
-        await server.start(sock=listener)
+        await server.start(sock=listener, ssl=tls)
         try:
             async with TestServer(app, host="127.0.0.1") as http:
                 self.port, self.metrics_port = listener.getsockname()[1], http.port or 0
