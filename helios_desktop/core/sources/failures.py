@@ -160,6 +160,7 @@ _RENEWAL: Final = "The new file is used without a restart."
 _CLOCK: Final = "Check the clock of this machine, and of the one that issued the certificate."
 _NEXT_STEPS: Final = {
     "ssh is not installed": "Install the OpenSSH client (openssh-client).",
+    "the ssh of Windows": "Run this program in WSL, or connect with etcd:// through a tunnel.",
     "has changed": (
         "Someone may be intercepting the connection. If the machine was reinstalled, remove its old key with "
         "`ssh-keygen -R HOST`, and reconnect."

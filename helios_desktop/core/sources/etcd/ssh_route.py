@@ -21,8 +21,8 @@ from helios_desktop.core.sources.failures import CallError, Failure, detail_of
 from helios_desktop.core.sources.network_errors import CONNECT_ERRORS, failure_of_error
 from helios_desktop.core.sources.retry import MAX_BACKOFF_S, needs_user
 from helios_desktop.core.sources.source import Endpoint
-from helios_desktop.core.sources.ssh.machine import Attempts, Machine, Machines, PasswordNeededError
-from helios_desktop.core.sources.ssh.master import Channel
+from helios_desktop.core.sources.ssh.machine import Attempts, PasswordNeededError, SshMachine, SshMachines
+from helios_desktop.core.sources.ssh.master import SshChannel
 from helios_desktop.core.sources.tls import HTTP_1, HTTP_2, Tls
 from helios_desktop.core.sources.tls_diagnosis import rejection
 
@@ -63,7 +63,7 @@ class SshStream:
     port: _Port
     address: Address
     tls: Tls
-    channel: Channel
+    channel: SshChannel
     transport: asyncio.Transport
     may_carry_secrets: bool
     opened_s: float = field(default_factory=time.monotonic)
@@ -102,14 +102,14 @@ class SshRoute:
         self._address = endpoint.address
         self._target, self._target_port = endpoint.address.ssh_target
         self._has_own_files = bool(endpoint.tls.ca_file or endpoint.tls.cert_file)
-        self._machines = Machines.acquire(endpoint, self)
+        self._machines = SshMachines.acquire(endpoint, self)
         self._named = self._machines.use(self, self._address)
-        self._own: Machine | None = None
+        self._own: SshMachine | None = None
         """The member's machine, once it has been looked for."""
         self._has_own_worked = False
         self._has_connected = False
         self._is_down = False
-        self._visits: defaultdict[Machine, Attempts] = defaultdict(Attempts)
+        self._visits: defaultdict[SshMachine, Attempts] = defaultdict(Attempts)
         self._ports: defaultdict[int, _Port] = defaultdict(_Port)
         self._preparing = asyncio.Lock()
 
@@ -142,9 +142,9 @@ class SshRoute:
         self._visits.clear()
         self._ports.clear()
         for machine in (self._named, self._own or self._named):
-            machine.logins.reset()
+            machine.retry_now()
 
-    async def log_in(self) -> Machine:
+    async def log_in(self) -> SshMachine:
         """Log in to the member's machine, or to another one if that has never worked. Return which it is."""
         own = self._own = self._own or await self._find_own_machine()
         try:
@@ -153,7 +153,7 @@ class SshRoute:
             return await self._log_in_elsewhere(own, error.failure)
         return own
 
-    async def _find_own_machine(self) -> Machine:
+    async def _find_own_machine(self) -> SshMachine:
         if not self._target or Address("http", self._target, 0).is_loopback:
             return self._named
         for machine in list(self._machines):
@@ -162,7 +162,7 @@ class SshRoute:
                     return self._machines.use(self, machine.address)
         return self._machines.use(self, self._address, self._target)
 
-    async def _log_in_elsewhere(self, own: Machine, failure: Failure) -> Machine:
+    async def _log_in_elsewhere(self, own: SshMachine, failure: Failure) -> SshMachine:
         if self._has_own_worked or not own.peer:
             raise CallError(failure)
         others = [one for one in self._machines if one.master is not None and one.has_served and one is not own]
@@ -185,7 +185,7 @@ class SshRoute:
         site.machine.has_served = True
         return site
 
-    async def _visit(self, machine: Machine) -> Site:
+    async def _visit(self, machine: SshMachine) -> Site:
         with self._visits[machine].attempt():
             site = await visit(machine, self._target)
             if not self._has_own_files:

@@ -16,8 +16,8 @@ from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.etcd.distributions import DEFAULT_PORT, DISTRIBUTIONS, Distribution
 from helios_desktop.core.sources.failures import CallError, Failure, detail_of
 from helios_desktop.core.sources.ssh.errors import last_line
-from helios_desktop.core.sources.ssh.machine import Machine, session_failure
-from helios_desktop.core.sources.ssh.master import Channel, Master, NotStartedError
+from helios_desktop.core.sources.ssh.machine import SshMachine, session_failure
+from helios_desktop.core.sources.ssh.master import Master, NotStartedError, SshChannel
 from helios_desktop.core.sources.tls import Tls
 
 _FIND_FILES: Final = (
@@ -56,7 +56,7 @@ class Site:
     distribution: with the real names of its files; None if none was found
     """
 
-    machine: Machine
+    machine: SshMachine
     master: Master
     target: str
     is_local: bool
@@ -122,7 +122,7 @@ class Site:
         self._require("bash")
         raise CallError(Failure(Cause.UNREACHABLE, f"{where}:{last_line(''.join(errors[-1:])).rpartition(':')[2]}"))
 
-    async def open_plain(self, address: Address) -> Channel:
+    async def open_plain(self, address: Address) -> SshChannel:
         """Return a stream that adds nothing to the bytes: forwarded by sshd, or by bash if sshd does not allow that."""
         if self._can_forward:
             with contextlib.suppress(NotStartedError):
@@ -132,7 +132,7 @@ class Site:
             self._can_forward = False
         return await self._open_command(_RELAY, address.host, str(address.port))
 
-    async def open_tls(self, files: Distribution, address: Address, protocol: str, tls: Tls) -> Channel:
+    async def open_tls(self, files: Distribution, address: Address, protocol: str, tls: Tls) -> SshChannel:
         """Return a stream that the machine encrypts with its own certificate. Raises `PasswordNeededError`, too."""
         arguments = [files.cert_file, "-key", files.key_file, "-CAfile", files.ca_file, "-partial_chain"]
         arguments += ["-connect", address.host_and_port, "-alpn", protocol]
@@ -145,7 +145,7 @@ class Site:
             return await self.machine.open_as_root(self.master, _OPENSSL, *arguments)
         return await self._open_command(_OPENSSL, *arguments)
 
-    async def _open_command(self, script: str, *arguments: str) -> Channel:
+    async def _open_command(self, script: str, *arguments: str) -> SshChannel:
         try:
             return await self.master.open_command(script, *arguments)
         except NotStartedError as error:
@@ -178,7 +178,7 @@ class Site:
         return Failure(Cause.TLS, detail_of(text))
 
 
-async def visit(machine: Machine, target: str) -> Site:
+async def visit(machine: SshMachine, target: str) -> Site:
     """Log in if necessary, and return the site without its distribution. Raises `CallError`."""
     master = await machine.log_in()
     programs = frozenset(await master.query(_FIND_PROGRAMS))

@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import ipaddress
 import math
+import sys
 import time
 from collections.abc import Hashable, Iterator
 from dataclasses import replace
@@ -16,9 +17,9 @@ from helios_desktop.core.sources.failures import CallError, Failure
 from helios_desktop.core.sources.retry import FIRST_BACKOFF_S, MAX_BACKOFF_S, needs_user
 from helios_desktop.core.sources.source import Endpoint
 from helios_desktop.core.sources.ssh.errors import login_failure, needs_password, sudo_failure
-from helios_desktop.core.sources.ssh.master import QUERY_TIMEOUT_S, SUDO_PROMPT, Channel, Master, NotStartedError
+from helios_desktop.core.sources.ssh.master import QUERY_TIMEOUT_S, SUDO_PROMPT, Master, NotStartedError, SshChannel
 from helios_desktop.core.sources.ssh.process import Process
-from helios_desktop.core.sources.ssh.questions import Conversation, Questions, Secret, secrets_for
+from helios_desktop.core.sources.ssh.questions import Conversation, Secret, SshQuestions, secrets_for
 from helios_desktop.core.system.tasks import run_until_first_end
 
 CONNECT_TIMEOUT_S: Final = 5
@@ -72,7 +73,7 @@ class Attempts:
         self.failure, self._last_s = None, -math.inf
 
 
-class Machine:
+class SshMachine:
     """A machine to log in to. Failures are raised as `CallError`.
 
     address:    as the user gave it, without a path
@@ -80,7 +81,7 @@ class Machine:
     has_served: whether a user of it has found all that it needs there
     """
 
-    def __init__(self, machines: "Machines", address: Address, peer: str) -> None:
+    def __init__(self, machines: "SshMachines", address: Address, peer: str) -> None:
         self.address = address
         self.peer = peer
         self.name = peer or address.host
@@ -138,6 +139,11 @@ class Machine:
                 conversation.remember()
             return self._master
 
+    def retry_now(self) -> None:
+        """Allow a login now, also one that was refused or cancelled."""
+        self.logins.reset()
+        self._machines.questions.declined.clear()
+
     def _destination(self, *options: str) -> tuple[str, ...]:
         """`Address` has checked user, host and peer."""
         values = {"User": self.address.user, "Port": self.address.port, "HostName": self.peer}
@@ -171,6 +177,8 @@ class Machine:
                 yield f"-o{name}={value}"
 
     async def _start_master(self, conversation: Conversation) -> Master:
+        if sys.platform == "win32":
+            raise CallError(Failure(Cause.SSH_UNUSABLE, "the ssh of Windows cannot share a connection"))
         self._settings = await self._read_settings()
         questions: asyncio.Queue[tuple[str, bool]] = asyncio.Queue()
         is_waiting = needs_codes = False
@@ -231,7 +239,7 @@ class Machine:
                     return await channel.read_all()
         raise CallError(Failure(Cause.SUDO, "wrong password for sudo"))
 
-    async def open_as_root(self, master: Master, script: str, *arguments: str) -> Channel:
+    async def open_as_root(self, master: Master, script: str, *arguments: str) -> SshChannel:
         """Return a stream to a bash script under sudo. After `PasswordNeededError`, call `run_as_root`."""
         try:
             return await master.open_command(script, *arguments, as_root=True, password=self._sudo_password)
@@ -263,36 +271,36 @@ def session_failure(error: NotStartedError) -> Failure:
     return Failure(Cause.SSH_UNREACHABLE, detail)
 
 
-class Machines:
+class SshMachines:
     """All machines of one cluster. Get it from `acquire`, and `release` it.
 
     may_ask: whether the next login may have to wait for the user
     """
 
-    _shared: ClassVar[WeakValueDictionary[Hashable, "Machines"]] = WeakValueDictionary()
+    _shared: ClassVar[WeakValueDictionary[Hashable, "SshMachines"]] = WeakValueDictionary()
 
     def __init__(self, endpoint: Endpoint) -> None:
-        self.questions = Questions(endpoint.ask)
+        self.questions = SshQuestions(endpoint.ask)
         self.may_ask = True
-        self._users: dict[object, set[Machine]] = {}
-        self._machines: dict[tuple[Address, str], Machine] = {}
+        self._users: dict[object, set[SshMachine]] = {}
+        self._machines: dict[tuple[Address, str], SshMachine] = {}
 
     @classmethod
-    def acquire(cls, endpoint: Endpoint, user: object) -> "Machines":
+    def acquire(cls, endpoint: Endpoint, user: object) -> "SshMachines":
         """Return the machines that all endpoints of this cluster share. `user` stands for the caller."""
         key = (asyncio.get_running_loop(), endpoint.cluster, endpoint.ask)
         machines = cls._shared.setdefault(key, cls(endpoint))
         machines._users[user] = set()
         return machines
 
-    def __iter__(self) -> Iterator[Machine]:
+    def __iter__(self) -> Iterator[SshMachine]:
         return iter(self._machines.values())
 
-    def use(self, user: object, address: Address, peer: str = "") -> Machine:
+    def use(self, user: object, address: Address, peer: str = "") -> SshMachine:
         """Return a machine, and keep its login until `user` releases it."""
         key = (replace(address, path=""), peer)
         if key not in self._machines:
-            self._machines[key] = Machine(self, *key)
+            self._machines[key] = SshMachine(self, *key)
         self._users[user].add(self._machines[key])
         return self._machines[key]
 
@@ -303,6 +311,7 @@ class Machines:
         unused = self._users.pop(user).difference(*self._users.values())
         self._machines = {key: machine for key, machine in self._machines.items() if machine not in unused}
         if not self._users:
+            self.questions.declined.clear()
             asyncio.get_running_loop().call_later(_KEEP_SECRETS_S, self._drop_unused_secrets)
         await asyncio.gather(*(machine.close() for machine in unused))
 

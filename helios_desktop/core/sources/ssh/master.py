@@ -42,7 +42,7 @@ SUDO_PROMPT: Final = "[helios-desktop needs the password]"
 
 
 @dataclass(eq=False)
-class Channel:
+class SshChannel:
     """A stream over a master: to a command or to a port. Closing `socket` ends it."""
 
     master: "Master"
@@ -98,7 +98,7 @@ class Master:
         self._numbers = itertools.count()
         self._queries: dict[str, _Query] = {}
         self._unfinished_line = b""
-        self._channels: set[Channel] = set()
+        self._channels: set[SshChannel] = set()
         self._has_responded = False
         self._process = Process(self._on_output)
         self._process.on_change = self._on_change
@@ -183,7 +183,7 @@ class Master:
 
     async def open_command(
         self, script: str, *arguments: str, as_root: bool = False, password: str | None = None
-    ) -> Channel:
+    ) -> SshChannel:
         """Return a stream to a fixed bash script, once that runs. Raises `NotStartedError`, too.
 
         script:   one line without `!` and backslashes, since the user's shell can be any
@@ -223,7 +223,7 @@ class Master:
                     return True
         return False
 
-    async def open_port(self, host_and_port: str) -> Channel:
+    async def open_port(self, host_and_port: str) -> SshChannel:
         """Return a stream to a port, which sshd forwards. Raises `NotStartedError`, too."""
         channel = await self._start_channel("-oLogLevel=DEBUG1", "-W", host_and_port, "--", "master")
         process, changed = channel.process, asyncio.Event()
@@ -237,11 +237,11 @@ class Master:
         channel.has_started = True
         return channel
 
-    async def _start_channel(self, *arguments: str) -> Channel:
+    async def _start_channel(self, *arguments: str) -> SshChannel:
         await self._end_channels([channel for channel in self._channels if channel.socket.fileno() < 0])
         ours, theirs = socket.socketpair()
         ours.setblocking(False)
-        channel = Channel(self, ours)
+        channel = SshChannel(self, ours)
         with theirs:
             async with _until_started(channel):
                 command = ("ssh", *_OPTIONS, *_CHANNEL_OPTIONS, "-S", self._socket, *arguments)
@@ -249,7 +249,7 @@ class Master:
         self._channels.add(channel)
         return channel
 
-    async def _end_channels(self, channels: Sequence[Channel]) -> None:
+    async def _end_channels(self, channels: Sequence[SshChannel]) -> None:
         for channel in channels:
             channel.process.terminate()
         await asyncio.gather(*(channel.process.finish() for channel in channels))
@@ -273,7 +273,7 @@ def _tagged(command: str, tag: str) -> str:
 
 
 @contextlib.asynccontextmanager
-async def _until_started(channel: Channel) -> AsyncIterator[None]:
+async def _until_started(channel: SshChannel) -> AsyncIterator[None]:
     """Close the channel unless the block succeeds in time."""
     with contextlib.ExitStack() as stack:
         stack.callback(channel.socket.close)

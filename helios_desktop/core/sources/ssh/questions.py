@@ -3,7 +3,6 @@
 import asyncio
 import contextlib
 import re
-from collections import Counter
 from collections.abc import Iterable, Iterator
 from typing import Final, NamedTuple
 
@@ -38,14 +37,15 @@ def secrets_for(text: str, host: str, *, may_share: bool) -> tuple[Secret, ...]:
     return (Secret(kind, asker), Secret(kind)) if may_share and asker == host else (Secret(kind, asker),)
 
 
-class Questions:
+class SshQuestions:
     """The user of one cluster, and the answers so far. They are only in memory."""
 
     def __init__(self, ask: Ask | None) -> None:
         self.ask = ask
         self.turn = asyncio.Lock()
         self.known: dict[Secret, str] = {}
-        self.declined = Counter[Secret]()
+        self.declined = set[Secret]()
+        """These are not asked for again, for any machine, until the user reconnects."""
 
     def forget(self, secrets: Iterable[Secret]) -> None:
         """Ask the user for these the next time."""
@@ -66,11 +66,10 @@ class Questions:
 class Conversation:
     """The questions of one attempt to log in or to use sudo."""
 
-    def __init__(self, questions: Questions, host: str) -> None:
+    def __init__(self, questions: SshQuestions, host: str) -> None:
         self.has_turn = False
         self._questions = questions
         self._host = host
-        self._declined = questions.declined.copy()
         self._given: dict[tuple[Secret, ...], str] = {}
 
     async def answer(self, text: str, secrets: tuple[Secret, ...] = (), *, is_secret: bool = True) -> str:
@@ -88,14 +87,11 @@ class Conversation:
             questions.forget(secrets)
         else:
             answer = next((questions.known[secret] for secret in secrets if secret in questions.known), None)
-        # The user has declined this while this attempt was waiting for its turn.
-        is_declined = any(questions.declined[secret] > self._declined[secret] for secret in secrets)
-        if answer is None and not is_declined:
+        if answer is None and questions.declined.isdisjoint(secrets):
             lines = (detail_of(line, 500) for line in text.strip().splitlines())
             answer = await questions.ask(Question(self._host, "\n".join(lines), is_secret))
         if answer is None:
-            if not is_declined:
-                questions.declined.update(secrets)
+            questions.declined.update(secrets)
             raise CallError(Failure(Cause.SSH_CANCELLED))
         if secrets:
             self._given[secrets] = answer

@@ -2,7 +2,7 @@
 
 import asyncio
 import contextlib
-import datetime
+import datetime as dt
 import os
 import signal
 import socket
@@ -174,7 +174,7 @@ async def test_certificate_failures_are_named_and_spaced_out(laptop: Laptop) -> 
 
 
 async def test_expired_client_certificate_is_named(laptop: Laptop) -> None:
-    past = datetime.datetime(2020, 1, 1, tzinfo=datetime.UTC)
+    past = dt.datetime(2020, 1, 1, tzinfo=dt.UTC)
     install(laptop.add_node("cp1"), CA.issue_cert("client", not_after=past))
     async with serving() as member, session_with(endpoint_of(member)) as watched:
         assert "client certificate has expired" in await message_of(watched, Cause.TLS)

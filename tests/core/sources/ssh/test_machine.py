@@ -14,7 +14,7 @@ from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.failures import CallError, explain
 from helios_desktop.core.sources.source import Ask, Endpoint, Question
 from helios_desktop.core.sources.ssh import machine as machine_module
-from helios_desktop.core.sources.ssh.machine import Machine, Machines
+from helios_desktop.core.sources.ssh.machine import SshMachine, SshMachines
 from tests.core.sources.ssh.nodes import PASSWORD, Laptop, User, processes, until
 
 SUDO_WITH_PASSWORD = "admin ALL=(ALL) ALL"
@@ -26,10 +26,10 @@ def laptop(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Laptop:
 
 
 @asynccontextmanager
-async def machines_of(ask: Ask | None, *hosts: str) -> AsyncIterator[list[Machine]]:
+async def machines_of(ask: Ask | None, *hosts: str) -> AsyncIterator[list[SshMachine]]:
     """A host such as `Prod>cp2` stands for a peer that is reached with the settings of an alias."""
     user = object()
-    machines = Machines.acquire(Endpoint(parse_address("ssh://Prod"), Credentials(), ask=ask), user)
+    machines = SshMachines.acquire(Endpoint(parse_address("ssh://Prod"), Credentials(), ask=ask), user)
     try:
         parts = (host.partition(">") for host in hosts)
         yield [machines.use(user, parse_address(f"ssh://{alias}"), peer) for alias, _, peer in parts]
@@ -37,11 +37,11 @@ async def machines_of(ask: Ask | None, *hosts: str) -> AsyncIterator[list[Machin
         await machines.release(user)
 
 
-async def become_root(machine: Machine) -> None:
+async def become_root(machine: SshMachine) -> None:
     assert await machine.run_as_root(await machine.log_in(), "id -u") == ["0"]
 
 
-async def message_of(machine: Machine, cause: Cause) -> str:
+async def message_of(machine: SshMachine, cause: Cause) -> str:
     with pytest.raises(CallError) as raised:
         await become_root(machine)
     assert raised.value.failure.cause is cause, raised.value
@@ -85,12 +85,13 @@ async def test_password_follows_a_member_list_only_to_a_host_key_that_the_user_a
 async def test_cancelled_password_causes_no_failed_login_and_is_not_asked_again(laptop: Laptop) -> None:
     laptop.configure("PubkeyAuthentication no")
     node, user = laptop.add_node("cp1"), User([None, PASSWORD])
-    async with machines_of(user.ask, "Prod") as (machine,):
-        for _attempt in range(2):
-            assert "Reconnect" in await message_of(machine, Cause.SSH_CANCELLED)
+    laptop.add_node("cp2")
+    async with machines_of(user.ask, "Prod", "Prod>cp2") as (machine, peer):
+        for one in (machine, machine, peer):
+            assert "Reconnect" in await message_of(one, Cause.SSH_CANCELLED)
         await until(lambda: not node.processes())
         assert (len(user.questions), node.log("Failed")) == (1, [])
-        machine.logins.reset()
+        machine.retry_now()
         await become_root(machine)
 
 
@@ -131,7 +132,7 @@ async def test_ssh_failures_name_cause_and_next_step(laptop: Laptop, monkeypatch
         assert len(node.log("Invalid user stranger from")) == 1
         laptop.configure("NoSuchOption yes")
         assert "nosuchoption" in await message_of(cp1, Cause.SSH_UNUSABLE)
-        cp1.logins.reset()
+        cp1.retry_now()
         monkeypatch.setenv("PATH", "/nonexistent")
         assert "Install the OpenSSH client" in await message_of(cp1, Cause.SSH_UNUSABLE)
 
@@ -148,7 +149,7 @@ async def test_ssh_failures_name_cause_and_next_step(laptop: Laptop, monkeypatch
 )
 async def test_sudo_failures_name_cause_and_next_step(laptop: Laptop, rules: str, user: User | None, part: str) -> None:
     laptop.add_node("cp1").configure_sudo(rules)
-    async with machines_of(user and user.ask, "Prod") as (machine,):
+    async with machines_of(user.ask if user else None, "Prod") as (machine,):
         assert part in await message_of(machine, Cause.SUDO)
 
 
@@ -194,8 +195,11 @@ async def test_kill_leaves_nothing_on_either_side_and_no_failed_login(laptop: La
     def local() -> dict[int, str]:
         return processes(lambda one: f"PATH={laptop.folder}:".encode() in (one / "environ").read_bytes())
 
-    assert all([*(node.processes() for node in nodes), local(), folder.is_dir()])
+    def remains() -> list[object]:
+        return [*(node.processes() for node in nodes), local(), folder.is_dir()]
+
+    assert all(remains())
     program.kill()
     await program.wait()
-    await until(lambda: not any([*(node.processes() for node in nodes), local(), folder.is_dir()]))
+    await until(lambda: not any(remains()))
     assert nodes[1].log("Failed") == []
