@@ -30,7 +30,7 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.system.tasks import in_background
-from tests.core.sources.etcd.hostile_member import ATTACKS, Asked, honest, serving
+from tests.core.sources.etcd.hostile_member import ATTACKS, METRICS, Asked, honest, serving
 
 MAX_LAG_S: Final = 0.5
 MAX_GROWTH_MIB: Final = 100
@@ -46,6 +46,7 @@ async def _serve(attack: str, members: int) -> None:
         return ATTACKS[attack](asked) if is_attacking else honest(asked)
 
     async with serving(respond, members) as ports:
+        ATTACKS[attack](Asked(METRICS, 0, 1, ports, 0))  # a bomb takes a while to make
         print(ports[0], flush=True)
         await asyncio.to_thread(sys.stdin.readline)
         is_attacking = True

@@ -20,7 +20,6 @@ import asyncio
 import logging
 import random
 from collections.abc import Awaitable, Callable, Container, Coroutine, Mapping, Sequence
-from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
 
@@ -96,10 +95,6 @@ Raises `CallError`, `RecordingError`, and `sqlite3.Error` or OSError.
 _log = logging.getLogger(__name__)
 
 
-class _TooMuchDataError(Exception):
-    """A server has exceeded what it can add to the journal per minute."""
-
-
 class Monitor:
     """Watches one cluster while `run` runs, and records it if it has a recorder.
 
@@ -151,8 +146,8 @@ class Monitor:
         self._refused = RefusedPasswords() if refused is None else refused
         self._relay = relay
         self._sessions: dict[str, SourceSession] = {}
-        self._fold_errors: dict[str, asyncio.Future[Exception]] = {}
-        """By session: it fails with the first exception that one of its observations raises."""
+        self._session_ends: dict[str, asyncio.Future[Exception | None]] = {}
+        """By session: the first exception that one of its observations raises, or None if it has sent too much."""
         self._allowances: dict[str, Allowance] = {}
         """By session: how many bytes it can add to the journal."""
         self._new_sessions = Allowance(NEW_SESSIONS_PER_MINUTE)
@@ -317,9 +312,9 @@ class Monitor:
 
         async def run() -> None:
             while self._sessions.get(name) is session:  # otherwise its member was removed
-                allowance = self._allowances[name]
-                with suppress(_TooMuchDataError):
-                    await run_until_first_end(session.run(), _raise_result(self._fold_errors[name]))
+                allowance, end = self._allowances[name], self._session_ends[name]
+                await run_until_first_end(session.run(), _raise_result(end))
+                if end.cancelled() or not end.done():
                     return
                 _log.warning("%s: sent more than the limit; disconnected for %.0f s", name, allowance.pause_s)
                 detail = f"{size_text(allowance.per_minute)} per minute"
@@ -343,7 +338,7 @@ class Monitor:
         group.create_task(keep_running(run, f"the session with {name}", on_failure), name=f"session {name}")
 
     def _open_session(self, name: str, address: Address, node: str | None) -> SourceSession:
-        self._fold_errors[name] = asyncio.get_running_loop().create_future()
+        self._session_ends[name] = asyncio.get_running_loop().create_future()
         self._allowances[name] = Allowance(SOURCES[address.source].max_bytes_per_minute)
         before = self.state.observers.get(name)
         options = SessionOptions(
@@ -366,7 +361,7 @@ class Monitor:
 
     def _stop_session(self, name: str) -> None:
         self._sessions.pop(name).stop()
-        for by_session in (self._discovered, self._fold_errors, self._allowances):
+        for by_session in (self._discovered, self._session_ends, self._allowances):
             by_session.pop(name, None)
 
     def _may_start_session(self, name: str) -> bool:
@@ -479,10 +474,10 @@ class Monitor:
 
     def _fail_session(self, observation: Observation, error: Exception) -> bool:
         """Restart the session whose observation has raised an exception. Return False if it is not from one."""
-        fold_error = None if self._is_relayed else self._fold_errors.get(observation.observer)
-        if fold_error is not None and not fold_error.done():
-            fold_error.set_result(error)
-        return fold_error is not None
+        end = None if self._is_relayed else self._session_ends.get(observation.observer)
+        if end is not None and not end.done():
+            end.set_result(error)
+        return end is not None
 
     def _fail(self, error: Exception) -> None:
         """Let `run` raise an error that is not one of a single session: observations were lost."""
@@ -508,8 +503,8 @@ class Monitor:
         for observer, size in journal_bytes(applied).items():
             name = relay or observer
             is_exceeded = name in self._allowances and not self._allowances[name].spend(size, now_ns)
-            if is_exceeded and not self._fold_errors[name].done():
-                self._fold_errors[name].set_result(_TooMuchDataError())
+            if is_exceeded and not self._session_ends[name].done():
+                self._session_ends[name].set_result(None)
 
     def _apply(self, *further: Observation) -> None:
         """Apply the observations that are pending, and then `further` ones."""
@@ -713,5 +708,6 @@ async def _raise(error: Exception) -> None:
     raise error
 
 
-async def _raise_result(error: Awaitable[Exception]) -> None:
-    raise await error
+async def _raise_result(result: Awaitable[Exception | None]) -> None:
+    if (error := await result) is not None:
+        raise error

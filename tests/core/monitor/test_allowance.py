@@ -190,3 +190,18 @@ def test_helios_at_the_rate_of_the_benchmark_stays_below_half_of_the_limit() -> 
     frames = (Observation("g", 1, n * NS // RATE_HZ, Kind.FRAME, guide_message(n)) for n in range(count))
     size = journal_bytes(map(projection.apply, frames))["g"]
     assert size / count * RATE_HZ * 60 < HELIOS.max_bytes_per_minute / 2
+
+
+async def test_stop_just_after_a_member_sent_too_much_reports_no_error(monkeypatch: pytest.MonkeyPatch) -> None:
+    errors: list[object] = []
+    asyncio.get_running_loop().set_exception_handler(lambda _loop, context: errors.append(context))
+    for turns in range(4):
+        watched = Watched()
+        monkeypatch.setitem(SOURCES, "etcd", replace(ETCD, open_session=watched.open_session))  # type: ignore[arg-type]
+        async with in_background(watched.monitor.run(), "monitor"):
+            while not (watched.sessions and watched.sessions[0].is_running):  # noqa: ASYNC110 - a few turns
+                await asyncio.sleep(0)
+            watched.respond(STATUS, "x" * ETCD.max_bytes_per_minute)
+            for _turn in range(turns):
+                await asyncio.sleep(0)
+    assert errors == []

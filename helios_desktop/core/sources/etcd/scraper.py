@@ -42,7 +42,7 @@ class MetricsResponse(NamedTuple):
 
 
 class _Handler(ResponseHandler):
-    """Limits what arrives from one request to the next, also what is not a body, and what nobody has asked for."""
+    """Limits what arrives from one request to the next, also what is not a body, and what was not requested."""
 
     _bytes = _lines = _responses = 0
 

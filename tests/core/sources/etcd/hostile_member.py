@@ -126,7 +126,8 @@ async def serving(respond: Respond, members: int = 1) -> AsyncIterator[tuple[int
     def accept(member_id: int, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         task = asyncio.create_task(serve(member_id, reader, writer))
         tasks.add(task)
-        task.add_done_callback(lambda _task: (writer.transport.abort(), tasks.discard(task)))
+        task.add_done_callback(tasks.discard)
+        task.add_done_callback(lambda _task: writer.transport.abort())
 
     servers = [await asyncio.start_server(partial(accept, n), "127.0.0.1", 0) for n in range(1, members + 1)]
     ports += (server.sockets[0].getsockname()[1] for server in servers)
@@ -151,7 +152,7 @@ async def _requests(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) 
     while head := await reader.readexactly(9):
         payload, stream = await reader.readexactly(int.from_bytes(head[:3])), int.from_bytes(head[5:])
         if head[3] == Frame.HEADERS:
-            paths[stream] = next(str(value) for name, value in decoder.decode(payload) if name == ":path")
+            paths[stream] = next(str(value) for name, value in decoder.decode(payload) if str(name) == ":path")
         elif head[3] == Frame.SETTINGS and not head[4]:
             writer.write(frame(Frame.SETTINGS, flags=1))
         elif head[3] == Frame.DATA and head[4] & END_STREAM:

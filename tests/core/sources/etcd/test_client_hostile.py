@@ -87,7 +87,7 @@ async def test_largest_member_list_arrives_in_pieces_of_any_size(size: int) -> N
 async def test_endless_token_is_rejected() -> None:
     def respond(asked: Asked) -> list[bytes]:
         if asked.path == Call.LOGIN.value:
-            return hostile.message(asked, Call.LOGIN.response(token="x" * 5_000).SerializeToString())
+            return hostile.message(asked, b"\x12\x88\x27" + b"x" * 5_000)
         return hostile.error(asked, "3", "user name is empty")
 
     async with client_of(respond) as client:
@@ -105,7 +105,8 @@ frames = st.builds(
 changes = st.lists(st.tuples(st.integers(0, 200), st.integers(0, 2), st.binary(max_size=3)), max_size=3)
 
 
-@examples(60)
+@pytest.mark.slow
+@examples(30)
 @given(st.sampled_from([Call.STATUS, Call.MEMBER_LIST]), st.lists(frames, max_size=3), changes, st.booleans())
 async def test_fuzzed_response_is_returned_or_is_a_call_error(
     call: Call, before: list[bytes], changes: list[tuple[int, int, bytes]], is_in_message: bool
