@@ -15,7 +15,7 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.qt.alerts.alerting import ClusterAlert
 from helios_desktop.qt.alerts.bell import AlertBell, AlertsModel
-from helios_desktop.qt.alerts.tray import SIZES_PX, Tray, level_icon
+from helios_desktop.qt.alerts.tray import SIZES_PX, Tray, _line, level_icon
 from tests.qt.scene import NS, START_S, Story, view_of
 
 START_NS = START_S * NS
@@ -143,6 +143,10 @@ def tray(qapp: QApplication, live: Story) -> Iterator[Tray]:
     made = Tray(lambda: (opened,), lambda: 2)
     yield made
     made.set_enabled(False)
+
+
+def test_name_is_no_markup_in_the_tray(live: Story) -> None:
+    assert "<" not in _line(OpenCluster(live.monitor.config), Health.DEGRADED, "<b>x is unreachable")
 
 
 def test_the_tray_shows_the_worst_cluster_by_shape_and_colour(tray: Tray, live: Story) -> None:

@@ -57,10 +57,9 @@ class EtcdClient:
         """Close the connection. A later call opens a new one."""
         opening, self._opening = self._opening, None
         if opening is not None:
+            opening.add_done_callback(_close_opened)  # also if this task is cancelled meanwhile
             opening.cancel()
             await asyncio.wait({opening})
-            if not opening.cancelled() and opening.exception() is None:
-                opening.result().close()
 
     def with_own_connection(self) -> "EtcdClient":
         """Return a client with the same login, for a long call that must outlast a timeout of the others."""
@@ -155,6 +154,11 @@ class EtcdClient:
         if error.status is Status.UNIMPLEMENTED or "content-type" in text:
             return Failure(Cause.NOT_FOUND, detail)
         return Failure(Cause.SERVER_ERROR, detail)
+
+
+def _close_opened(opening: "asyncio.Task[Connection]") -> None:
+    if not opening.cancelled() and opening.exception() is None:
+        opening.result().close()
 
 
 def _check_lengths(response: Message) -> None:

@@ -85,9 +85,10 @@ class _Link:
         self.finder = MemberFinder(endpoint, self.route, may_try)
 
     async def aclose(self) -> None:
-        await self.client.close()
-        await self.scraper.close()
-        await self.route.close()
+        # A session that was stopped can also be cancelled meanwhile. Then the rest must be closed, too.
+        async with contextlib.AsyncExitStack() as stack:
+            for part in (self.route, self.scraper, self.client):
+                stack.push_async_callback(part.close)
 
 
 class EtcdSession:

@@ -95,6 +95,17 @@ async def test_endless_token_is_rejected() -> None:
             await client.read(Call.STATUS, 60)
 
 
+async def test_connection_is_closed_although_closing_is_cancelled() -> None:
+    async with client_of(honest) as client:
+        await client.read(Call.STATUS, 60)
+        connection = await client._connect()
+        closing = asyncio.create_task(client.close())
+        await asyncio.sleep(0)
+        closing.cancel()
+        await asyncio.wait({closing})
+        assert connection.is_lost
+
+
 frames = st.builds(
     hostile.frame,
     st.sampled_from(Frame),
