@@ -32,7 +32,7 @@ _PHASE_TEXTS: Final = {
 }
 _CAUSE_TEXTS: Final = {
     Cause.REFUSED: "connection refused",
-    Cause.NOT_ADMIN: "admin role required",
+    Cause.NOT_ADMIN: "access denied",
     Cause.SERVER_CLOSED: "closed by the server",
 }
 

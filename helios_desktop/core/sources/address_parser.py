@@ -117,7 +117,7 @@ def parse_addresses(text: str) -> tuple[Address, ...]:
             address = replace(address, user=address.user or model.user, port=address.port or model.port)
         if address.name in addresses:
             first = list(addresses).index(address.name) + 1
-            raise AddressError(f"Address {number} is the same gateway as address {first}: remove one of them.")
+            raise AddressError(f"Address {number} is the same server as address {first}: remove one of them.")
         addresses[address.name] = address
     return tuple(addresses.values())
 

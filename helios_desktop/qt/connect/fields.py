@@ -106,7 +106,7 @@ class AdvancedFields:
         self.ca_file = QLineEdit()
         self.cert_file, self.key_file = QLineEdit(), QLineEdit()
         self.server_name = QLineEdit()
-        self.skips_verify = QCheckBox("Do not verify (insecure)")
+        self.skips_verify = QCheckBox("Accept any certificate (insecure)")
         self.metrics_port = QLineEdit()
         self.life = QLineEdit()
         self.label = QLineEdit()
@@ -198,8 +198,9 @@ class AdvancedFields:
                 "TLS name",
                 "TLS server name",
                 self.server_name,
-                stacked(_beside(self.server_name, self.skips_verify), self.name_error),
+                stacked(self.server_name, self.name_error),
             ),
+            ("Verification", "Accept any certificate", self.skips_verify, stacked(self.skips_verify)),
             ("Metrics port", "Metrics port", self.metrics_port, stacked(self.metrics_port)),
             ("Label", "Environment label", self.label, _beside(self.label, self.colour)),
         ):

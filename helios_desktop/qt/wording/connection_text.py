@@ -236,7 +236,7 @@ def _rejected_text(cause: Cause) -> str:
         case Cause.BAD_CREDENTIALS | Cause.LOGIN_EXPIRED | Cause.REVOKED:
             return "Sign in again"
         case Cause.NOT_ADMIN:
-            return "Access denied (admin role required)"
+            return "Access denied (role required)"
         case Cause.PLAIN_TEXT:
             return "Not connected (unencrypted)"
         case Cause.TLS:

@@ -143,7 +143,7 @@ def test_error_for_several_addresses_contains_the_number() -> None:
 
 @pytest.mark.parametrize("twin", ["a:1", "http://a:1", "wss://A:1/ws/cluster"])
 def test_duplicate_gateways_are_rejected(twin: str) -> None:
-    with pytest.raises(AddressError, match=r"^Address 3 is the same gateway as address 2: .*\.$"):
+    with pytest.raises(AddressError, match=r"^Address 3 is the same server as address 2: .*\.$"):
         parse_addresses(f"b:2, https://a:1, {twin}")
 
 

@@ -249,7 +249,7 @@ def test_unnamed_cluster_is_named_after_its_gateways(asked: Asked) -> None:
     ("addresses", "words"),
     [
         ("localhost:1\nftp://b\nlocalhost:3", "Address 2: Unsupported scheme “ftp”"),
-        ("localhost:1, localhost:2, http://localhost:1", "Address 3 is the same gateway as address 1"),
+        ("localhost:1, localhost:2, http://localhost:1", "Address 3 is the same server as address 1"),
         ("localhost:1\nhttps://me:pw@b:2", "Address 2: An address must not contain a username"),
     ],
 )

@@ -28,7 +28,7 @@ def test_summary_describes_the_worst_connection_and_counts_live_ones(live: Story
     stands = connection_summary(live.monitor.state, live.now_ns)
     assert (stands.level, stands.text, stands.live_text) == (
         Health.CRITICAL,
-        "Access denied (admin role required)",
+        "Access denied (role required)",
         "1 of 3 live",
     )
 
@@ -61,7 +61,7 @@ def test_reconnect_countdown_follows_the_clock(live: Story) -> None:
         (Cause.BAD_CREDENTIALS, "Sign in again", True),
         (Cause.LOGIN_EXPIRED, "Sign in again", True),
         (Cause.REVOKED, "Sign in again", True),
-        (Cause.NOT_ADMIN, "Access denied (admin role required)", True),
+        (Cause.NOT_ADMIN, "Access denied (role required)", True),
         (Cause.TLS, "Not connected (TLS)", False),
         (Cause.NOT_HELIOS, "Not connected", False),
     ],
