@@ -8,10 +8,12 @@ from PySide6.QtWidgets import QApplication, QDialog, QLineEdit, QPushButton, QWi
 
 from helios_desktop.core.sources.source import Ask, Question
 from helios_desktop.qt.style.style_sheet import PAD
+from helios_desktop.qt.style.theme import theme_of
 from helios_desktop.qt.widgets.dialogs import ModalDialog, show_dialog
 from helios_desktop.qt.widgets.labels import make_note
 
-_WIDTH_PX: Final = 600
+_WIDTH_PX: Final = 660
+"""Enough for a fingerprint on one line."""
 
 
 class QuestionDialog(ModalDialog):
@@ -42,6 +44,7 @@ class QuestionDialog(ModalDialog):
         if question.is_secret:
             self._add_secret()
         else:
+            self.text.setFont(theme_of(window).mono)  # a fingerprint has both l and I
             self.add_buttons(self.accept_button, self.cancel)
             self.cancel.setFocus()
 
