@@ -293,10 +293,12 @@ def _quality_line(observer: ObserverState, state: ClusterState) -> str:
     gaps = _count_gaps(observer, state)
     if gaps:
         parts.append(plural(gaps, "gap"))
-    parts.append(f"{counters.pushed} pushed")
+    is_polled = observer.capabilities.is_own_process  # all its messages are responses
+    if not is_polled:
+        parts.append(f"{counters.pushed} pushed")
     if counters.inferred:  # only changes that the gateway should have pushed, so fewer than there are inferred events
         parts.append(f"{counters.inferred} not pushed, but inferred")
-    if counters.rest_responses:
+    if counters.rest_responses and not is_polled:
         parts.append(plural(counters.rest_responses, "REST response"))
     if observer.clock_offset_ns is not None:
         parts.append(f"clock skew {signed_text(latency_text, round(observer.clock_offset_ns / _NS_PER_MS))}")

@@ -76,10 +76,14 @@ class Questions:
     def __init__(self, window: QWidget) -> None:
         self._window = window
         self._turn = asyncio.Lock()
+        self._asks: dict[str, Ask] = {}
 
     def ask_for(self, cluster: str) -> Ask:
-        """Return the function that asks on behalf of the cluster with this name."""
-        return partial(self._ask, cluster)
+        """Return the function that asks on behalf of the cluster with this name.
+
+        It is always the same one, because only connections with the same function share their logins and answers.
+        """
+        return self._asks.setdefault(cluster, partial(self._ask, cluster))
 
     async def _ask(self, cluster: str, question: Question) -> str | None:
         async with self._turn:

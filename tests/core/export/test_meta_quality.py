@@ -8,6 +8,7 @@ from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.recordings.saving import Creator, save
 from helios_desktop.core.sources.helios.rest import RestCall
+from tests.core.cluster.polled import PolledCluster
 from tests.core.cluster.scene import NS, THREE, Scene, real_data, three_live
 from tests.core.export.reported import record
 
@@ -33,3 +34,9 @@ def test_part_of_a_recording_has_only_the_gaps_of_its_time(tmp_path: Path) -> No
     for path, gaps in ((whole, 1), (part, 0)):
         with JournalReader(path) as reader:
             assert [len(state.gaps) for state in states_of(reader, EVERYTHING)] == [gaps]
+
+
+def test_polled_member_has_neither_pushed_messages_nor_rest() -> None:
+    line = quality_lines(PolledCluster(calm_s=1).state)[0]
+    assert "pushed" not in line
+    assert "REST" not in line

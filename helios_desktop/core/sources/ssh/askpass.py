@@ -12,7 +12,7 @@ import shutil
 import tempfile
 from collections.abc import Callable
 from pathlib import Path
-from typing import Final
+from typing import Final, NamedTuple
 
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.failures import CallError, Failure
@@ -22,18 +22,28 @@ from helios_desktop.core.sources.failures import CallError, Failure
 _SCRIPT: Final = r"""#!/bin/sh
 [ "$SSH_ASKPASS_PROMPT" = none ] && exit
 exec 3<>"${0%/*}/answer" 4<"${0%/*}/answer" 3>&-
-printf '%s:%.2000s\0' "$SSH_ASKPASS_PROMPT" "$1" 1<>"${0%/*}/question"
+printf '%s:%s:%.2000s\0' "$PPID" "$SSH_ASKPASS_PROMPT" "$1" 1<>"${0%/*}/question"
 IFS= read -r answer <&4 || kill -KILL "$PPID"
 printf '%s\n' "$answer"
 """
 _USABLE_PARENT: Final = re.compile(r"/[\w/.+-]{1,55}", re.ASCII)
 """The path of a socket has about 100 bytes at most, and `ssh` expands `%`, `$` and `~` in it."""
+_FOR_TERMINALS: Final = re.compile(r" \((yes/no(/\[fingerprint])?|<no hostip for proxy command>)\)")
+"""Parts of the question about a host key that do not help the user: dialog and prompt offer their own choices."""
+
+
+class SshQuestion(NamedTuple):
+    """What an `ssh` asks. `asker` is its process ID: the one to a jump host has its own."""
+
+    text: str
+    is_confirmation: bool
+    asker: str
 
 
 class Askpass:
-    """Calls `on_question` with the text of each question, and whether it is a confirmation. Raises `CallError`."""
+    """Calls `on_question` with each question. Raises `CallError`."""
 
-    def __init__(self, on_question: Callable[[str, bool], None]) -> None:
+    def __init__(self, on_question: Callable[[SshQuestion], None]) -> None:
         self._on_question = on_question
         self._received = b""
         with contextlib.ExitStack() as stack:
@@ -71,8 +81,10 @@ class Askpass:
         with contextlib.suppress(BlockingIOError):
             *questions, self._received = (self._received + os.read(self._questions, 4096)).split(b"\0")
             for question in questions:
-                kind, _colon, text = question.decode(errors="replace").partition(":")
-                self._on_question(text, kind == "confirm" or "(yes/no" in text)
+                asker, _colon, rest = question.decode(errors="replace").partition(":")
+                kind, _colon, text = rest.partition(":")
+                is_confirmation = kind == "confirm" or "(yes/no" in text
+                self._on_question(SshQuestion(_FOR_TERMINALS.sub("", text), is_confirmation, asker))
 
 
 def secret_line(text: str) -> bytes:

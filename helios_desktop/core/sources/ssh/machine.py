@@ -16,6 +16,7 @@ from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.failures import CallError, Failure
 from helios_desktop.core.sources.retry import FIRST_BACKOFF_S, MAX_BACKOFF_S, needs_user
 from helios_desktop.core.sources.source import Endpoint
+from helios_desktop.core.sources.ssh.askpass import SshQuestion
 from helios_desktop.core.sources.ssh.errors import login_failure, needs_password, sudo_failure
 from helios_desktop.core.sources.ssh.master import QUERY_TIMEOUT_S, SUDO_PROMPT, Master, NotStartedError, SshChannel
 from helios_desktop.core.sources.ssh.process import Process
@@ -180,7 +181,7 @@ class SshMachine:
         if sys.platform == "win32":
             raise CallError(Failure(Cause.SSH_UNUSABLE, "the ssh of Windows cannot share a connection"))
         self._settings = await self._read_settings()
-        questions: asyncio.Queue[tuple[str, bool]] = asyncio.Queue()
+        questions: asyncio.Queue[SshQuestion] = asyncio.Queue()
         is_waiting = needs_codes = False
 
         async def answer() -> None:
@@ -188,16 +189,16 @@ class SshMachine:
             while True:
                 try:
                     async with asyncio.timeout(LOGIN_TIMEOUT_S):
-                        text, is_confirmation = await questions.get()
+                        text, is_confirmation, asker = await questions.get()
                 except TimeoutError:
                     raise CallError(Failure(Cause.SSH_UNREACHABLE, "the login timed out")) from None
                 secrets = secrets_for(text, self._host_name, may_share=self._may_share)
                 needs_codes |= not (secrets or is_confirmation)
                 is_waiting = True
-                master.askpass.answer(await conversation.answer(text, secrets, is_secret=not is_confirmation))
+                master.askpass.answer(await conversation.answer(text, secrets, asker, is_secret=not is_confirmation))
                 is_waiting = False
 
-        master = Master(lambda text, is_confirmation: questions.put_nowait((text, is_confirmation)))
+        master = Master(questions.put_nowait)
         try:
             await master.start(self._destination(*self._options()))
             await run_until_first_end(master.ping(None), answer())

@@ -15,7 +15,7 @@ from typing import Final
 
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.failures import CallError, Failure
-from helios_desktop.core.sources.ssh.askpass import Askpass, secret_line
+from helios_desktop.core.sources.ssh.askpass import Askpass, SshQuestion, secret_line
 from helios_desktop.core.sources.ssh.errors import SSH_EXIT_CODE, last_line, login_failure
 from helios_desktop.core.sources.ssh.process import Process
 
@@ -91,7 +91,7 @@ class _Query:
 class Master:
     """Call `start`, and in the end `close`. Failures are raised as `CallError`. What the machine sends is hostile."""
 
-    def __init__(self, on_question: Callable[[str, bool], None]) -> None:
+    def __init__(self, on_question: Callable[[SshQuestion], None]) -> None:
         self.askpass = Askpass(on_question)
         self._socket = str(self.askpass.folder / "master")
         self._marker = f"helios-{secrets.token_hex(4)}"

@@ -71,11 +71,15 @@ class Conversation:
         self._questions = questions
         self._host = host
         self._given: dict[tuple[Secret, ...], str] = {}
+        self._askers: dict[tuple[Secret, ...], str] = {}
 
-    async def answer(self, text: str, secrets: tuple[Secret, ...] = (), *, is_secret: bool = True) -> str:
+    async def answer(
+        self, text: str, secrets: tuple[Secret, ...] = (), asker: str = "", *, is_secret: bool = True
+    ) -> str:
         """Return the first of `secrets` that is known, otherwise the user's answer. Raises `CallError`.
 
-        If the same secrets are asked for again, the last answer was wrong.
+        If the same process asks for the same secrets again, the last answer was wrong. Another one gets it too: the
+        `ssh` to a jump host and that to the machine often use the same key.
         """
         questions = self._questions
         if questions.ask is None:
@@ -83,8 +87,10 @@ class Conversation:
         if not self.has_turn:
             self.has_turn = await questions.turn.acquire()
         answer = None
-        if secrets in self._given:
+        if self._askers.get(secrets) == asker:
             questions.forget(secrets)
+        elif secrets in self._given:
+            answer = self._given[secrets]
         else:
             answer = next((questions.known[secret] for secret in secrets if secret in questions.known), None)
         if answer is None and questions.declined.isdisjoint(secrets):
@@ -94,7 +100,7 @@ class Conversation:
             questions.declined.update(secrets)
             raise CallError(Failure(Cause.SSH_CANCELLED))
         if secrets:
-            self._given[secrets] = answer
+            self._given[secrets], self._askers[secrets] = answer, asker
         return answer
 
     def remember(self, except_for: str | None = None) -> None:

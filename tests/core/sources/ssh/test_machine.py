@@ -103,6 +103,21 @@ async def test_cancelled_sudo_password_causes_no_failed_attempt(laptop: Laptop) 
     assert node.log("incorrect password") == []
 
 
+async def test_passphrase_is_asked_once_although_the_jump_host_needs_it_too(laptop: Laptop) -> None:
+    laptop.add_node("cp1", is_known=False)
+    laptop.add_node("jump")
+    proxy = f"Host Prod\nProxyCommand sh -c 'ssh jump true </dev/null && exec {laptop.folder}/start %h'"
+    laptop.configure(proxy, key="locked")
+    user = User()
+    async with machines_of(user.ask, "Prod") as (machine,):
+        for _login in range(2):
+            await machine.log_in()
+            await machine.close()
+    passphrase, host_key = user.questions
+    assert passphrase.is_secret
+    assert host_key.text.endswith("continue connecting?")
+
+
 async def test_time_for_a_question_does_not_count(laptop: Laptop, monkeypatch: pytest.MonkeyPatch) -> None:
     """The jump host asks while the `ssh` to the node waits for its banner."""
     monkeypatch.setattr(machine_module, "CONNECT_TIMEOUT_S", 1)
