@@ -90,7 +90,7 @@ def _cause_of_os_error(error: OSError) -> tuple[Cause, str]:
     if isinstance(error, TimeoutError) or error.errno == errno.ETIMEDOUT:
         return Cause.TIMEOUT, text
     # If a name has several addresses and all fail, asyncio joins the messages and leaves out the error number.
-    if error.errno is None and "Connect call failed" in text and f"[Errno {errno.ECONNREFUSED}]" in text:
+    if error.errno is None and f"[Errno {errno.ECONNREFUSED}]" in text:
         return Cause.REFUSED, os.strerror(errno.ECONNREFUSED)
     return Cause.UNREACHABLE, text
 

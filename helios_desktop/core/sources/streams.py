@@ -5,11 +5,13 @@ import base64
 import errno
 import os
 import re
+import socket
 import ssl
 import sys
 from contextlib import ExitStack
-from typing import Final
+from typing import Any, Final
 
+from aiohappyeyeballs import start_connection
 from yarl import URL
 
 from helios_desktop.core.model.observation import Cause
@@ -95,15 +97,8 @@ async def _connect(
 ) -> asyncio.Transport:
     loop, name = asyncio.get_running_loop(), server_name if tls else None
     if not address.is_socket:
-        transport, _protocol = await loop.create_connection(
-            lambda: protocol,
-            address.host,
-            address.port,
-            ssl=tls,
-            server_hostname=name,
-            # Only for a name: if the race is cancelled, asyncio leaves its socket to the garbage collector.
-            happy_eyeballs_delay=None if _IP_ADDRESS.fullmatch(address.host) else HAPPY_EYEBALLS_DELAY_S,
-        )
+        where = await _destination(address)
+        transport, _protocol = await loop.create_connection(lambda: protocol, ssl=tls, server_hostname=name, **where)
         return transport
     if sys.platform == "win32":
         raise OSError("unix sockets are not supported on Windows")
@@ -114,6 +109,15 @@ async def _connect(
         # A server deletes its socket when it stops.
         raise ConnectionRefusedError(os.strerror(errno.ENOENT)) from None
     return transport
+
+
+async def _destination(address: Address) -> dict[str, Any]:
+    """Return the arguments of `create_connection`: an IP address, or a socket that is connected to one of a name's."""
+    if _IP_ADDRESS.fullmatch(address.host):
+        return {"host": address.host, "port": address.port}
+    # As aiohttp does it. uvloop, on which the gateway runs, cannot try several addresses in parallel.
+    found = await asyncio.get_running_loop().getaddrinfo(address.host, address.port, type=socket.SOCK_STREAM)
+    return {"sock": await start_connection(found, happy_eyeballs_delay=HAPPY_EYEBALLS_DELAY_S)}
 
 
 async def _open_tunnel(proxy: URL, address: Address, on_failure: ExitStack) -> tuple[asyncio.Transport, Receiver]:

@@ -3,6 +3,7 @@
 import asyncio
 import ssl
 from dataclasses import replace
+from typing import cast
 
 import pytest
 import trustme
@@ -28,8 +29,7 @@ class Greeter(asyncio.Protocol):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """Greet the client."""
-        assert isinstance(transport, asyncio.Transport)
-        transport.write(b"hello")
+        cast("asyncio.Transport", transport).write(b"hello")
         transport.close()
 
 
@@ -106,3 +106,19 @@ def test_only_a_member_on_this_machine_can_name_a_socket(own: str, peer: str, ha
 def test_chosen_metrics_port_is_tried_with_and_without_tls() -> None:
     assert [str(port) for port in route_to("etcds://one", None, 9).metrics_ports()] == ["etcds://one:9", "etcd://one:9"]
     assert [str(port) for port in route_to("unix://one:0", None, 9).metrics_ports()] == ["etcd://localhost:9"]
+
+
+@pytest.mark.parametrize("host", ["localhost", "127.0.0.1", "etcd.internal"])
+def test_route_works_on_the_event_loop_of_the_gateway(host: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    async def connect() -> None:
+        server, port = await serving(is_encrypted=True)
+        route = route_to(f"etcds://{host}:{port}", replace(trusting(AUTHORITY), server_name="etcd.internal"))
+        async with server, proxied(port) as (_proxy, where):
+            monkeypatch.setenv("HTTPS_PROXY", where)
+            client = Receiver()
+            await route.open_api(client)
+            await client.wait_for(b"the end")
+            assert client.received == b"hello"
+        assert (await failure_of(route)).cause is (Cause.PROXY if host == "etcd.internal" else Cause.REFUSED)
+
+    pytest.importorskip("uvloop").run(connect())
