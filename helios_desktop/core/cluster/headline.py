@@ -55,15 +55,26 @@ def sum_up_connections(state: ClusterState) -> ClusterHealth:
 
 
 def find_blind_spot(evidence: Evidence) -> str:
-    """Return `ClusterHealth.blind_spot`: the members that send their status, but no metrics."""
-    text = evidence.capabilities.without_metrics
-    nodes = [
-        node
+    """Return `ClusterHealth.blind_spot`: the members without metrics, and those without any connection."""
+    text, now_ns = evidence.capabilities.without_metrics, evidence.now_ns
+    settled = {
+        node: one.report.measured
         for node, one in evidence.valid.items()
-        if evidence.now_ns - max(one.steady_ns or 0, one.opened_ns or 0) >= _METRICS_DUE_NS
-        and (one.report.measured is None or evidence.now_ns - one.report.measured.received_ns >= _METRICS_DUE_NS)
+        if now_ns - max(one.steady_ns or 0, one.opened_ns or 0) >= _METRICS_DUE_NS
+    }
+    if not (text and settled):
+        return ""
+    unmeasured = [node for node, one in settled.items() if one is None or now_ns - one.received_ns >= _METRICS_DUE_NS]
+    unobserved = [
+        node
+        for node, member in evidence.state.members.items()
+        if member.is_started and node not in evidence.observers and not evidence.has_joined(node, _METRICS_DUE_NS)
     ]
-    return f"No metrics from {members_text(nodes)}. {text}" if text and nodes else ""
+    sentences = [f"No metrics from {members_text(unmeasured)}. {text}"] if unmeasured else []
+    if unobserved:
+        names = members_text(unobserved)
+        sentences.append(f"This machine has no connection to {names}. Connect with ssh://, or add an address for each.")
+    return " ".join(sentences)
 
 
 def _writes_text(facts: Facts, tolerance: int | None) -> str:

@@ -122,3 +122,10 @@ def test_idle_cluster_without_metrics_is_healthy_and_says_what_is_not_seen() -> 
     cluster.without_metrics = set()
     cluster.run(2)
     assert not cluster.state.health.blind_spot
+
+
+def test_members_without_a_connection_are_named() -> None:
+    cluster = PolledCluster(3)
+    cluster.responding = ["a:1"]
+    cluster.run(12)
+    assert cluster.state.health.blind_spot.startswith("This machine has no connection to b and c.")

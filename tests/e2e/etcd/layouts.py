@@ -22,6 +22,7 @@ from typing import Final
 import trustme
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.x509.oid import ExtendedKeyUsageOID
 
 from helios_desktop.api import Cluster, Health, connect
 from tests.e2e.etcd.cluster import ETCD, until
@@ -42,6 +43,7 @@ class Layout:
     leftovers: such files of another CA, from an earlier installation
     user:      how users are enabled: "password", "certificate" (its common name), or "" for not at all
     measured:  the members whose metrics can be reached
+    is_alone:  the other members cannot be reached at all
     is_quick:  it is part of `make test`
     """
 
@@ -55,6 +57,7 @@ class Layout:
     user: str = ""
     has_client_usage: bool = True
     measured: Sequence[str] = _ALL
+    is_alone: bool = False
     is_quick: bool = False
 
 
@@ -90,6 +93,7 @@ LAYOUTS: Final = (
         _in("/var/lib/k0s/pki", "etcd/ca.crt", "apiserver-etcd-client.crt", "apiserver-etcd-client.key"),
         listens="https://{loopback}:2379",
         advertises="https://127.0.0.1:2379",
+        is_alone=True,
         measured=["n1"],
     ),
     Layout(
@@ -100,7 +104,10 @@ LAYOUTS: Final = (
             "secrets/etcd-all-certs/etcd-peer-master-0.crt",
             "secrets/etcd-all-certs/etcd-peer-master-0.key",
         ),
-        options=["--listen-client-http-urls=https://{ip}:2381", "--listen-metrics-urls=https://{ip}:9978"],
+        options=[
+            "--listen-client-http-urls=https://{loopback}:2381,https://{ip}:2381",
+            "--listen-metrics-urls=https://{ip}:9978",
+        ],
     ),
     Layout("kubespray", _in("/etc/ssl/etcd/ssl", "ca.pem", "admin-node1.pem", "admin-node1-key.pem")),
     Layout(
@@ -118,7 +125,7 @@ LAYOUTS: Final = (
     Layout(
         "Talos",
         _in("/system/secrets/etcd", "ca.crt", "admin.crt", "admin.key"),
-        options=["--listen-client-http-urls=https://{ip}:2383"],
+        options=["--listen-client-http-urls=https://{loopback}:2383,https://{ip}:2383"],
     ),
     Layout("Debian", listens="http://localhost:2379", advertises="http://localhost:2379", size=1, measured=["n1"]),
     _BITNAMI,
@@ -198,7 +205,7 @@ def _for_servers_only(model: x509.Certificate, authority: trustme.CA) -> x509.Ce
     kept = [one for one in model.extensions if not isinstance(one.value, x509.ExtendedKeyUsage)]
     times = model.not_valid_before_utc.replace(tzinfo=None), model.not_valid_after_utc.replace(tzinfo=None)
     builder = x509.CertificateBuilder(model.issuer, model.subject, model.public_key(), 1, *times, kept)
-    builder = builder.add_extension(x509.ExtendedKeyUsage([x509.ExtendedKeyUsageOID.SERVER_AUTH]), critical=False)
+    builder = builder.add_extension(x509.ExtendedKeyUsage([ExtendedKeyUsageOID.SERVER_AUTH]), critical=False)
     return builder.sign(authority._private_key, hashes.SHA256())
 
 
@@ -244,12 +251,19 @@ def _measured(cluster: Cluster) -> list[str]:
     return sorted({one.node or "" for one in observers if one.report.measurements})
 
 
+def _is_shown(layout: Layout, cluster: Cluster) -> bool:
+    health = cluster.health
+    # A follower knows nothing about another follower.
+    is_right = "n2 and n3" in health.blind_spot if layout.is_alone else health.level is Health.HEALTHY
+    return is_right and _measured(cluster) == [*layout.measured]
+
+
 async def _check(layout: Layout) -> None:
     # Without TLS, the password is sent to the other machines only if that is allowed.
     async with connect("etcd", allows_plain_text=layout.user == "password") as cluster:
         try:
             async with asyncio.timeout(TIME_LIMIT_S):
-                await until(lambda: cluster.health.level is Health.HEALTHY and _measured(cluster) == [*layout.measured])
+                await until(lambda: _is_shown(layout, cluster))
             assert sorted(cluster.health.members) == [*_ALL[: layout.size]]
         finally:
             health = cluster.health

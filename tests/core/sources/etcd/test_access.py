@@ -9,7 +9,7 @@ import pytest
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.etcd import access
 from helios_desktop.core.sources.etcd.access import local_access
-from helios_desktop.core.sources.etcd.distributions import DISTRIBUTIONS
+from helios_desktop.core.sources.etcd.distributions import DISTRIBUTIONS, Distribution
 from helios_desktop.core.sources.source import LocalAccess
 
 KOPS = "srv/kubernetes/kube-apiserver"
@@ -34,7 +34,7 @@ async def test_etcdctl_variables_are_read() -> None:
 def machine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """The root folder of a machine called node2, on which no port is open."""
     moved = [
-        one._replace(**{name: f"{tmp_path}{getattr(one, name)}" for name in ("ca_file", "cert_file", "key_file")})
+        Distribution(one.name, *(f"{tmp_path}{path}" for path in (one.ca_file, one.cert_file, one.key_file)), one.port)
         for one in DISTRIBUTIONS
     ]
     monkeypatch.setattr(access, "DISTRIBUTIONS", moved)
@@ -54,7 +54,7 @@ def install(folder: Path, *names: str, changed_s: int = 0) -> list[str]:
 async def test_files_of_a_distribution_are_used_without_variables(machine: Path) -> None:
     assert await local_access({}, True) == LocalAccess("etcd://127.0.0.1:2379")
     files = install(machine / KOPS, *KOPS_FILES)
-    assert await local_access({}, True) == LocalAccess("etcd://127.0.0.1:4001", *files)
+    assert await local_access({}, True) == LocalAccess("etcd://127.0.0.1:4001", files[0], files[1], files[2])
     assert (await local_access({}, False)).ca_file == ""
     assert (await local_access({"ETCDCTL_ENDPOINTS": "other:2379"}, True)).ca_file == ""
 
@@ -62,7 +62,7 @@ async def test_files_of_a_distribution_are_used_without_variables(machine: Path)
 async def test_certificate_with_the_name_of_this_machine_is_preferred(machine: Path) -> None:
     names = [f"admin-node{number}{ending}.pem" for number in (2, 1) for ending in ("", "-key")]
     files = install(machine / "etc/ssl/etcd/ssl", "ca.pem", *names)
-    assert await local_access({}, True) == LocalAccess("etcd://127.0.0.1:2379", *files[:3])
+    assert await local_access({}, True) == LocalAccess("etcd://127.0.0.1:2379", files[0], files[1], files[2])
 
 
 @pytest.mark.parametrize(("changed_s", "port"), [(1, "2379"), (3, "4001")])
