@@ -31,7 +31,7 @@ help:
 	@echo "make chaos    kill gateways, the NATS server and etcd members at random, with 1 500 clients, for about an hour"
 	@echo "make truth    count how often the monitor says something false about a cluster with random faults"
 	@echo "make lab      the same for real etcd members under faults; as root, about a quarter of an hour"
-	@echo "make layouts  rebuild the files and ports of each etcd distribution, and connect to it; about two minutes"
+	@echo "make layouts  rebuild the files and ports of each etcd distribution, and connect to it; about three minutes"
 	@echo "make laptop   a shell on a laptop that reaches three real etcd nodes over SSH; as root"
 	@echo "make ssh-proofs  try there what the docs promise about ssh://; as root, about ten minutes"
 	@echo "make fuzz     test the simulation and the decoder with random input for some minutes"

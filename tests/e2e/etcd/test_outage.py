@@ -50,7 +50,9 @@ async def test_members_are_remembered_and_a_missing_quorum_is_named(
     for member in others:
         member.kill()
     cluster.restart(first)
-    text = await shown("quorum")
+    text = await shown(
+        "serves its metrics, but no status: it probably waits for a quorum", f"--metrics-port={metrics_port}"
+    )
     assert "firewall" not in text
 
 
