@@ -22,17 +22,21 @@ T = TypeVar("T")
 def limit_reading(before: MemberReport, reading: Reading[Any]) -> Reading[Any]:
     """Return the reading with safe names. If it has too many members or alarms, it is malformed, and is ignored."""
     frame, report = reading.frame, reading.report
-    if frame is not None and type(change := frame.body) is PeerChange:
-        address = change.peer_address and safe_name(change.peer_address)
-        change = replace(change, peer_id=safe_name(change.peer_id), peer_address=address)
-        reading = replace(reading, frame=replace(frame, body=change))
+    change = frame.body if frame is not None and type(frame.body) is PeerChange else None
+    if frame is not None and change is not None and not _are_safe([change.peer_id, change.peer_address or ""]):
+        reading = replace(reading, frame=replace(frame, body=_safe_change(change)))
     if report is before:
         return reading
     if _has_too_many(report):
         return replace(reading, report=before, is_malformed=True)
-    if all(safe_name(name) is name for name in _new_names(before, report)):
+    if _are_safe(_new_names(before, report)):
         return reading
     return replace(reading, report=_with_safe_names(before, report))
+
+
+def _are_safe(names: list[str]) -> bool:
+    joined = "".join(names)  # one check for all is faster, and this runs for each message
+    return safe_name(joined) is joined or all(safe_name(name) is name for name in names)
 
 
 def _has_too_many(report: MemberReport) -> bool:
@@ -40,7 +44,9 @@ def _has_too_many(report: MemberReport) -> bool:
         status = report.status.value
         if len(status.alarms) > MAX_ALARMS or len(status.match_indices) > MAX_MEMBERS:
             return True
-    return any(part is not None and len(part.value) > MAX_MEMBERS for part in (report.members, report.contacts))
+    if report.members is not None and len(report.members.value) > MAX_MEMBERS:
+        return True
+    return report.contacts is not None and len(report.contacts.value) > MAX_MEMBERS
 
 
 def _new_names(before: MemberReport, report: MemberReport) -> list[str]:
@@ -76,6 +82,11 @@ def _with_safe_names(before: MemberReport, report: MemberReport) -> MemberReport
         latency = replace(report.latency.value, peers=_safe_keys(report.latency.value.peers))
         report = replace(report, latency=replace(report.latency, value=latency))
     return report
+
+
+def _safe_change(change: PeerChange) -> PeerChange:
+    address = change.peer_address and safe_name(change.peer_address)
+    return replace(change, peer_id=safe_name(change.peer_id), peer_address=address)
 
 
 def _safe_status(status: MemberStatus) -> MemberStatus:

@@ -1,10 +1,10 @@
 """How much the servers of a cluster can make a monitor do per minute. Pure."""
 
-from collections import Counter
+from collections import defaultdict
 from collections.abc import Iterable
 from typing import Final
 
-from helios_desktop.core.journal.events import MAX_COPIED_CHARACTERS, is_periodic
+from helios_desktop.core.journal.events import MAX_COPIED_CHARACTERS, PERIODIC_TYPES
 from helios_desktop.core.model.event import RecordedObservation
 from helios_desktop.core.model.observation import MONITOR
 from helios_desktop.core.model.timestamps import NS
@@ -46,17 +46,17 @@ class Allowance:
         return max(1.0, self._spent / self.per_minute) * MINUTE_NS / NS
 
 
-def journal_bytes(applied: Iterable[RecordedObservation]) -> Counter[str]:
+def journal_bytes(applied: Iterable[RecordedObservation]) -> dict[str, int]:
     """Return what observations and their events add to a journal before compression, by the observer that causes it.
 
     The events of a tick are caused by the observers of their evidence.
     """
-    sizes = Counter[str]()
+    sizes: dict[str, int] = defaultdict(int)
     for recorded in applied:
         observation = recorded.observation
         sizes[observation.observer] += _LINE_BYTES + len(observation.text)
         for event in recorded.events:
-            for seen in () if is_periodic(event) else event.evidence or (observation,):
+            for seen in event.evidence or (() if event.type in PERIODIC_TYPES else (observation,)):
                 observer = seen.observer if observation.observer == MONITOR else observation.observer
                 sizes[observer] += _ROW_BYTES + min(len(seen.text), MAX_COPIED_CHARACTERS)
     return sizes

@@ -1,6 +1,7 @@
 """What a server reports is limited in the fold, whatever its source."""
 
 import json
+import re
 import shlex
 from collections.abc import Iterator
 from typing import Any, Final
@@ -79,7 +80,7 @@ def test_names_from_helios_cannot_forge_lines_and_keep_their_history() -> None:
     assert report.members.at_ns == 2 * NS
 
 
-@pytest.mark.parametrize("hostile", ["$(reboot)", "`reboot`", "a;reboot", "a'b", "a b"])
+@pytest.mark.parametrize("hostile", ["$(reboot)", "`reboot`", "a;reboot", "a'$(reboot)'", "a reboot"])
 def test_names_from_etcd_stay_one_word_in_the_commands_of_advice(hostile: str) -> None:
     cluster = PolledCluster()
     cluster.members[1] |= {"ID": hostile, "clientURLs": [f"http://{hostile}:1"]}
@@ -87,7 +88,8 @@ def test_names_from_etcd_stay_one_word_in_the_commands_of_advice(hostile: str) -
     cluster.run(2)
     commands = [step.command for cause in RULES for step in steps(cause, ["b"], "now", cluster.state)]
     assert f"etcdctl member remove {shlex.quote(hostile)}" in commands
-    assert [one for one in commands if hostile in one.replace(shlex.quote(hostile), "")] == []
+    unquoted = (re.sub("\"'\"|'[^']*'", "", command) for command in commands)
+    assert [rest for rest in unquoted if "reboot" in rest] == []
 
 
 def test_report_of_any_source_is_limited() -> None:
