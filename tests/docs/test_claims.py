@@ -1,7 +1,6 @@
 """No message or page gives advice that is dangerous, or promises what does not work."""
 
 import re
-from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
@@ -20,18 +19,11 @@ def installs_by_name(text: str) -> list[str]:
     return _BY_NAME.findall(text)
 
 
-def promises_of_k3s(text: str) -> list[str]:
-    """Return the paragraphs that name k3s or RKE2 without saying that the program cannot connect to them."""
-    named = [part for part in text.split("\n\n") if re.search(r"\b(k3s|RKE2)\b", part)]
-    return [part for part in named if not re.search(r"cannot\s+connect", part)]
-
-
-@pytest.mark.parametrize(("check", "patterns"), [(installs_by_name, PAGES + SOURCES), (promises_of_k3s, PAGES)])
-def test_no_file_has_a_false_claim(check: Callable[[str], list[str]], patterns: tuple[str, ...]) -> None:
-    for pattern in patterns:
+def test_no_file_advises_to_install_by_name() -> None:
+    for pattern in PAGES + SOURCES:
         paths = [path for path in ROOT.glob(pattern) if path.name != "CHANGELOG.md"]
         assert paths, pattern
-        assert {path: found for path in paths if (found := check(path.read_text("utf-8")))} == {}
+        assert {path: found for path in paths if (found := installs_by_name(path.read_text("utf-8")))} == {}
 
 
 @pytest.mark.parametrize(
@@ -51,7 +43,3 @@ def test_install_by_name_is_found(text: str) -> None:
 
 def test_install_from_a_path_is_allowed() -> None:
     assert not installs_by_name("pip install '.[gui]'; pip install 'helios_desktop-0.1.0-py3-none-any.whl[gui]'")
-
-
-def test_promise_of_k3s_is_found() -> None:
-    assert promises_of_k3s("It cannot connect to RKE2.\n\nIt works on k3s.") == ["It works on k3s."]

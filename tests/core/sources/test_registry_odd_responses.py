@@ -144,7 +144,7 @@ async def observe(rounds: list[dict[Any, str]]) -> tuple[list[Observation], dict
 
 
 USUAL: Final[dict[Any, str]] = {METRICS: "", **{call: json.dumps(body) for call, body in ETCD.items()}}
-responses = st.fixed_dictionaries({METRICS: metrics, **{call: odd(USUAL[call]) for call in ETCD}})
+responses = st.fixed_dictionaries({key: metrics if key == METRICS else odd(text) for key, text in USUAL.items()})
 
 
 @examples(50)

@@ -116,7 +116,7 @@ class _Protocol(H2Protocol):
             self._transport.abort()
 
 
-class Connection(Channel):
+class GrpcChannel(Channel):
     """It is opened once, and is not opened again after it was lost. `close` it in any case."""
 
     _stream: Stream

@@ -15,7 +15,7 @@ from grpclib.exceptions import GRPCError
 from helios_desktop.core.model.messages import MAX_MEMBERS
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.etcd.calls import Call
-from helios_desktop.core.sources.etcd.channel import Connection
+from helios_desktop.core.sources.etcd.channel import GrpcChannel
 from helios_desktop.core.sources.etcd.route import Route
 from helios_desktop.core.sources.failures import CallError, Failure
 from helios_desktop.core.sources.redaction import Redactor
@@ -51,7 +51,7 @@ class EtcdClient:
         self._redactor = Redactor(endpoint.credentials.password)
         self._token = ""
         self._next_login_s = 0.0
-        self._opening: asyncio.Task[Connection] | None = None
+        self._opening: asyncio.Task[GrpcChannel] | None = None
 
     async def close(self) -> None:
         """Close the connection. A later call opens a new one."""
@@ -121,20 +121,27 @@ class EtcdClient:
                 await self.close()
             raise CallError(Failure(Cause.TIMEOUT, f"{self._endpoint.address.name}: no response in time")) from None
 
-    async def _connect(self) -> Connection:
-        """Return the open connection, or a new one. A timeout of the caller does not end the attempt."""
+    async def _connect(self) -> GrpcChannel:
+        """Return the open connection, or a new one. A timeout of the caller does not end the attempt.
+
+        Its result then goes to the next call.
+        """
         opening = self._opening
-        if opening is not None and opening.done() and (opening.exception() or opening.result().is_lost):
+        if opening is not None and opening.done() and not opening.exception() and opening.result().is_lost:
             await self.close()
-        opening = self._opening = self._opening or asyncio.create_task(self._open(), name="connect to etcd")
+        opening = self._opening
+        if opening is None:
+            opening = self._opening = asyncio.create_task(self._open(), name="connect to etcd")
         await asyncio.wait({opening})
         if opening.cancelled():
             raise TimeoutError  # that of another call
+        if opening.exception() and self._opening is opening:
+            self._opening = None
         return opening.result()
 
-    async def _open(self) -> Connection:
+    async def _open(self) -> GrpcChannel:
         address = self._endpoint.address
-        connection = Connection(
+        connection = GrpcChannel(
             address.host_and_port.encode("ascii", "replace").decode(), is_encrypted=address.is_encrypted
         )
         try:
@@ -156,7 +163,7 @@ class EtcdClient:
         return Failure(Cause.SERVER_ERROR, detail)
 
 
-def _close_opened(opening: "asyncio.Task[Connection]") -> None:
+def _close_opened(opening: "asyncio.Task[GrpcChannel]") -> None:
     if not opening.cancelled() and opening.exception() is None:
         opening.result().close()
 

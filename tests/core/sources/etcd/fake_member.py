@@ -99,7 +99,7 @@ class FakeMember:
 
     async def _respond(self, call: Call, stream: Stream[Any, Any]) -> None:
         self.calls.append((call, MessageToDict(await stream.recv_message() or call.request())))
-        reply = self.reply(call, (stream.metadata or {}).get("token"))
+        reply = self.reply(call, stream.metadata and stream.metadata.get("token"))
         if reply is None:
             await asyncio.Event().wait()
         elif isinstance(reply, GRPCError):

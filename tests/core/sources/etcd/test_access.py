@@ -34,7 +34,9 @@ async def test_etcdctl_variables_are_read() -> None:
 def machine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """The root folder of a machine called node2, on which no port is open."""
     moved = [
-        Distribution(one.name, *(f"{tmp_path}{path}" for path in (one.ca_file, one.cert_file, one.key_file)), one.port)
+        Distribution(
+            one.name, f"{tmp_path}{one.ca_file}", f"{tmp_path}{one.cert_file}", f"{tmp_path}{one.key_file}", one.port
+        )
         for one in DISTRIBUTIONS
     ]
     monkeypatch.setattr(access, "DISTRIBUTIONS", moved)
