@@ -39,8 +39,9 @@ class Program:
         self._recording = self._log.with_suffix(".helios")
         self._began_ns = time.time_ns()
         command = lab.laptop.as_user(["helios-desktop", "record", source, f"--out={self._recording}"])
+        # In its own session, like a user's. Otherwise Linux gives it and the whole lab one share of the processor.
         if not has_terminal:
-            self.process = lab.spawn(LAPTOP, command, self._log.name)
+            self.process = lab.spawn(LAPTOP, ["setsid", *command], self._log.name)
             return
         self._keyboard, terminal = os.openpty()
         self.process = subprocess.Popen(

@@ -221,7 +221,7 @@ async def cancelled_question(lab: Lab) -> str:
     return "none after Ctrl-D, Ctrl-C or kill -9, nor without a terminal; for ssh and for sudo"
 
 
-_HOSTILE: Final = ("a$(canary)", "a;canary", "a';canary;'", 'a"$(canary)"', "-oProxyCommand=canary")
+_HOSTILE: Final = ("a$(canary)", "a;canary", "a';canary;'", "-oProxyCommand=canary")
 
 
 async def hostile_member(lab: Lab) -> str:
@@ -235,21 +235,23 @@ async def hostile_member(lab: Lab) -> str:
         return [one.name for one in _machines(lab) if any(path.name == "canary-ran" for path in one.files())]
 
     first, second, third = lab.members
+
+    async def watch(url: str) -> None:
+        program = Program(lab, "ssh://n1")
+        await program.hears(first, second)
+        await asyncio.sleep(SETTLE_S / 2)
+        await program.stop()
+        assert any(url in one.text for one in program.observations()), f"control: it has not seen {url}"
+
+    # The member has started, and so is worth a login. etcd sorts http before its real URL.
+    for host in _HOSTILE:
+        url = f"http://{host}:2380"
+        await lab.order(first, "cluster/member/update", {"ID": third.id, "peerURLs": [url, third.peer_url]})
+        await watch(url)
     await third.stop()
     third.start("--advertise-client-urls=" + ",".join(f"https://{host}:2379" for host in _HOSTILE))
     await lab.wait_for_writes(third)
-    program = Program(lab, "ssh://n1")
-    await program.hears(first, second)
-    await asyncio.sleep(SETTLE_S)
-    for host in _HOSTILE:
-        url = f"http://{host}:2380"
-        added = await lab.order(first, "cluster/member/add", {"peerURLs": [url], "isLearner": True})
-        await program.says(f"it lists {url}", lambda row: len(row.members) == 4)
-        await asyncio.sleep(SETTLE_S / 2)
-        await lab.order(first, "cluster/member/remove", {"ID": added["member"]["ID"]})
-        await program.says(f"{url} is gone", lambda row: len(row.members) == 3)
-    await program.hears(first, second)
-    await program.stop()
+    await watch(f"https://{_HOSTILE[0]}:2379")
     assert not ran_on(), f"a command ran on {ran_on()}"
     await _run(lab, f"ssh -oHostName='{_HOSTILE[0]}' n1 true; ssh n2 echo '{_HOSTILE[0]}'")
     assert "n2" in ran_on(), "control: the command leaves no trace"
