@@ -1,8 +1,10 @@
 """How the findings about members that are polled become incidents."""
 
 import pytest
+from msgspec.structs import replace
 
-from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.observation import Cause, Observation, Phase
 from tests.core.cluster.polled import PolledCluster
 
 
@@ -13,6 +15,17 @@ def test_transfer_is_an_incident_although_the_old_leader_has_another_problem() -
     cluster.change("abc", leader="b", term=3)
     cluster.run(20)
     assert [one.cause for one in cluster.incidents] == ["certificate", "leader_change"]
+
+
+def test_member_is_stopped_also_if_its_ssh_host_has_the_same_name() -> None:
+    class ByAlias(PolledCluster):
+        def see(self, observation: Observation) -> tuple[Event, ...]:
+            return super().see(replace(observation, observer=observation.observer.removesuffix(":1")))
+
+    cluster = ByAlias(size=1)
+    cluster.connect("a", Phase.BACKOFF, Cause.REFUSED)
+    cluster.run(8)
+    assert [(one.cause, one.nodes) for one in cluster.incidents] == [("stopped", ("a",))]
 
 
 def test_incident_names_the_new_leader_although_another_one_ended_just_before() -> None:
