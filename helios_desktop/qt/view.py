@@ -7,6 +7,7 @@ from PySide6.QtCore import QObject, Signal
 from helios_desktop.core.cluster.health import ClusterHealth, Health
 from helios_desktop.core.cluster.state import ClusterState, assess
 from helios_desktop.core.model.formatting import TimeStyle
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.recordings.replay import Replay
@@ -33,6 +34,10 @@ class ViewContext(QObject):
     """The view was paused or resumed."""
     node_changed = Signal()
     """The user opened or closed a node."""
+    incident_requested = Signal(object)
+    """Any part emits this with an `Incident` of the shown cluster, open or over, and the window shows it."""
+    incident_changed = Signal()
+    """The window shows another incident, or none."""
 
     def __init__(self, theme: Theme, times: TimeStyle) -> None:
         super().__init__()
@@ -42,6 +47,7 @@ class ViewContext(QObject):
         self._source: ClusterSource | None = None
         self._frozen: tuple[ClusterState, int] | None = None
         self._node: str | None = None
+        self._incident: Incident | None = None
 
     @property
     def source(self) -> ClusterSource | None:
@@ -87,6 +93,17 @@ class ViewContext(QObject):
         if node != self._node:
             self._node = node
             self.node_changed.emit()
+
+    @property
+    def incident(self) -> Incident | None:
+        """The incident that the window shows. Compare incidents by their `key`."""
+        return self._incident
+
+    def set_incident(self, incident: Incident | None) -> None:
+        """Say which incident the window shows. To open one, emit `incident_requested`."""
+        if incident != self._incident:
+            self._incident = incident
+            self.incident_changed.emit()
 
     @property
     def state(self) -> ClusterState:

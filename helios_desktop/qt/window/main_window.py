@@ -23,6 +23,7 @@ from PySide6.QtWidgets import (
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.saved_clusters import SavedClusterError
 from helios_desktop.core.model.formatting import TimeStyle
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.monitor.monitor import Monitor
@@ -195,6 +196,13 @@ class MainWindow(QMainWindow):
             self.show_cluster(alert.opened)
         else:
             self._go_to_event(alert.opened, alert.event)
+
+    def show_incident(self, incident: Incident) -> None:
+        """Show an incident of the shown cluster or recording. Parts of the window emit `view.incident_requested`."""
+        if incident.until_ns is not None:
+            self.history_controller.replay_controller.seek(incident.until_ns)
+        self.view.set_incident(incident)
+        self.panels.show_why()
 
     def show_cluster(self, opened: OpenCluster) -> None:
         """Show one of the open clusters."""
@@ -464,6 +472,7 @@ class MainWindow(QMainWindow):
         self._host.settings.changed.connect(self.settings_controller.show_mistakes)
         self.settings_controller.names_for = self._names_for
         self._host.settings.saved_clusters_changed.connect(self._list_saved_clusters)
+        self.view.incident_requested.connect(self.show_incident)
         header = self.panels.header
         header.pause.clicked.connect(
             lambda: self.go_live() if self.view.is_paused or self.view.is_replay else self.pause()
