@@ -117,8 +117,8 @@ class GraphActions:
         """Return the actions of the window."""
         selection = self._panel.selection
         for key, title in selection.titles.items():
-            is_on = partial(self._is_shown, key)
-            yield Action(f"graph.{key}", title, partial(self.toggle, key), MenuSection.GRAPHS, is_on=is_on)
+            is_on = partial(self._panel.is_shown, key)
+            yield Action(f"graph.{key}", title, partial(self._panel.toggle, key), MenuSection.GRAPHS, is_on=is_on)
         which = "The graph under the pointer, or the first one"
         actions: tuple[tuple[str, str, Callable[[], None], str, str], ...] = (
             ("copy", "Copy a graph as &data", self._copy_data, "", which),
@@ -153,13 +153,13 @@ class GraphActions:
         for key, title in self._panel.selection.titles.items():
             action = (metrics if key.startswith(METRIC) else menu).addAction(title.replace("&", "&&"))
             action.setCheckable(True)
-            action.setChecked(self._is_shown(key))
-            action.triggered.connect(partial(self.toggle, key))
+            action.setChecked(self._panel.is_shown(key))
+            action.triggered.connect(partial(self._panel.toggle, key))
         menu.addMenu(metrics).setEnabled(not metrics.isEmpty())
 
     def _add_graph_actions(self, menu: QMenu, graph: GraphRow) -> None:
         panel, key = self._panel, graph.definition.key
-        shown = self._shown_keys
+        shown = self._panel.shown_keys
         if key == LATENCY and panel.view.source is not None:
             self._add_sources(menu.addMenu("Latency of"))
         if key in shown:  # an open node has graphs of its own
@@ -190,30 +190,11 @@ class GraphActions:
 
     # Which graphs
 
-    @property
-    def _shown_keys(self) -> list[str]:
-        return [graph.definition.key for graph in self._panel.selection.shown(self._panel.wanted_graphs)]
-
-    def _is_shown(self, key: str) -> bool:
-        return key in self._shown_keys
-
-    def toggle(self, key: str) -> None:
-        """Show a graph, or hide it. The last one stays."""
-        shown = self._shown_keys
-        keys = [one for one in shown if one != key] if key in shown else [*shown, key]
-        if keys:
-            self._show(keys)
-
     def _move(self, key: str, by: int) -> None:
-        keys = self._shown_keys
+        keys = self._panel.shown_keys
         index = keys.index(key)
         keys.insert(index + by, keys.pop(index))
-        self._show(keys)
-
-    def _show(self, keys: list[str]) -> None:
-        self._panel.selection.show(keys)
-        self._panel.heights_changed.emit()
-        self._panel.redraw()
+        self._panel.show_graphs(keys)
 
     def _set_log(self, graph: GraphRow, is_log: bool) -> None:
         self._panel.selection.set_log(graph.definition.key, is_log)

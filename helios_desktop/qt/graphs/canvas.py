@@ -31,7 +31,7 @@ from helios_desktop.qt.graphs.definitions import (
     metric_graphs,
     standard_graphs,
 )
-from helios_desktop.qt.graphs.graph import GraphRow, Marker, VisibleData
+from helios_desktop.qt.graphs.graph import GraphRow, IncidentFocus, Marker, VisibleData
 from helios_desktop.qt.graphs.history import History, IncidentMark, OutageBand, Period, outage_bands, start_of
 from helios_desktop.qt.graphs.lanes import Lane, Lanes, blind_since_ns
 from helios_desktop.qt.graphs.painting import draw_marker, draw_text, text_width
@@ -87,11 +87,14 @@ class GraphSelection:
         """The titles by key, without the graphs that this source never has."""
         return {key: graph.definition.title for key, graph in self.graphs.items() if key not in self._missing}
 
-    def shown(self, default_count: int) -> list[GraphRow]:
+    def available(self, keys: Iterable[str]) -> list[str]:
+        """Return those of these graphs that the source has; if it has none, its latency and the commits."""
+        return [key for key in dict.fromkeys(keys) if key in self.titles] or [self.latency, COMMIT_RATE]
+
+    def shown(self, default_count: int) -> list[str]:
         """Return the selected graphs in their order, or `default_count` default graphs if none is selected."""
         known = [key for key in self._choice.shown if key in self.titles]
-        default = (self.latency, *_DEFAULT)[:default_count]
-        return [self.graphs[key] for key in known or default]
+        return known or [self.latency, *_DEFAULT][:default_count]
 
     def show(self, keys: Sequence[str]) -> None:
         """Show these graphs."""
@@ -136,6 +139,8 @@ class GraphCanvas(QWidget):
 
     heights_changed = Signal()
     plot_added = Signal()
+    updated = Signal()
+    """`data` is new, or other graphs are shown."""
 
     def __init__(self, view: ViewContext, settings: QSettings) -> None:
         super().__init__()
@@ -148,6 +153,9 @@ class GraphCanvas(QWidget):
         self.scale = TimeScale(0, NS, 1)
         self.marks: Sequence[tuple[IncidentMark, Marker]] = ()
         self.pointed_ns: int | None = None
+        self.focus: IncidentFocus | None = None
+        self.data = VisibleData((), self.scale, 0, view.state)
+        """What the graphs were last drawn from. `GraphRow.update` computes any other graph from it."""
         self._history = History(self.redraw)
         self._outages: Sequence[OutageBand] = ()
         self._max_graphs, self._graph_px = 2, 100
@@ -159,6 +167,50 @@ class GraphCanvas(QWidget):
         view.source_changed.connect(self._show_source)
         view.appearance_changed.connect(self.redraw)
         view.node_changed.connect(self._show_node)
+
+    # Which graphs
+
+    def show_incident(self, focus: IncidentFocus | None) -> None:
+        """Show the time range, the graphs and the marks of an incident; None for the user's own graphs again.
+
+        It lasts until the next call, also through the jumps of a replay.
+        """
+        self.focus = focus
+        self._select_focus()
+        self.heights_changed.emit()
+
+    def _select_focus(self) -> None:
+        if self.focus is None:
+            self.range.reset()
+        else:
+            self.range.select(*(at_ns / NS for at_ns in self.focus.range_ns))
+
+    @property
+    def shown_keys(self) -> list[str]:
+        """The keys of the graphs that the user or the incident selected, from top to bottom."""
+        if self.focus is not None:
+            return self.selection.available(self.focus.keys)
+        return self.selection.shown(4 if self.window().width() >= WIDE_PX else 2)
+
+    def is_shown(self, key: str) -> bool:
+        """Return whether this graph is selected. `selection.titles` has all keys."""
+        return key in self.shown_keys
+
+    def toggle(self, key: str) -> None:
+        """Add a graph below the others, or remove it. The last one stays."""
+        shown = self.shown_keys
+        keys = [one for one in shown if one != key] if key in shown else [*shown, key]
+        if keys:
+            self.show_graphs(keys)
+
+    def show_graphs(self, keys: Sequence[str]) -> None:
+        """Show these graphs. The choice is stored, unless it is about an incident."""
+        if self.focus is None:
+            self.selection.show(keys)
+        else:
+            self.focus = self.focus._replace(keys=keys)
+        self.heights_changed.emit()
+        self.redraw()
 
     # Layout
 
@@ -189,10 +241,10 @@ class GraphCanvas(QWidget):
 
     @property
     def _wanted(self) -> list[GraphRow]:
-        if self._follower is not None:
+        if self._follower is not None and self.focus is None:
             latency = self.selection.latency
             return [self.selection.graphs[key] for key in (LAG, PEER_LATENCY if latency == LATENCY else latency)]
-        return self.selection.shown(4 if self.window().width() >= WIDE_PX else 2)
+        return [self.selection.graphs[key] for key in self.shown_keys]
 
     def area_of(self, graph: GraphRow) -> QRectF:
         """Return where the plot of a graph is; the gutter is at its left."""
@@ -258,7 +310,7 @@ class GraphCanvas(QWidget):
         source = self.view.source
         self._history.open(None if source is None else source.history)
         self.pointed_ns = None
-        self.range.reset()
+        self._select_focus()
         self.redraw()
 
     def _show_node(self) -> None:
@@ -293,7 +345,7 @@ class GraphCanvas(QWidget):
         self._outages = [band for one in periods for band in outage_bands(one.state, one.since_ns, one.until_ns)]
         self.marks = list(self._find_markers(periods, view.theme))
         stopped = "no leader" if view.health.has_leader is False else "writes stopped"
-        data = VisibleData(
+        self.data = VisibleData(
             periods,
             self.scale,
             now_ns,
@@ -306,7 +358,7 @@ class GraphCanvas(QWidget):
         )
         explained: set[str] = set()
         for graph in self.graphs:
-            graph.update(data)
+            graph.update(self.data)
             if graph.absence and graph.absence in explained:
                 graph.absence = "No data"
             explained.add(graph.absence)
@@ -315,6 +367,7 @@ class GraphCanvas(QWidget):
             self.setAccessibleDescription(text)
         self._draw_lines()
         self.update()
+        self.updated.emit()
 
     def _find_markers(self, periods: Sequence[Period], theme: Theme) -> Iterator[tuple[IncidentMark, Marker]]:
         """Yield the visible incidents. One that is over is grey."""

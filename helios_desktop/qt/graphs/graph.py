@@ -11,6 +11,7 @@ from PySide6.QtGui import QColor, QFont, QPainter
 from helios_desktop.core.cluster.series import Sampled
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.formatting import age_text, split_unit
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.qt.graphs.definitions import COMMIT_RATE, GraphDefinition, GraphLine
 from helios_desktop.qt.graphs.history import OutageBand, Period
@@ -41,6 +42,21 @@ _FIGURE_GAP_PX: Final = 10
 _SPIKE: Final = 4.0
 """An old spike is cut off if it is this many times higher than nearly all other values."""
 _MIN_BAND_PX: Final = 4.0
+
+
+class IncidentFocus(NamedTuple):
+    """What the graphs show of one incident. Times are in epoch nanoseconds.
+
+    incident: its cause is written into the lanes of its members, and the gutter has the extreme value of its time
+    range_ns: the time range to show
+    keys:     the graphs from cause to effect. Those that the source does not have are left out
+    marks_ns: the times that get the numbers 1, 2, …
+    """
+
+    incident: Incident
+    range_ns: tuple[int, int]
+    keys: Sequence[str]
+    marks_ns: Sequence[int] = ()
 
 
 class VisibleData(NamedTuple):

@@ -398,15 +398,15 @@ def test_selected_graphs_are_remembered(
     panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions, settings: QSettings, qtbot: QtBot
 ) -> None:
     view.show(live.monitor)
-    actions.toggle("term")
-    actions.toggle("latency")
+    panel.toggle("term")
+    panel.toggle("latency")
     menu = actions.menu(graph(panel, "term"))
     next(action for action in menu.actions() if action.text() == "Move up").trigger()
     other = GraphsPanel(view, settings)
     qtbot.addWidget(other)
     assert [one.definition.key for one in other.graphs] == ["term", "commit_rate"]
-    actions.toggle("term")
-    actions.toggle("commit_rate")
+    panel.toggle("term")
+    panel.toggle("commit_rate")
     assert [one.definition.key for one in panel.graphs] == ["commit_rate"]
 
 
@@ -417,16 +417,16 @@ def test_unreadable_selection_is_ignored(view: ViewContext, settings: QSettings,
     assert [one.definition.key for one in made.graphs] == ["latency", "commit_rate"]
 
 
-def test_custom_metric_has_a_graph(panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions) -> None:
+def test_custom_metric_has_a_graph(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
     for second in range(4):
         go_on(live, 5)
         metrics = {"queue": {"type": "gauge", "value": 50}, "requests": {"type": "counter", "value": second * 100}}
         live.frame("node1", "custom_metrics", {"metrics": metrics})
     view.show(live.monitor)
     for key in ("metric:gauge:queue", "metric:counter:requests"):
-        actions.toggle(key)
-    actions.toggle("latency")
-    actions.toggle("commit_rate")
+        panel.toggle(key)
+    panel.toggle("latency")
+    panel.toggle("commit_rate")
     assert reading(panel, "metric:gauge:queue") == ("50", "")
     assert reading(panel, "metric:counter:requests") == ("20 /s", "")
     view.show(Story().monitor)
@@ -450,7 +450,7 @@ def test_menu_of_a_graph_selects_graphs_and_the_scale(
     for title in ("Term", "Logarithmic scale"):
         entries = actions.menu(graph(panel)).actions()
         next(entry for entry in entries if entry.text() == title).trigger()
-    assert "term" in [one.definition.key for one in panel.selection.shown(2)]
+    assert "term" in panel.shown_keys
     assert graph(panel).is_log
 
 

@@ -26,7 +26,7 @@ async def test_window_is_as_it_was_after_any_sequence_of_steps(
         lambda window: window.show_all_clusters(),
         lambda window: window.wall.toggle(),
         lambda window: window.commands["window.full"].trigger(),
-        lambda window: window.panels.graph_actions.toggle(rng.choice(["latency", "commit_rate", "term"])),
+        lambda window: window.panels.charts.toggle(rng.choice(["latency", "commit_rate", "term"])),
         lambda window: window.panels.charts.range.follow(rng.choice([300, 3_600])),
         lambda window: window.panels.side.open("why"),
     ]
@@ -47,5 +47,5 @@ async def test_window_is_as_it_was_after_any_sequence_of_steps(
 def look_of(window: MainWindow) -> tuple[bool, QSize, list[str], int]:
     """Return whether it fills the screen, its size, the graphs, and their range."""
     charts = window.panels.charts
-    graphs = [graph.definition.key for graph in charts.selection.shown(0)]
+    graphs = charts.selection.shown(0)
     return window.isFullScreen(), window.size(), graphs, charts.range.length_s

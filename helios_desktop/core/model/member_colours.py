@@ -1,0 +1,29 @@
+"""The colour of each member's line and name, the same in the window, the terminal and the report."""
+
+from collections.abc import Iterable
+from itertools import cycle
+from typing import Final, Literal, NamedTuple
+
+Stroke = Literal["solid", "dashed", "dotted"]
+
+
+class MemberColour(NamedTuple):
+    """A colour as `#rrggbb` for a dark and for a light background, and how the line is drawn."""
+
+    dark: str
+    light: str
+    stroke: Stroke
+
+
+_COLOURS: Final = (("#2fb3ae", "#087c80"), ("#c592f0", "#8a3fc7"), ("#b9e8a0", "#3f5c0c"))
+"""More colours could not be told from each other, or from those of the leader and of problems."""
+_STROKES: Final[tuple[Stroke, ...]] = ("solid", "dashed", "dotted")
+
+
+def member_colours(names: Iterable[str]) -> dict[str, MemberColour]:
+    """Return the colour of each member, by sorted name. Members 4 to 6 are dashed, 7 to 9 dotted; then it repeats.
+
+    names: also the members that were removed, so that the others keep their colours
+    """
+    colours = cycle(MemberColour(dark, light, stroke) for stroke in _STROKES for dark, light in _COLOURS)
+    return dict(zip(sorted(set(names)), colours, strict=False))

@@ -1,0 +1,9 @@
+from helios_desktop.core.model.member_colours import member_colours
+
+
+def test_nine_members_differ_in_colour_or_stroke_whatever_their_order() -> None:
+    names = [f"node{number}" for number in range(1, 10)]
+    colours = member_colours(reversed(names))
+    assert len(set(colours.values())) == len(names)
+    assert colours == member_colours(names)
+    assert colours["node4"] == colours["node1"]._replace(stroke="dashed")
