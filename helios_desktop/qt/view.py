@@ -1,5 +1,6 @@
 """The state that all parts of a window share: the shown cluster, whether it is paused, theme and time format."""
 
+from collections.abc import Iterable
 from typing import Final
 
 from PySide6.QtCore import QObject, Signal
@@ -8,8 +9,11 @@ from helios_desktop.core.cluster.health import ClusterHealth, Health
 from helios_desktop.core.cluster.state import ClusterState, assess
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.short_names import ShortNames, short_names
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.cluster_source import ClusterSource
+from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.wording.connection_text import connection_summary
@@ -34,6 +38,8 @@ class ViewContext(QObject):
     """The view was paused or resumed."""
     node_changed = Signal()
     """The user opened or closed a node."""
+    subscriptions_requested = Signal()
+    """The user clicked on "Turned off", which opens the subscriptions."""
     incident_requested = Signal(object)
     """Any part emits this with an `Incident` of the shown cluster, open or over, and the window shows it."""
     incident_changed = Signal()
@@ -111,6 +117,16 @@ class ViewContext(QObject):
         if self._frozen is not None:
             return self._frozen[0]
         return _EMPTY_STATE if self._source is None else self._source.state
+
+    @property
+    def names(self) -> ShortNames:
+        """The short names of the members."""
+        return short_names(self.state.members)
+
+    def subscribe(self, topics: Iterable[Topic], *, is_on: bool = True) -> None:
+        """Turn subscriptions of the live cluster on or off."""
+        if isinstance(self.live, Monitor):
+            self.live.subscribe(self.live.topics.union(topics) if is_on else self.live.topics.difference(topics))
 
     @property
     def now_ns(self) -> int:

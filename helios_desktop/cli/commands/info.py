@@ -100,7 +100,7 @@ def _read(path: Path, progress: Progress, *, checks_integrity: bool) -> Recordin
                 find_manifest(reader) if is_open else read_manifest(reader),
                 dict(sorted(counted.by_type.items())),
                 sessions,
-                [gap for state in states_of(reader, EVERYTHING) for gap in state.gaps],
+                [gap for state in states_of(reader, EVERYTHING) for gap in (*state.gaps, *state.off_spans)],
                 reader.notes(),
                 not is_open,
                 integrity_errors,

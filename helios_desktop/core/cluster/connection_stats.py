@@ -237,8 +237,6 @@ def gaps_after(
 ) -> tuple[Gaps, list[Gap]]:
     """Return all gaps after an observation, and those that it has ended."""
     now_ns = observation.received_ns
-    if reading.topics is not None:
-        return _gaps_after_subscription(state.gaps, before, after, observation)
     gaps, ended = state.gaps, None
     if before.phase is not after.phase and not (after.phase is Phase.LIVE and reading.may_resume):
         gaps, ended = _gaps_after_phase_change(state, before, after, observation)
@@ -267,22 +265,6 @@ def _gaps_after_phase_change(
     is_since_last = after.cause in {Cause.SILENT, Cause.SLEPT}
     since_ns = before.last_ns if is_since_last and before.last_ns is not None else now_ns
     return add_gap(gaps, Gap(after.name, "disconnected", since_ns)), None
-
-
-def _gaps_after_subscription(
-    gaps: Gaps, before: ObserverState, after: ObserverState, observation: Observation
-) -> tuple[Gaps, list[Gap]]:
-    """Open a gap for each topic that was turned off, and end the gaps of topics that were turned on."""
-    ended = []
-    for topic, known in after.topics.items():
-        if known.requested is before.topics[topic].requested:
-            continue
-        if known.requested:
-            gaps, gap = end_gap(gaps, observation.received_ns, after.name, "topic_off", topic)
-            ended += [gap] if gap is not None else []
-        else:
-            gaps = add_gap(gaps, Gap(after.name, "topic_off", observation.received_ns, topic=topic))
-    return gaps, ended
 
 
 def is_reported_down(observer: ObserverState) -> bool:

@@ -31,6 +31,7 @@ from helios_desktop.core.cluster.deduplicate import complete_pushes, fill_push, 
 from helios_desktop.core.cluster.membership import after_peer_change
 from helios_desktop.core.cluster.report_limits import limit_reading
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
+from helios_desktop.core.cluster.subscriptions import after_subscribe
 from helios_desktop.core.model.event import ConnectionEvent, Event
 from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.model.messages import MAX_MEMBERS, PUSHED, DecodedFrame, Malformed, PeerChange
@@ -89,6 +90,9 @@ def fold(state: ClusterState, observation: Observation) -> Step:
     gaps, ended = gaps_after(state, before, after, reading, observation)
     events += [gap_event(gap, _node_of(state, after), observation) for gap in ended]
     stepped = replace(state, observers={**state.observers, after.name: after}, gaps=gaps)
+    if reading.topics is not None:
+        stepped, switched = after_subscribe(stepped, reading.topics, observation)
+        events += switched
 
     pushed = None if reading.frame is None or reading.is_repeated else reading.frame.body
     if after.report is not before.report:

@@ -302,6 +302,7 @@ class ClusterState(Struct, frozen=True, gc=False):
     health:           the view, as of the last tick or the last change of a role. `assess` returns it
     term:             the highest term that any member has reported; `health.term` is the one to show
     leaderships, outages, gaps, blind_spans: oldest first, at most `MAX_SPANS` each; only the last ones can be open
+    off_spans:        when the user had turned topics off, oldest first; see `subscriptions.py`
     role_spans:       the latest roles of each member, oldest first, also of those that were removed lately
     changes:          what happened to members in the last minutes, oldest first
     pending_events:   the last events that another report may complete
@@ -321,6 +322,7 @@ class ClusterState(Struct, frozen=True, gc=False):
     leaderships: tuple[LeadershipSpan, ...] = ()
     outages: tuple[Outage, ...] = ()
     gaps: tuple[Gap, ...] = ()
+    off_spans: tuple[Gap, ...] = ()
     blind_spans: tuple[BlindSpan, ...] = ()
     role_spans: Mapping[str, tuple[RoleSpan, ...]] = MappingProxyType({})
     changes: tuple[MemberChange, ...] = ()

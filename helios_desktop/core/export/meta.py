@@ -69,7 +69,10 @@ def read_meta(opened: SourceReader, *, exported_at_ns: int, is_complete: bool = 
         exported_at_ns=exported_at_ns,
         filter=None if event_filter == EVERYTHING else event_filter,
         gaps=tuple(
-            gap for state in states for gap in state.gaps if _overlaps(event_filter, gap.since_ns, gap.until_ns or LAST)
+            gap
+            for state in states
+            for gap in (*state.gaps, *state.off_spans)
+            if _overlaps(event_filter, gap.since_ns, gap.until_ns or LAST)
         ),
         quality=merged_quality(states),
         dropped_events=source.dropped,
@@ -93,8 +96,11 @@ def states_of(reader: JournalReader, event_filter: EventFilter) -> list[ClusterS
             state = state_at(reader, run, last)
             chunk = reader.first_chunk("first_seq >= ?", run.first_seq)
             first_ns = 0 if chunk is None else chunk.first_ns
-            gaps = tuple(gap for gap in state.gaps if gap.until_ns is None or gap.until_ns >= first_ns)
-            states.append(replace(state, gaps=gaps))
+            gaps, off_spans = (
+                tuple(gap for gap in spans if gap.until_ns is None or gap.until_ns >= first_ns)
+                for spans in (state.gaps, state.off_spans)
+            )
+            states.append(replace(state, gaps=gaps, off_spans=off_spans))
     return states
 
 

@@ -17,7 +17,7 @@ from helios_desktop.core.model.messages import Body
 from helios_desktop.core.model.observation import Cause, ClockChange, Observation, Phase
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS, timestamp_or_none
-from helios_desktop.core.model.topics import Topic
+from helios_desktop.core.model.topics import TOPIC_NAMES, Topic
 
 
 def _with_term(text: str, term: int | None) -> str:
@@ -69,6 +69,9 @@ class ConnectionEvent(Struct, frozen=True, gc=False):
 class Gap(Struct, frozen=True, gc=False):
     """`gap`: a period in which data is missing, or may be. It is also part of the state while it lasts.
 
+    As the body of a `subscription` event, it is the period in which a topic is turned off.
+
+    observer: "" for all of them
     cause:    "disconnected", "lost" or "topic_off"
     until_ns: None while it lasts
     topic:    None if all topics are missing
@@ -83,7 +86,9 @@ class Gap(Struct, frozen=True, gc=False):
     topic: Topic | None = None
     lost: int | None = None
 
-    def summary(self, _event_type: str) -> str:
+    def summary(self, event_type: str) -> str:
+        if event_type == "subscription" and self.topic is not None:
+            return f"You turned {'off' if self.until_ns is None else 'on'} {TOPIC_NAMES[self.topic]}"
         duration = "" if self.until_ns is None else f" for {duration_text(self.until_ns - self.since_ns)}"
         if self.cause == "disconnected":
             return f"no connection{duration}" + (", no messages missed" if self.lost == 0 else "")

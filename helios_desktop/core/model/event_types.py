@@ -111,9 +111,15 @@ EVENT_TYPES: Final[dict[str, EventType]] = {
         "Sign in with other credentials, or ask for the admin role.",
         synonyms="login denied unauthorized",
     ),
+    "subscription": EventType(
+        Severity.NOTICE,
+        "A subscription was turned off or on. While it is off, its messages are not received or recorded. "
+        "The cluster is not affected. No action needed.",
+        synonyms="topic",
+    ),
     "gap": EventType(
         Severity.WARNING,
-        "Data is missing for this period: no connection, a subscription turned off, or dropped messages. "
+        "Data is missing for this period: no connection, or dropped messages. "
         "Graphs show a gap. For what happened, see the nodes' own logs up to {at}.",
         synonyms="missing dropped",
     ),

@@ -19,6 +19,17 @@ class Topic(StrEnum):
 ALL_TOPICS: Final = frozenset(Topic)
 """The topics of a client that has never sent a `subscribe` (guide, "Default Subscription")."""
 
+TOPIC_NAMES: Final = {
+    Topic.STATUS: "Status",
+    Topic.STATE_CHANGES: "State changes",
+    Topic.PEER_CHANGES: "Peer changes",
+    Topic.LATENCY: "Latency",
+    Topic.UPTIME: "Uptime",
+    Topic.SNAPSHOT: "Snapshots",
+    Topic.CUSTOM_METRICS: "Custom metrics",
+}
+"""The names for users, in the order in which they are listed."""
+
 TOPICS_BY_TYPE: Final = {
     "status": Topic.STATUS,
     "status_update": Topic.STATUS,

@@ -170,22 +170,10 @@ def test_unchanged_subscription_keeps_topics_confirmed() -> None:
     assert scene.observer("node1").topics[Topic.STATUS] is before
 
 
-def test_topic_that_is_off_is_a_gap() -> None:
-    scene = three_live()
-    assert scene.text("node1", subscribe_frame(ALL_TOPICS - {Topic.LATENCY}), Kind.SENT) == ()
-    since_ns = scene.now_ns
-    assert scene.state.gaps == (Gap("node1", "topic_off", since_ns, None, Topic.LATENCY),)
-    scene.wait(3)
-    (event,) = scene.text("node1", subscribe_frame(ALL_TOPICS), Kind.SENT)
-    gap = Gap("node1", "topic_off", since_ns, scene.now_ns, Topic.LATENCY)
-    assert (event.type, event.body, event.node) == ("gap", gap, "node1")
-    assert scene.state.gaps == (gap,)
-
-
 def test_unsubscribe_turns_all_topics_off() -> None:
     scene = three_live()
     scene.text("node1", UNSUBSCRIBE_FRAME, Kind.SENT)
-    assert {gap.topic for gap in scene.state.gaps} == set(Topic)
+    assert {gap.topic for gap in scene.state.off_spans} == set(Topic)
     assert not any(topic.requested for topic in scene.observer("node1").topics.values())
 
 

@@ -155,8 +155,8 @@ def test_late_message_does_not_confirm_a_topic_that_is_off() -> None:
     scene.text("node1", subscribe_frame(ALL_TOPICS - {Topic.CUSTOM_METRICS}), Kind.SENT)
     topic = scene.observer("node1").topics[Topic.CUSTOM_METRICS]
     assert (topic.requested, topic.is_confirmed, topic.count) == (False, False, 1)
-    assert scene.state.gaps[0] == Gap("node1", "topic_off", off_ns, topic=Topic.CUSTOM_METRICS)
-    assert scene.state.gaps[1].lost == 0
+    assert scene.state.off_spans == (Gap("", "topic_off", off_ns, topic=Topic.CUSTOM_METRICS),)
+    assert scene.state.gaps[0].lost == 0
 
 
 def test_dropped_messages_are_a_gap_with_their_number() -> None:

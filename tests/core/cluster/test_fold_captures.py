@@ -18,7 +18,7 @@ from helios_desktop.core.model.messages import PeerChange, Snapshot, StateChange
 from helios_desktop.core.model.report import Role
 from tests.core.cluster.scene import NS, START_S, Scene, captured, keep
 
-SILENT = frozenset({"status", "status_update", "pong", "connection", "latency", "uptime"})
+SILENT = frozenset({"status", "status_update", "pong", "subscription", "connection", "latency", "uptime"})
 LEADS = "ƒ leader_change node-3 is leader, term 1"
 IDLE = (Health.HEALTHY, Writes.IDLE)
 UNKNOWN_PEERS = (Health.UNKNOWN, Writes.IDLE)
@@ -87,7 +87,7 @@ SCENARIOS = {
         None,
         {**UNHEARD, "node-3": "unknown 1 126"},
         UNKNOWN,  # at the end, the client unsubscribed from `status`
-        [LEADS, *[ERROR] * 5, "ƒ gap custom_metrics was turned off", PUSHED_METRICS, ERROR, PUSHED_METRICS, ERROR],
+        [LEADS, *[ERROR] * 5, PUSHED_METRICS, ERROR, PUSHED_METRICS, ERROR],
     ),
     "subscribe_subset": Scenario(
         "node-3",

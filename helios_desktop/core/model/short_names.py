@@ -1,0 +1,79 @@
+"""Short names of members, for views that have no room for `ip-10-0-12-214.eu-west-1.compute.internal`.
+
+Commands, tooltips and exported data keep the full names.
+"""
+
+import re
+from collections.abc import Callable, Iterable
+from functools import lru_cache
+from itertools import takewhile
+from typing import Final
+
+_NUMERIC_END: Final = re.compile(r"\.\d+(:\d+)?$")
+"""An IP address or a version number has dots, but no domain."""
+
+
+class ShortNames:
+    """The names of the members of one cluster, without the domain that all of them share.
+
+    domain: what is dropped, such as `eu-west-1.compute.internal`; "" if they share none
+    """
+
+    def __init__(self, names: frozenset[str]) -> None:
+        self.domain = _shared_domain(names)
+        self._suffix = f".{self.domain}" if self.domain else ""
+        short = [self.of(name) for name in names]
+        self._prefix = _common_prefix(short) if len(short) > 1 else ""
+        self._in_text = re.compile(rf"(?<=[\w-]){re.escape(self._suffix)}(?![\w-]|\.\w)")
+
+    @property
+    def label(self) -> str:
+        """The domain as a view shows it once, such as `*.eu-west-1.compute.internal`; "" if there is none."""
+        return f"*{self._suffix}" if self.domain else ""
+
+    def of(self, name: str) -> str:
+        """Return the name without the domain. This also works for a former member."""
+        return name.removesuffix(self._suffix) or name
+
+    def shorten(self, text: str) -> str:
+        """Return a sentence with short names. Do not pass commands, which need the full ones."""
+        return self._in_text.sub("", text) if self.domain else text
+
+    def fit(self, name: str, fits: Callable[[str], bool]) -> str:
+        """Return the short name, cut with "…" until `fits` accepts it.
+
+        The prefix that all members share is cut first, and only then the end, so the first difference stays.
+        """
+        short = self.of(name)
+        if fits(short):
+            return short
+        shared = len(_common_prefix([self._prefix, short[:-1]]))
+        for start in range(2, shared + 1):
+            if fits(cut := f"…{short[start:]}"):
+                return cut
+        rest = f"…{short[shared:]}" if shared > 1 else short
+        return next((cut for end in range(len(rest) - 2, 2, -1) if fits(cut := f"{rest[:end]}…")), rest[:3])
+
+
+def short_names(names: Iterable[str]) -> ShortNames:
+    """Return the short names for all members of a cluster. The result is cached, so a view can ask at each paint."""
+    return _cached(frozenset(names))
+
+
+_cached: Final = lru_cache(maxsize=64)(ShortNames)
+
+
+def _shared_domain(names: frozenset[str]) -> str:
+    if not names or any(_NUMERIC_END.search(name) for name in names):
+        return ""
+    shared: list[str] = []
+    for labels in zip(*(reversed(name.split(".")[1:]) for name in names), strict=False):
+        if len(set(labels)) > 1:
+            break
+        shared.insert(0, labels[0])
+    return ".".join(shared)
+
+
+def _common_prefix(names: list[str]) -> str:
+    same = takewhile(lambda letters: len(set(letters)) == 1, zip(*names, strict=False))
+    return "".join(letters[0] for letters in same)
