@@ -280,14 +280,20 @@ def _failed(failure: ConnectionFailure) -> CommandResult:
 
 
 async def print_live(
-    monitor: Monitor, make_listener: Callable[[Output], Listener], for_s: float | None, *, out: TextIO, err: TextIO
+    monitor: Monitor,
+    make_listener: Callable[[Output], Listener],
+    for_s: float | None,
+    *,
+    out: TextIO,
+    err: TextIO,
+    on_connected: Callable[[], None] = lambda: None,
 ) -> int:
     """Run `monitor` with a listener that writes lines, and write a summary to `err` at the end.
 
     Returns the exit code. The command fails if the user must fix something before it can connect, or if there was
     no status within `for_s`.
     """
-    watch = Watch(monitor, partial(print_message, err))
+    watch = Watch(monitor, partial(print_message, err), on_connected)
     output = Output(out, watch.stop)
     counters = EventCounters(monitor)
     remove_listeners = [monitor.listen(make_listener(output)), monitor.listen(counters.count)]

@@ -99,6 +99,9 @@ def out(meaning: str) -> Decorator:
 recording: Final = click.argument("recording", type=FILE)
 json_lines: Final = click.option("--json", "as_json", is_flag=True, help="Print one JSON object per line.")
 json_object: Final = click.option("--json", "as_json", is_flag=True, help="Print one JSON object.")
+periodic: Final = click.option(
+    "--periodic", "has_periodic", is_flag=True, help="Include periodic messages, like status and latency."
+)
 notify: Final = click.option(
     "--notify", "notifies", is_flag=True, help="Send alerts to the webhook and the command in the settings."
 )

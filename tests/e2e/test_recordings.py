@@ -88,7 +88,7 @@ def test_recording_is_readable_after_a_kill(shell: Shell, tmp_path: Path) -> Non
     record = info_of(shell, path)
     assert not record["ended_well"]
     assert record["observations"] == kept
-    lines = shell.run("tail", str(path), "--json").stdout.splitlines()
+    lines = shell.run("tail", str(path), "--json", "--periodic").stdout.splitlines()
     assert len(lines) == record["events"] > 0
     whole = tmp_path / "b.helios"
     assert shell.run("trim", str(path), "--last", "1d", "--out", str(whole)).returncode == 0
@@ -108,7 +108,7 @@ def test_full_disk_is_reported_and_the_recording_is_readable(shell: Shell, tmp_p
     assert "not recording: " in done.stderr
     assert "could not be saved" in done.stderr.splitlines()[-1]
     record = info_of(shell, path)
-    assert record["events"] == len(shell.run("tail", str(path)).stdout.splitlines()) > 0
+    assert record["events"] == len(shell.run("tail", str(path), "--periodic").stdout.splitlines()) > 0
 
 
 def test_new_files_are_private_with_any_umask(shell: Shell, tmp_path: Path) -> None:

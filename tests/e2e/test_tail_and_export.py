@@ -18,7 +18,7 @@ def test_tail_of_the_demo_has_events_of_all_nodes(shell: Shell) -> None:
     def is_complete(output: str) -> bool:
         return all(f'"reported_by":"{node}"' in output for node in NODES) and '"type":"latency"' in output
 
-    done = shell.run_for(3, "tail", "--demo", "--seed", "1", "--json", until=is_complete)
+    done = shell.run_for(3, "tail", "--demo", "--seed", "1", "--json", "--periodic", until=is_complete)
     assert done.returncode == 0, done.stderr
     records = [json.loads(line) for line in done.stdout.splitlines()]
     keys = {"type", "severity", "node", "timestamp", "received_at", "reported_by", "summary", "data"}
@@ -37,7 +37,7 @@ def test_tail_of_the_demo_has_events_of_all_nodes(shell: Shell) -> None:
 
 def test_tail_of_a_gateway_with_password(shell: Shell, gateway: str) -> None:
     shell.environment = ADMIN
-    done = shell.run_for(2, "tail", gateway, "--user", "admin")
+    done = shell.run_for(2, "tail", gateway, "--user", "admin", "--periodic")
     assert done.returncode == 0, done.stderr
     lines = done.stdout.splitlines()
     assert "\x1b" not in done.stdout
@@ -47,7 +47,7 @@ def test_tail_of_a_gateway_with_password(shell: Shell, gateway: str) -> None:
 
 
 def test_ctrl_c_stops_tail_with_a_summary(shell: Shell) -> None:
-    with shell.start("tail", "--demo", "--json") as process:
+    with shell.start("tail", "--demo", "--json", "--periodic") as process:
         line = process.stdout.readline()
         while '"type":"status"' not in line:
             line = process.stdout.readline()
@@ -60,7 +60,7 @@ def test_ctrl_c_stops_tail_with_a_summary(shell: Shell) -> None:
 
 
 def test_closed_pipe_is_not_an_error(shell: Shell) -> None:
-    with shell.start("tail", "--demo") as process:
+    with shell.start("tail", "--demo", "--periodic") as process:
         assert "connection" in process.stdout.readline()
         process.stdout.close()
         assert process.wait(timeout=60) == 0

@@ -76,7 +76,7 @@ def observations_in(path: Path) -> int:
 
 def test_commands_write_no_control_characters_from_clusters(shell: Shell, hostile_gateway: str, tmp_path: Path) -> None:
     shell.environment["HELIOS_TOKEN"] = "token"
-    with shell.start("tail", hostile_gateway) as process:
+    with shell.start("tail", hostile_gateway, "--periodic") as process:
         output = "".join(iter(lambda: "" if "malformed" in (line := process.stdout.readline()) else line, ""))
         process.send_signal(signal.SIGTERM)
         output += "".join(process.communicate(timeout=DEADLINE_S))
@@ -95,8 +95,8 @@ def test_commands_write_no_control_characters_from_clusters(shell: Shell, hostil
     assert CONTROL.findall(output) == []
 
     commands = [
-        (("tail", path), 0),
-        (("tail", path, "--json"), 0),
+        (("tail", path, "--periodic"), 0),
+        (("tail", path, "--json", "--periodic"), 0),
         (("tail", path, "--type", HOSTILE), 0),
         (("info", path), 0),
         (("changes", path, "--since", "-1s"), 0),

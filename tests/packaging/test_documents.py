@@ -71,7 +71,7 @@ def shell(name: str, folder: Path, script: str, *arguments: str) -> list[str]:
 def test_each_command_has_a_man_page_with_all_options() -> None:
     pages = documents.man_pages("1.0", "2026-01-01")
     assert {f"{DESKTOP}.1", f"{DESKTOP}-tail.1", f"{GATEWAY}.1", f"{GATEWAY}-user-add.1"} <= set(pages)
-    assert "changes-only" in pages[f"{DESKTOP}-tail.1"].replace("\\-", "-")
+    assert "tls-server-name" in pages[f"{DESKTOP}-tail.1"].replace("\\-", "-")
     for context in commands():
         page = pages[f"{context.command_path.replace(' ', '-')}.1"].replace("\\-", "-")
         for option in context.command.params:

@@ -16,7 +16,7 @@ from helios_desktop.cli import time_options
 from helios_desktop.cli.event_lines import line_formatter, line_stream, raw_line, warn_of_unknown_types
 from helios_desktop.cli.exit_codes import CommandError, CommandResult, ExitCode, StopReason
 from helios_desktop.cli.live_cluster import Listener, open_cluster, print_live
-from helios_desktop.cli.output import Output, has_colours, print_ending
+from helios_desktop.cli.output import Output, has_colours, print_ending, print_message
 from helios_desktop.cli.recordings import resolve_range
 from helios_desktop.cli.signals import caught_signals
 from helios_desktop.cli.source_options import GivenSource, source_argument
@@ -25,7 +25,7 @@ from helios_desktop.core.export.event_source import EVERYTHING, EventSource, Sou
 from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.model.event_types import PERIODIC_TYPES, Severity
+from helios_desktop.core.model.event_types import PERIODIC_LEFT_OUT, PERIODIC_TYPES, Severity
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.time_arguments import Instant
@@ -52,7 +52,9 @@ class TailOptions:
 
 @shared.command("tail")
 @shared.json_lines
-@click.option("--raw", "is_raw", is_flag=True, help="Print only the received messages, unchanged.")
+@click.option(
+    "--raw", "is_raw", is_flag=True, help="Print only the received messages, unchanged, also the periodic ones."
+)
 @shared.types
 @click.option(
     "--node",
@@ -66,7 +68,7 @@ class TailOptions:
     type=click.Choice([one.name.lower() for one in Severity]),
     help="Only events of this severity and above.",
 )
-@click.option("--changes-only", is_flag=True, help="No periodic messages, like status and latency.")
+@shared.periodic
 @time_options.for_s("Exit after S seconds, or a time like 30m or 1h30m.")
 @shared.notify
 @time_options.since_until
@@ -79,7 +81,7 @@ async def command(
     types: frozenset[str] | None,
     node_names: frozenset[str] | None,
     severity: str | None,
-    changes_only: bool,
+    has_periodic: bool,
     for_s: float | None,
     notifies: bool,
     since: Instant | None,
@@ -90,9 +92,11 @@ async def command(
         raise click.UsageError("use either --json or --raw, not both.")
     if notifies and source.recording is not None:
         raise click.UsageError("--notify works only with a live cluster.")
+    # Periodic messages are of the lowest severity, so a higher one leaves them out anyway.
+    hides_periodic = not (has_periodic or is_raw) and types is None and severity in (None, "info")
     events = EventFilter(
         types=types,
-        hidden_types=PERIODIC_TYPES if changes_only else frozenset(),
+        hidden_types=PERIODIC_TYPES if hides_periodic else frozenset(),
         severities=None
         if severity is None
         else frozenset(one for one in Severity if one >= Severity[severity.upper()]),
@@ -121,7 +125,14 @@ async def tail(monitor: Monitor, options: TailOptions, *, out: TextIO, err: Text
         options.for_s,
         out=line_stream(out, as_json=options.as_json, colour=colour, is_raw=options.is_raw),
         err=err,
+        # Not at the start, so that a failed connection is the only message.
+        on_connected=partial(_say_what_is_left_out, options, err),
     )
+
+
+def _say_what_is_left_out(options: TailOptions, err: TextIO) -> None:
+    if options.events.hidden_types:
+        print_message(err, f"{PERIODIC_LEFT_OUT} To see them, add --periodic.")
 
 
 def _event_listener(output: Output, format_line: Callable[[Event], str], events: EventFilter) -> Listener:
@@ -174,6 +185,8 @@ async def tail_recording(path: Path, options: TailOptions, *, out: TextIO, err: 
     if result.error is not None:
         raise result.error
     print_ending(err, result)
+    if not stopped:
+        _say_what_is_left_out(options, err)
     return result.code
 
 

@@ -231,6 +231,8 @@ _UNKNOWN_TYPE: Final = EventType(
 )
 PERIODIC_TYPES: Final = frozenset({"status", "status_update", "latency", "uptime", "custom_metrics", "pong"})
 """Messages that arrive regularly, whether anything has changed or not."""
+PERIODIC_LEFT_OUT: Final = "Periodic messages, like status and latency, are left out."
+"""What `tail` and the exports say if they leave them out."""
 
 
 def severity_of(event_type: str) -> Severity:

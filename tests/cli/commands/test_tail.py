@@ -53,6 +53,13 @@ async def test_summary_names_the_last_leader_if_the_connection_is_lost(out: Outp
     assert "is leader" not in err.getvalue()
 
 
+async def test_tail_says_once_that_it_leaves_out_periodic_messages(out: OutputStream, err: OutputStream) -> None:
+    monitor = monitor_of(phase(Phase.LIVE), STATUS, PONG, STATUS)
+    await run(monitor, out, err, events=EventFilter(hidden_types=PERIODIC_TYPES))
+    assert "pong" not in out.getvalue()
+    assert err.getvalue().count("are left out. To see them, add --periodic.") == 1
+
+
 async def test_tail_json_has_one_object_per_line(out: OutputStream, err: OutputStream) -> None:
     await run(monitor_of(phase(Phase.LIVE), STATUS), out, err, as_json=True)
     records = [json.loads(line) for line in out.getvalue().splitlines()]
