@@ -145,7 +145,7 @@ _OPTIONS: Final = combined(
         click.option(
             "--speed", metavar="X", type=number(float, 1, 50), help="Simulated seconds per second (default: 1)."
         ),
-        click.option("--no-faults", "is_calm", is_flag=True, help="Do not inject random faults into the demo."),
+        click.option("--random-faults", "has_random_faults", is_flag=True, help="Inject random faults into the demo."),
     ]
 )
 
@@ -173,7 +173,7 @@ def _with_source(callback: Callback, check: Callable[[GivenSource], None], expla
                 raise click.UsageError("use either SOURCE or --endpoints, not both.")
             name, connect = None, etcd_endpoints(endpoints)
         access = {one.name: values.pop(one.name) for one in fields(SourceOptions) if one.name != "name"}
-        demo = {one.name: values.pop(one.name) for one in fields(DemoOptions)}
+        demo = {one.name: values.pop(one.name) for one in fields(DemoOptions) if one.name != "has_past"}
         given = {key: value for key, value in demo.items() if value is not None and value is not False}
         source = _source(name, connect, SourceOptions(**access), DemoOptions(**given) if given else None)
         check(source)
@@ -199,7 +199,7 @@ def _source(argument: str | None, connect: str | None, access: SourceOptions, de
     if access.is_demo:
         raise click.UsageError("use either --demo or another source, not both.")
     if demo is not None:
-        raise click.UsageError("--nodes, --seed, --speed and --no-faults work only with --demo.")
+        raise click.UsageError("--nodes, --seed, --speed and --random-faults work only with --demo.")
     has_access = access != SourceOptions()
     if is_link(name):
         if has_access:

@@ -32,6 +32,19 @@ class NodeEvent:
     node: str
     body: StateChange | PeerChange | Snapshot | dict[str, Metric]
 
+    @property
+    def message_type(self) -> str:
+        """The `type` of the message."""
+        match self.body:
+            case StateChange():
+                return "state_change"
+            case PeerChange():
+                return "peer_change"
+            case Snapshot():
+                return "snapshot"
+            case dict():
+                return "custom_metrics"
+
 
 @dataclass(frozen=True, slots=True)
 class NodeStopped:

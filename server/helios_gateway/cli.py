@@ -29,7 +29,7 @@ _KEYS: Final[Mapping[str, "KeyPath"]] = {
     "nodes": ("cluster", "nodes"),
     "seed": ("cluster", "seed"),
     "speed": ("cluster", "speed"),
-    "no_faults": ("cluster", "no_faults"),
+    "random_faults": ("cluster", "random_faults"),
 }
 """The configuration key that each option overrides."""
 
@@ -82,7 +82,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
 )
 @click.option("--seed", type=int, metavar="N", help="Random seed, for a reproducible cluster.")
 @click.option("--speed", type=float, metavar="X", help="Simulated seconds per second, 1 to 50 (default: 1).")
-@click.option("--no-faults", is_flag=True, help="Do not inject random faults.")
+@click.option("--random-faults", is_flag=True, help="Inject random faults into the simulated cluster.")
 @click.option(
     "--allow-origin",
     multiple=True,

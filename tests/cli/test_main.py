@@ -84,6 +84,9 @@ def passed(monkeypatch: pytest.MonkeyPatch) -> Passed:
     return run
 
 
+WITH_PAST = DemoOptions(has_past=True)
+
+
 @pytest.fixture
 def started(monkeypatch: pytest.MonkeyPatch) -> Callable[[str], desktop.StartOptions]:
     """Return a function that runs a line, and returns how the window would start."""
@@ -106,15 +109,18 @@ def started(monkeypatch: pytest.MonkeyPatch) -> Callable[[str], desktop.StartOpt
 @pytest.mark.parametrize(
     ("line", "wanted"),
     [
-        ("", OpenRequest()),
-        ("--demo", OpenRequest(SourceOptions(is_demo=True))),
-        ("--nodes 5 --seed 0 --speed 10 --no-faults", OpenRequest(demo=DemoOptions(5, 0, 10.0, is_calm=True))),
-        ("Production --user ops", OpenRequest(SourceOptions(name="Production", username="ops"))),
-        ("--connect tail", OpenRequest(SourceOptions(name="tail"))),
-        ("--connect=-odd", OpenRequest(SourceOptions(name="-odd"))),
-        ("helios://gw:8443", OpenRequest(link="helios://gw:8443")),
-        ("file:///home/ada/a%20night.helios", OpenRequest(recording=Path("/home/ada/a night.helios"))),
-        ("replay x.db", OpenRequest(recording=Path("x.db"))),
+        ("", OpenRequest(demo=WITH_PAST)),
+        ("--demo", OpenRequest(SourceOptions(is_demo=True), demo=WITH_PAST)),
+        (
+            "--nodes 5 --seed 0 --speed 10 --random-faults",
+            OpenRequest(demo=DemoOptions(5, 0, 10.0, has_random_faults=True, has_past=True)),
+        ),
+        ("Production --user ops", OpenRequest(SourceOptions(name="Production", username="ops"), demo=WITH_PAST)),
+        ("--connect tail", OpenRequest(SourceOptions(name="tail"), demo=WITH_PAST)),
+        ("--connect=-odd", OpenRequest(SourceOptions(name="-odd"), demo=WITH_PAST)),
+        ("helios://gw:8443", OpenRequest(link="helios://gw:8443", demo=WITH_PAST)),
+        ("file:///home/ada/a%20night.helios", OpenRequest(recording=Path("/home/ada/a night.helios"), demo=WITH_PAST)),
+        ("replay x.db", OpenRequest(recording=Path("x.db"), demo=WITH_PAST)),
     ],
 )
 def test_what_the_window_opens(line: str, wanted: OpenRequest, started: Callable[[str], desktop.StartOptions]) -> None:
@@ -132,9 +138,9 @@ def test_helios_suffix_or_existing_file_is_a_recording(started: Callable[[str], 
     Path("prod").write_text("any file")
     Path("localhost").mkdir()
     for name in ("absent.helios", "prod"):
-        assert started(name).request == OpenRequest(recording=Path(name))
+        assert started(name).request == OpenRequest(recording=Path(name), demo=WITH_PAST)
     for line in ("localhost", "--connect prod", "http://prod.helios", "prod:8080", "n" * 5000):
-        assert started(line).request == OpenRequest(SourceOptions(name=line.split()[-1]))
+        assert started(line).request == OpenRequest(SourceOptions(name=line.split()[-1]), demo=WITH_PAST)
 
 
 @pytest.mark.parametrize(
@@ -214,7 +220,7 @@ def test_password_and_token_are_removed_from_the_environment(passed: Passed, mon
         "tail --demo --nodes 10",
         "tail --demo --nodes x",
         "tail --demo --speed 51",
-        "tail localhost:8080 --no-faults",
+        "tail localhost:8080 --random-faults",
         "tail localhost:8080 --seed 4",
         "tail --demo --user ops",
         "--size 100x100",
@@ -256,7 +262,7 @@ def test_password_and_token_are_removed_from_the_environment(passed: Passed, mon
         "changes a",
         "export a.helios --out --utc",
         "tail a.helios --type --json",
-        "--demo --screenshot --no-faults",
+        "--demo --screenshot --random-faults",
         "changes --since -3m",
     ],
 )

@@ -169,14 +169,14 @@ def _gateway(*arguments: str) -> Iterator[str]:
 @pytest.fixture(scope="module")
 def gateway() -> Iterator[str]:
     """The address of a `helios-gateway` with the demo's accounts."""
-    with _gateway("--seed", "7", "--no-faults") as url:
+    with _gateway("--seed", "7") as url:
         yield url
 
 
 @pytest.fixture
 def own_gateway() -> Iterator[str]:
     """The address of a `helios-gateway` that the test may break."""
-    with _gateway("--seed", "7", "--no-faults") as url:
+    with _gateway("--seed", "7") as url:
         yield url
 
 

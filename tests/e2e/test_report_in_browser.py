@@ -64,7 +64,7 @@ class Demo:
 async def record_an_election(path: Path) -> str:
     """Record the demo until its leader was stopped, replaced and started again. Return the name of that node."""
     now = make_clock()
-    async with embedded_gateway(seed=11, speed=10, is_calm=True) as gateway:
+    async with embedded_gateway(seed=11, speed=10) as gateway:
         recorder = Recorder(path, RecorderRun(now(), "0.1.0", FOLD_VERSION, {"cluster": "Demo", "environment": "DEMO"}))
         await recorder.open()
         credentials = Credentials(gateway.username, gateway.password)

@@ -53,7 +53,7 @@ def logs(shell: Shell) -> list[str]:
 
 
 def test_a_second_start_opens_its_cluster_in_the_first_instance(shell: Shell, data: Path) -> None:
-    with running(shell, "--demo", "--no-faults") as first:
+    with running(shell, "--demo") as first:
         wait_until(lambda: has_demo(data))
         second = shell.run("http://127.0.0.1:9")
         assert (second.returncode, second.stdout, second.stderr) == (0, "", PASSED_ON)
@@ -66,7 +66,7 @@ def test_a_start_without_response_from_the_first_instance_is_normal(shell: Shell
     with running(shell) as first:
         wait_until(lambda: has_socket(data))
         first.send_signal(signal.SIGSTOP)
-        with running(shell, "--demo", "--no-faults") as second:
+        with running(shell, "--demo") as second:
             wait_until(lambda: has_demo(data))
             assert second.poll() is None
 
@@ -75,6 +75,6 @@ def test_a_stale_socket_of_a_killed_instance_is_replaced(shell: Shell, data: Pat
     with running(shell):
         wait_until(lambda: has_socket(data))
     assert has_socket(data)
-    with running(shell, "--demo", "--no-faults"):
+    with running(shell, "--demo"):
         wait_until(lambda: has_demo(data))
         assert shell.run().stderr == PASSED_ON

@@ -113,7 +113,7 @@ async def test_embedded_gateway_has_a_random_password_and_leaves_no_task() -> No
     before = asyncio.all_tasks()
     passwords = set()
     for _ in range(2):
-        async with embedded_gateway(nodes=2, seed=5, is_calm=True) as embedded, aiohttp.ClientSession() as http:
+        async with embedded_gateway(nodes=2, seed=5) as embedded, aiohttp.ClientSession() as http:
             passwords.add(embedded.password)
             assert embedded.members() == ("node1", "node2")
             assert embedded.password not in repr(embedded)

@@ -6,6 +6,7 @@ import os
 import re
 import sys
 from collections.abc import Coroutine, Iterable
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
@@ -97,6 +98,8 @@ def open_window(
         raise click.UsageError("--after and --size work only with --screenshot FILE.")
     if screenshot is not None and not source.is_given:
         raise click.UsageError("--screenshot needs a source: use --demo, a URL or the name of a saved cluster.")
+    # The other commands print what happens from now on, and need no past.
+    source = replace(source, demo=replace(source.demo, has_past=True))
     is_offscreen = screenshot is not None or not has_display()
     if is_offscreen and screenshot is None and not or_terminal:
         return _without_display(source)

@@ -1,7 +1,7 @@
 """How to connect to a cluster: addresses, credentials and trusted certificates; and how much of it to record."""
 
 import math
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Final, Protocol
@@ -10,6 +10,7 @@ from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings import RecordingSettings
 from helios_desktop.core.journal.retention import DAY_S, GIB, RetentionLimits
+from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.core.sources.address import Address, AddressError
 from helios_desktop.core.sources.address_parser import parse_addresses
@@ -19,6 +20,13 @@ from helios_desktop.core.sources.source import Ask, Endpoint
 from helios_desktop.core.sources.tls import Tls
 
 _UNLIMITED_BYTES: Final = 2**62
+
+
+class Past(Protocol):
+    """What happened in the demo from `since_ns` until now. Only the first monitor gets its observations."""
+
+    since_ns: int
+    observations: Iterator[Observation]
 
 
 @dataclass(frozen=True)
@@ -37,6 +45,7 @@ class ClusterConfig:
     saved_id:            the ID of the saved cluster, "" for none
     metrics_port:        where the members have their metrics, 0 to try the usual ports
     ask:                 asks the user for what SSH needs; None if there is no user
+    past:                what a monitor begins with
     """
 
     name: str
@@ -54,6 +63,7 @@ class ClusterConfig:
     saved_id: str = ""
     metrics_port: int = 0
     ask: Ask | None = field(default=None, compare=False)
+    past: Past | None = field(default=None, compare=False)
 
     @property
     def address(self) -> Address:

@@ -77,6 +77,7 @@ from helios_desktop.core.system.tasks import error_name, keep_running, run_until
 TICK_OFFSET_NS: Final = 3 * NS // 10
 """A tick comes this long after the sessions have polled, when the responses have arrived."""
 _PHASES_NS: Final = 2 * NS
+_CONNECTING: Final = frozenset({Phase.AUTHENTICATING, Phase.CONNECTING, Phase.SYNCING})
 MAX_BATCH: Final = 64
 """Maximum number of frames in a batch. Batches help the window to keep up with 5 000 frames per second."""
 CLOCK_JUMP_NS: Final = 2 * NS
@@ -135,7 +136,7 @@ class Monitor:
         self._min_time_ns = 0
         """No observation gets an earlier time, since time never goes back within a run."""
         self._projection = (
-            blank_projection(now_ns())
+            blank_projection(now_ns() if config.past is None else config.past.since_ns)
             if recorder is None
             else blank_projection(recorder.started_ns, recorder.first_event)
         )
@@ -176,6 +177,12 @@ class Monitor:
         # A tuple that is replaced, because a listener may be removed while all are called.
         self._listeners: tuple[Listener, ...] = ()
         self._jump_listeners: list[Callable[[], None]] = []
+        if config.past is not None:
+            # There are no listeners yet, so the past raises no alert.
+            for observation in config.past.observations:
+                self._apply(observation)
+        self._continued = set(self.state.observers)
+        """The observers of the past whose session is still connecting. It takes over unnoticed, unless it fails."""
 
     def now_ns(self) -> int:
         """Return the time by this machine's clock, as of the last tick."""
@@ -454,6 +461,10 @@ class Monitor:
 
     def _on_observation(self, observation: Observation) -> None:
         """Queue an observation. Frames wait until the end of this turn of the event loop, since batches are faster."""
+        if observation.kind is Kind.CONNECTION and observation.observer in self._continued:
+            if connection_change(observation).phase in _CONNECTING:
+                return
+            self._continued.remove(observation.observer)
         if self._clock_shift_ns:
             observation = self._with_wall_time(observation)
         if self._is_relayed and observation.kind is not Kind.TICK:

@@ -29,13 +29,13 @@ from helios_desktop.core.system.version import program_version
 
 
 def describe_run(config: ClusterConfig, now_ns: int) -> RecorderRun:
-    """Return the description of a recording session that starts now."""
+    """Return the description of a recording session that starts now, or with the past of the demo."""
     about = {
         "cluster": config.name,
         "environment": config.environment,
         "sources": "\n".join(str(address) for address in config.addresses),
     }
-    return RecorderRun(now_ns, program_version(), FOLD_VERSION, about)
+    return RecorderRun(now_ns if config.past is None else config.past.since_ns, program_version(), FOLD_VERSION, about)
 
 
 KEPT_DEMOS: Final = 3

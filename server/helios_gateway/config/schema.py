@@ -74,7 +74,7 @@ class ClusterSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
         setting_info("Random seed, for a reproducible cluster", "By default another one at each start.", example="1"),
     ] = None
     speed: Annotated[float, Meta(ge=1, le=50), setting_info("Simulated seconds per second")] = 1.0
-    no_faults: Annotated[bool, setting_info("Do not inject random faults")] = False
+    random_faults: Annotated[bool, setting_info("Inject random faults into the simulated cluster")] = False
 
 
 class AccountSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):

@@ -2,7 +2,7 @@
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 from typing import TYPE_CHECKING
 
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
@@ -17,14 +17,16 @@ if TYPE_CHECKING:
 class DemoOptions:
     """The cluster that `--demo` starts.
 
-    speed:   simulated seconds per second
-    is_calm: do not inject random faults
+    seed:     None for a random one
+    speed:    simulated seconds per second, 1 to 50
+    has_past: begin ten minutes ago. The cluster then waits for the first monitor, which observes them
     """
 
     nodes: int = 3
     seed: int | None = None
     speed: float = 1.0
-    is_calm: bool = False
+    has_random_faults: bool = False
+    has_past: bool = False
 
 
 @dataclass(frozen=True)
@@ -43,6 +45,7 @@ class DemoCluster:
             environment="DEMO",
             follows_members=True,
             first_members=self.gateway.members(),
+            past=self.gateway.past,
         )
 
 
@@ -53,9 +56,7 @@ async def demo_cluster(options: DemoOptions) -> AsyncIterator[DemoCluster]:
     from helios_gateway.demo.embedded_gateway import embedded_gateway  # noqa: PLC0415 - see above
     from helios_gateway.demo.fault_client import DemoClient  # noqa: PLC0415 - see above
 
-    async with embedded_gateway(
-        nodes=options.nodes, seed=options.seed, is_calm=options.is_calm, speed=options.speed
-    ) as gateway:
+    async with embedded_gateway(**asdict(options)) as gateway:
         yield DemoCluster(gateway, DemoClient(gateway.url, gateway.username, gateway.password))
 
 

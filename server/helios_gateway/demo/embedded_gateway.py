@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 
 from helios_gateway.accounts.accounts import Account, AccountRole, FixedAccounts
 from helios_gateway.admission.limits import Limits
+from helios_gateway.demo.past import SimulatedPast
 from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
@@ -21,24 +22,37 @@ class EmbeddedGateway:
     username: str
     password: str = field(repr=False)
     members: Callable[[], tuple[str, ...]] = field(repr=False)
+    past: SimulatedPast | None
 
 
 @asynccontextmanager
 async def embedded_gateway(
-    *, nodes: int = 3, seed: int | None = None, is_calm: bool = False, speed: float = 1.0
+    *,
+    nodes: int = 3,
+    seed: int | None = None,
+    has_random_faults: bool = False,
+    speed: float = 1.0,
+    has_past: bool = False,
 ) -> AsyncIterator[EmbeddedGateway]:
     """Serve a simulated cluster on a free loopback port, with a new password each time.
 
-    nodes:   number of nodes
-    seed:    random seed; None for a random one
-    is_calm: do not inject random faults
-    speed:   simulated seconds per second, 1 to 50
+    See `DemoOptions` for the parameters.
     """
-    simulation = Simulation(seed=secrets.randbits(32) if seed is None else seed, nodes=nodes, is_calm=is_calm)
-    cluster = SimulatedCluster(simulation, now_ns=time.time_ns, speed=speed)
+    simulation = Simulation(seed=secrets.randbits(32) if seed is None else seed, nodes=nodes, is_calm=True)
+
+    def on_present() -> None:
+        if has_random_faults:
+            simulation.start_random_faults()
+
+    if has_past:
+        past = SimulatedPast(simulation, now_ns=time.time_ns, speed=speed, on_present=on_present)
+        cluster = past.cluster
+    else:
+        past, cluster = None, SimulatedCluster(simulation, now_ns=time.time_ns, speed=speed)
+        on_present()
     admin, password = Account("admin", AccountRole.ADMIN), secrets.token_urlsafe(18)
     # The only client is in the same process and hardly ever reconnects, so a small replay buffer is enough.
     limits = Limits(ring_bytes=64 << 10)
     gateway = Gateway({"": cluster}, GatewayOptions(FixedAccounts({admin: password}), port=0, limits=limits))
     async with gateway.serving():
-        yield EmbeddedGateway(gateway.ports["node1"].url, admin.username, password, cluster.members)
+        yield EmbeddedGateway(gateway.ports["node1"].url, admin.username, password, cluster.members, past)

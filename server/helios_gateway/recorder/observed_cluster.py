@@ -109,7 +109,7 @@ async def open_clusters(settings: ClusterSettings, environment: Mapping[str, str
 
 def _simulated(settings: ClusterSettings) -> WatchedSimulation:
     seed = random.SystemRandom().getrandbits(32) if settings.seed is None else settings.seed
-    simulation = Simulation(seed=seed, nodes=settings.nodes, is_calm=settings.no_faults)
+    simulation = Simulation(seed=seed, nodes=settings.nodes, is_calm=not settings.random_faults)
     description = f"a simulated cluster of {settings.nodes} nodes, seed {seed}, speed {settings.speed:g}"
     return WatchedSimulation(simulation, now_ns=time.time_ns, speed=settings.speed, description=description)
 

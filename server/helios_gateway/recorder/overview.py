@@ -12,19 +12,13 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.incident_list import incident_rows
-from helios_desktop.core.model.messages import ServerError, StateChange
 from helios_desktop.core.model.observation import (
-    ConnectionChange,
-    Kind,
     Observation,
-    Phase,
-    connection_observation,
     tick,
 )
 from helios_desktop.core.model.timestamps import NS, timestamp_or_none
-from helios_gateway.backend import NodeEvent, NodeStarted, NodeStopped, Notice
+from helios_gateway.simulation.observer import SimulationObserver
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
-from helios_gateway.websocket.envelopes import Envelopes
 
 _MAX_EVENTS: Final = 200
 """How many events about incidents are kept."""
@@ -92,7 +86,6 @@ class WatchedSimulation(SimulatedCluster):
         """Return what the web page shows."""
         if self._monitor is None:
             self._monitor = _SimulationMonitor(self)
-            self.listen(self._monitor.on_notice)
         return self._monitor.describe()
 
 
@@ -102,7 +95,7 @@ class _SimulationMonitor:
     def __init__(self, cluster: SimulatedCluster) -> None:
         self._cluster = cluster
         self._overview = Overview("Demo", "DEMO")
-        self._envelopes: dict[str, Envelopes] = {}
+        self._observer = SimulationObserver(cluster, time.time_ns, self._fold)
         self._state = ClusterState()
 
     def describe(self) -> dict[str, Any]:
@@ -111,34 +104,11 @@ class _SimulationMonitor:
         if now_ns - self._state.now_ns > _MAX_IDLE_NS:
             # No page was open, so what happened meanwhile is unknown.
             self._state = ClusterState(now_ns=now_ns)
-            self._envelopes.clear()
+            self._observer.disconnect()
         for node in self._cluster.members():
-            self._send_status(node)
+            self._observer.send_status(node)
         self._fold(tick(now_ns))
         return self._overview.describe(self._state, now_ns)
-
-    def on_notice(self, notice: Notice) -> None:
-        """Apply the message that a node would push for this notice."""
-        match notice:
-            case NodeEvent(node, StateChange() as change) if node in self._envelopes:
-                self._send(node, "state_change", change)
-            case NodeStopped(node) | NodeStarted(node) if node in self._envelopes:
-                self._send_status(node)
-            case _:
-                pass
-
-    def _send_status(self, node: str) -> None:
-        status = self._cluster.status(node)
-        self._send(node, "error" if isinstance(status, ServerError) else "status", status)
-
-    def _send(self, node: str, message_type: str, body: Any) -> None:
-        now_ns = time.time_ns()
-        if node not in self._envelopes:
-            self._envelopes[node] = Envelopes(node, time.time_ns, is_simulated=True)
-            self._fold(connection_observation(node, 1, now_ns, ConnectionChange(Phase.LIVE)))
-        envelopes = self._envelopes[node]
-        message = envelopes.wrap(message_type, body).text(envelopes.last - 1)
-        self._fold(Observation(node, 1, now_ns, Kind.FRAME, message.decode()))
 
     def _fold(self, observation: Observation) -> None:
         self._state, events = fold(self._state, observation)

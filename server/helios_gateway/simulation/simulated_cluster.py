@@ -41,7 +41,7 @@ from helios_gateway.backend import (
     StateInvalidated,
 )
 from helios_gateway.simulation import response_bodies
-from helios_gateway.simulation.engine.faults import AdvanceTime, Fault, Pause, Resume, Speed, check
+from helios_gateway.simulation.engine.faults import AdvanceTime, ClusterFault, Fault, Pause, Resume, Speed, check
 from helios_gateway.simulation.engine.reports import (
     MetricsChanged,
     NodeView,
@@ -61,6 +61,7 @@ TICK_S: Final = 0.02
 _MAX_TICK_S: Final = 0.5
 """After a longer stall, the simulation does not catch up."""
 _STEP_SLICE_S: Final = 1.0
+_PAST_STEP_S: Final = 0.1
 _MAX_CLOCK_POINTS: Final = 1000
 _CLOCK_JUMP_NS: Final = 500_000_000
 
@@ -261,6 +262,7 @@ class SimulatedCluster:
 
     now_ns:      returns the wall-clock time in nanoseconds since the epoch
     speed:       simulated seconds per second
+    since_ns:    a wall-clock time in the past at which the simulation starts. It then waits for `catch_up`
     last_tick_s: time of the last iteration of `run`, by the clock of the event loop; it advances during a pause too
     """
 
@@ -268,16 +270,22 @@ class SimulatedCluster:
     observations_protocol = ""
 
     def __init__(
-        self, simulation: Simulation, *, now_ns: Callable[[], int], speed: float = 1.0, description: str = ""
+        self,
+        simulation: Simulation,
+        *,
+        now_ns: Callable[[], int],
+        speed: float = 1.0,
+        since_ns: int | None = None,
+        description: str = "",
     ) -> None:
         self._simulation = simulation
         self._now_ns = now_ns
         self._speed = speed
         self.last_tick_s = -math.inf
         self.description = description
-        self._is_paused = False
+        self._is_paused = since_ns is not None
         self._step_lock = asyncio.Lock()
-        self._clock = SimulationClock(simulation.now_s, now_ns())
+        self._clock = SimulationClock(simulation.now_s, now_ns() if since_ns is None else since_ns)
         self._listeners: list[Callable[[Notice], None]] = []
         self._members = simulation.members()
         self._views: dict[str, NodeView] = {}
@@ -348,11 +356,33 @@ class SimulatedCluster:
             case AdvanceTime(seconds):
                 await self._step(seconds)
             case _:
-                events = self._simulation.apply(fault)
-                self._publish(events)
+                events = self.inject(fault)
         restarted = {event.node for event in events if isinstance(event, Started | Stopped)}
         nodes = tuple(node for node in self._members if node not in restarted and self.is_running(node))
         self._notify(StateInvalidated(nodes))
+
+    def inject(self, fault: ClusterFault) -> list[SimulationEvent]:
+        """Inject a fault into the cluster, and return its immediate events. Raises `FaultError`."""
+        events = self._simulation.apply(fault)
+        self._publish(events)
+        return events
+
+    def time_ns(self) -> int:
+        """Return the wall-clock time that the simulation has reached."""
+        return self._clock.wall_ns(self._simulation.now_s)
+
+    def catch_up(self, seconds: float, *, is_present: bool = False) -> None:
+        """Run seconds of the past immediately. If they end at the present, continue in real time."""
+        until_s = self._simulation.now_s + seconds
+        while (left_s := round(until_s - self._simulation.now_s, 9)) > 0:
+            step_s = min(left_s, _PAST_STEP_S)
+            until_ns = self.time_ns() + round(step_s * NS)
+            events = self._simulation.advance(step_s)
+            self._clock.advance(self._simulation.now_s, until_ns)
+            self._publish(events)
+        if is_present:
+            self._clock.add_point(self._simulation.now_s, self.time_ns())
+            self._is_paused = False
 
     def _advance(self, elapsed_s: float) -> None:
         if self._is_paused or self._step_lock.locked():

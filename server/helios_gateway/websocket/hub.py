@@ -7,7 +7,7 @@ from collections.abc import Callable, Collection
 from functools import partial
 from typing import Final
 
-from helios_desktop.core.model.messages import Metric, PeerChange, ServerError, Snapshot, StateChange
+from helios_desktop.core.model.messages import ServerError
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.system.tasks import keep_running
 from helios_gateway.accounts.auth import AuthService, SessionState
@@ -169,7 +169,7 @@ class Hub:
         """Send a notice from the cluster to the clients."""
         match notice:
             case NodeEvent(node, body):
-                self._channel(node).publish(_message_type(body), body)
+                self._channel(node).publish(notice.message_type, body)
             case NodeStopped(node) | NodeStarted(node):
                 self._publish_status(node, "status_update")
                 if isinstance(notice, NodeStopped) and self.cluster.main_node() != node:
@@ -321,18 +321,6 @@ class Hub:
         elif now - client.pinged_at >= self._limits.ping_interval_s:
             client.pinged_at = now
             client.transport.write(ping_frame())
-
-
-def _message_type(body: StateChange | PeerChange | Snapshot | dict[str, Metric]) -> str:
-    match body:
-        case StateChange():
-            return "state_change"
-        case PeerChange():
-            return "peer_change"
-        case Snapshot():
-            return "snapshot"
-        case dict():
-            return "custom_metrics"
 
 
 def _dropped_messages_error(dropped: int) -> ServerError:

@@ -118,7 +118,7 @@ def save_all(journal: Path, frames: int) -> None:
 
 async def test_no_secret_of_the_demo_gateway_is_recorded(tmp_path: Path, secrets: list[str]) -> None:
     journal = tmp_path / "demo.journal"
-    async with embedded_gateway(seed=11, speed=20) as gateway:
+    async with embedded_gateway(seed=11, speed=20, has_random_faults=True) as gateway:
         credentials = Credentials(gateway.username, gateway.password)
         members = gateway.members()
         config = ClusterConfig(

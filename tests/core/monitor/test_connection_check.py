@@ -111,7 +111,7 @@ async def test_healthy_go_gateway_passes_every_step(gateway: RealGateway) -> Non
 
 
 async def test_own_gateway_is_recognised() -> None:
-    async with embedded_gateway(seed=7, is_calm=True) as own:
+    async with embedded_gateway(seed=7) as own:
         results = await checked(own.url, Credentials(own.username, own.password))
     assert outcomes(results) == ".s.........."
     assert "token (JWT) valid for" in results[CheckStep.CREDENTIALS].text
@@ -120,7 +120,7 @@ async def test_own_gateway_is_recognised() -> None:
 
 async def test_gateway_without_a_status_over_rest_has_no_warnings(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(AdminRoutes, "add_to", lambda *_: None)  # as in front of a real cluster
-    async with embedded_gateway(seed=7, is_calm=True) as own:
+    async with embedded_gateway(seed=7) as own:
         results = await checked(own.url, Credentials(own.username, own.password))
     assert outcomes(results) == ".s...s......"
 

@@ -24,7 +24,7 @@ def _sessions() -> list[str]:
 
 
 async def test_removed_member_is_disconnected_and_reconnected_when_it_returns() -> None:
-    async with embedded_gateway(seed=4, is_calm=True, speed=20) as gateway:
+    async with embedded_gateway(seed=4, speed=20) as gateway:
         credentials = Credentials(gateway.username, gateway.password)
         address = parse_address(gateway.url)
         config = ClusterConfig("Demo", (address,), credentials, follows_members=True, first_members=gateway.members())

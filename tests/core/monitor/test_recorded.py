@@ -50,7 +50,7 @@ async def until(condition: Callable[[], bool]) -> None:
 
 async def test_a_cluster_with_a_locked_journal_is_recorded_after_the_lock_is_released(tmp_path: Path) -> None:
     messages: list[str] = []
-    async with embedded_gateway(seed=4, is_calm=True, speed=5) as gateway:
+    async with embedded_gateway(seed=4, speed=5) as gateway:
         config = config_of(gateway)
         journal = journal_of(config, tmp_path)
         lock = WriterLock(journal)
@@ -69,7 +69,7 @@ async def test_a_cluster_with_a_locked_journal_is_recorded_after_the_lock_is_rel
 
 
 async def test_retention_limits_apply_to_the_journal(tmp_path: Path) -> None:
-    async with embedded_gateway(seed=6, is_calm=True) as gateway:
+    async with embedded_gateway(seed=6) as gateway:
         monitors: list[Monitor] = []
         limits = RetentionLimits(free_bytes=2**60)
         watching = watch(config_of(gateway), tmp_path, make_clock(), monitors.append, print, lambda: limits)
@@ -81,7 +81,7 @@ async def test_retention_limits_apply_to_the_journal(tmp_path: Path) -> None:
 
 
 async def test_each_demo_cluster_has_a_journal_of_its_own(tmp_path: Path) -> None:
-    async with embedded_gateway(seed=6, is_calm=True) as one, embedded_gateway(seed=7, is_calm=True) as other:
+    async with embedded_gateway(seed=6) as one, embedded_gateway(seed=7) as other:
         starts = [start(replace(config_of(gateway), saved_id=""), tmp_path, []) for gateway in (one, other)]
         await until(lambda: all(monitors for _task, monitors in starts))
         journals = {monitors[0].history for _task, monitors in starts}

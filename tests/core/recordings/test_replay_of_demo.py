@@ -84,7 +84,7 @@ class RecordedDemo:
 
 async def recorded(path: Path) -> RecordedDemo:
     rng = random.Random(5)
-    async with embedded_gateway(seed=11, speed=10) as gateway:
+    async with embedded_gateway(seed=11, speed=10, has_random_faults=True) as gateway:
         credentials = Credentials(gateway.username, gateway.password)
         address, members = parse_address(gateway.url), gateway.members()
         config = ClusterConfig("Demo", (address,), credentials, follows_members=True, first_members=members)

@@ -13,7 +13,7 @@ import pytest
 @asynccontextmanager
 async def serving(port: int) -> AsyncIterator[str]:
     """Run the command, and yield its URL."""
-    command = [sys.executable, "-m", "helios_gateway", "--port", str(port), "--seed", "1", "--no-faults"]
+    command = [sys.executable, "-m", "helios_gateway", "--port", str(port), "--seed", "1"]
     process = await asyncio.create_subprocess_exec(*command, stdout=asyncio.subprocess.PIPE)
     assert process.stdout is not None
     try:

@@ -5,7 +5,7 @@ from helios_gateway.demo.fault_client import DemoClient
 
 
 async def test_rejected_fault_returns_the_reason_as_a_sentence() -> None:
-    async with embedded_gateway(nodes=3, seed=1, is_calm=True) as gateway:
+    async with embedded_gateway(nodes=3, seed=1) as gateway:
         client = DemoClient(gateway.url, gateway.username, gateway.password)
         stop = {"fault": "stop", "node": "node3"}
         assert await client.fault(stop) is None

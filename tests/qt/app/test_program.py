@@ -37,15 +37,15 @@ def phases(opened: OpenCluster) -> set[Phase]:
 
 async def test_lost_gateway_affects_only_its_own_cluster(tmp_path: Path) -> None:
     program = Program(
-        DemoOptions(is_calm=True, speed=5),
+        DemoOptions(speed=5),
         make_clock(),
         SavedClusters(tmp_path),
         Secrets(lambda: None),
         journals=tmp_path / "journals",
         scratch=tmp_path,
     )
-    async with embedded_gateway(seed=1, is_calm=True, speed=5) as steady, AsyncExitStack() as dying:
-        mortal = await dying.enter_async_context(embedded_gateway(seed=2, is_calm=True, speed=5))
+    async with embedded_gateway(seed=1, speed=5) as steady, AsyncExitStack() as dying:
+        mortal = await dying.enter_async_context(embedded_gateway(seed=2, speed=5))
         demo = await program.fleet.open_demo()
         kept, lost = [await program.fleet.open(config_of(gateway)) for gateway in (steady, mortal)]
         clusters = (demo, kept, lost)

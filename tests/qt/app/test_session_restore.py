@@ -38,7 +38,7 @@ class Home:
     async def run(self, *, restores: bool = True) -> AsyncIterator[tuple[Program, SessionRestore]]:
         """Start the program without a window, and stop it as closing the window does."""
         program = Program(
-            DemoOptions(is_calm=True),
+            DemoOptions(),
             make_clock(),
             self.saved_clusters,
             self.secrets,

@@ -267,7 +267,7 @@ async def test_an_internal_error_ends_the_test_and_is_reported(
 
 
 async def test_a_real_gateway_passes_all_steps(qapp: QApplication, host: FakeHost, until: Until) -> None:
-    async with embedded_gateway(seed=4, is_calm=True) as gateway:
+    async with embedded_gateway(seed=4) as gateway:
         bench = Bench(host, check_one=check_briefly)
         bench.fill(gateway.url)
         bench.dialog.username.setText(gateway.username)

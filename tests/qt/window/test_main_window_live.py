@@ -27,7 +27,7 @@ async def test_failover_and_lost_gateway_are_shown(
 ) -> None:
     window = MainWindow(host, qapp, settings, theme=DARK)
     window.show()
-    async with embedded_gateway(seed=4, is_calm=True, speed=5) as gateway:
+    async with embedded_gateway(seed=4, speed=5) as gateway:
         host.demo = DemoClient(gateway.url, gateway.username, gateway.password)
         config = ClusterConfig(
             "Demo",

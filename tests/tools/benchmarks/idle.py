@@ -51,7 +51,7 @@ sys.exit(main(arguments))
 def measure(is_tiny: bool) -> list[Figure]:
     """Shares of one core, over `SECONDS` each."""
     times_s = (0, 1) if is_tiny else (SETTLED_S, SECONDS)
-    gateway = [sys.executable, "-m", "helios_gateway", "--port", "0", "--node", "all", "--seed", "7", "--no-faults"]
+    gateway = [sys.executable, "-m", "helios_gateway", "--port", "0", "--node", "all", "--seed", "7"]
     with (
         subprocess.Popen(gateway, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as served,
         ThreadPoolExecutor() as both,
@@ -60,7 +60,7 @@ def measure(is_tiny: bool) -> list[Figure]:
             assert served.stdout is not None
             lines = (line for line in served.stdout if "gateway of" in line)
             addresses = [next(lines).rpartition(" at ")[2].strip() for _node in range(3)]
-            demo = both.submit(_share, *times_s, ["--demo", "--seed", "7", "--no-faults"])
+            demo = both.submit(_share, *times_s, ["--demo", "--seed", "7"])
             seen = _share(*times_s, [",".join(addresses), "--user", "admin"])
             demo_seen = demo.result()
         finally:

@@ -125,7 +125,10 @@ async def _program(app: QApplication, home: Path, rng: random.Random) -> AsyncIt
     host = WindowHost(
         app, program, SessionRestore(program, SessionFile(home / "last_open.json")), layout, settings, DARK
     )
-    async with embedded_gateway(seed=rng.randrange(1000), speed=4) as gateway, wire_to(gateway.url, rng) as wire:
+    async with (
+        embedded_gateway(seed=rng.randrange(1000), speed=4, has_random_faults=True) as gateway,
+        wire_to(gateway.url, rng) as wire,
+    ):
         window = host.window
         window.resize(1280, 800)
         window.show()

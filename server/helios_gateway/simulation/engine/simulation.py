@@ -72,9 +72,14 @@ class Simulation:
                 raise RuntimeError(f"the nodes do not follow a leader after {START_TIMEOUT_S:g} simulated seconds")
             self._run(0.1)
         Clients(self._cluster, random.Random(f"{seed} clients"))
+        self._seed = seed
         if not is_calm:
-            Chaos(self._cluster, random.Random(f"{seed} life"))
+            self.start_random_faults()
         self._cluster.events.clear()
+
+    def start_random_faults(self) -> None:
+        """Inject random faults from now on, into a simulation that was calm."""
+        Chaos(self._cluster, random.Random(f"{self._seed} life"))
 
     @property
     def now_s(self) -> float:

@@ -1,0 +1,72 @@
+"""The ten minutes before the demo opens. The simulation runs them as fast as it can, and its leader crashes once."""
+
+from collections.abc import Callable, Iterator
+from typing import Final
+
+from helios_desktop.core.model.observation import Observation, tick
+from helios_desktop.core.model.timestamps import NS
+from helios_gateway.simulation.engine.faults import Start, Stop
+from helios_gateway.simulation.engine.simulation import Simulation
+from helios_gateway.simulation.observer import SimulationObserver
+from helios_gateway.simulation.simulated_cluster import SimulatedCluster
+
+PAST_S: Final = 600
+CRASH_S: Final = 236
+RESTART_S: Final = 286
+_PERIOD_S: Final = 5
+"""Of statuses. Latencies and ticks also have this period here: one per second would triple the time of the start."""
+_UPTIME_PERIOD_S: Final = 10
+_SETTLED_S: Final = 10
+"""There is a tick per second for this long after a fault."""
+
+
+class SimulatedPast:
+    """Implements `Past`. Its `cluster` stands still until all observations were taken, and then runs in real time.
+
+    on_present: is called when the simulation has reached the present
+    """
+
+    def __init__(
+        self, simulation: Simulation, *, now_ns: Callable[[], int], speed: float, on_present: Callable[[], None]
+    ) -> None:
+        self.since_ns = now_ns() - PAST_S * NS
+        self.cluster = SimulatedCluster(simulation, now_ns=now_ns, speed=speed, since_ns=self.since_ns)
+        self._simulation = simulation
+        self._now_ns = now_ns
+        self._on_present = on_present
+        self._observed: list[Observation] = []
+        self._observer = SimulationObserver(self.cluster, self.cluster.time_ns, self._observed.append)
+        self.observations = self._run()
+
+    def _run(self) -> Iterator[Observation]:
+        second, crashed = 0, ""
+        # The present moves on meanwhile, and even a slow machine must not leave a gap before it.
+        while (behind_ns := self._now_ns() - self.cluster.time_ns()) >= NS:
+            if second % _PERIOD_S == 0:
+                self._send_periodic(second)
+            if second % _PERIOD_S == 0 or any(0 < second - fault_s < _SETTLED_S for fault_s in (CRASH_S, RESTART_S)):
+                self._observed.append(tick(self.cluster.time_ns()))
+            if second == CRASH_S:
+                crashed = max(self.cluster.members(), key=lambda node: self._simulation.view(node).role == "Leader")
+                self.cluster.inject(Stop(crashed))
+            elif second == RESTART_S:
+                self.cluster.inject(Start(crashed))
+            self.cluster.catch_up(1.0)
+            second += 1
+            yield from self._observed
+            self._observed.clear()
+        self.cluster.catch_up(max(0, behind_ns) / NS, is_present=True)
+        self._send_periodic(0)
+        self._observed.append(tick(self.cluster.time_ns()))
+        self._observer.disconnect()
+        self._on_present()
+        yield from self._observed
+
+    def _send_periodic(self, second: int) -> None:
+        cluster, observer = self.cluster, self._observer
+        for node in cluster.members():
+            observer.send_status(node)
+            if cluster.is_running(node):
+                observer.send(node, "latency", cluster.latency(node))
+                if second % _UPTIME_PERIOD_S == 0:
+                    observer.send(node, "uptime", cluster.uptime(node))

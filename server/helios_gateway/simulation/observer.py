@@ -1,0 +1,54 @@
+"""What a client would observe of a simulated cluster, without a socket."""
+
+from collections.abc import Callable
+from typing import Any
+
+from helios_desktop.core.model.json_codec import encode
+from helios_desktop.core.model.messages import ServerError
+from helios_desktop.core.model.observation import ConnectionChange, Kind, Observation, Phase, connection_observation
+from helios_desktop.core.model.timestamps import format_timestamp
+from helios_gateway.backend import NodeEvent, NodeStarted, NodeStopped, Notice
+from helios_gateway.simulation.simulated_cluster import SimulatedCluster
+
+
+class SimulationObserver:
+    """Passes the messages of each node to `on_observation`, from its first status on.
+
+    They have no sequence numbers and the epoch 0, so that a real connection can continue after them.
+    """
+
+    def __init__(
+        self, cluster: SimulatedCluster, now_ns: Callable[[], int], on_observation: Callable[[Observation], None]
+    ) -> None:
+        self._cluster = cluster
+        self._now_ns = now_ns
+        self._on_observation = on_observation
+        self._nodes: set[str] = set()
+        cluster.listen(self._on_notice)
+
+    def send_status(self, node: str) -> None:
+        """Observe the status of a node, or the error of one that is stopped."""
+        if node not in self._nodes:
+            self._nodes.add(node)
+            self._on_observation(connection_observation(node, 0, self._now_ns(), ConnectionChange(Phase.LIVE)))
+        status = self._cluster.status(node)
+        self.send(node, "error" if isinstance(status, ServerError) else "status", status)
+
+    def send(self, node: str, message_type: str, body: Any) -> None:
+        """Observe a message of a node."""
+        now_ns = self._now_ns()
+        message = {"type": message_type, "timestamp": format_timestamp(now_ns, 6), "data": body, "simulated": True}
+        self._on_observation(Observation(node, 0, now_ns, Kind.FRAME, encode(message).decode()))
+
+    def disconnect(self) -> None:
+        """Observe nothing more until the next `send_status`."""
+        self._nodes.clear()
+
+    def _on_notice(self, notice: Notice) -> None:
+        match notice:
+            case NodeEvent(node, body) if node in self._nodes:
+                self.send(node, notice.message_type, body)
+            case NodeStopped(node) | NodeStarted(node) if node in self._nodes:
+                self.send_status(node)
+            case _:
+                pass

@@ -1,0 +1,68 @@
+"""The demo opens with ten minutes that the simulation has run, and the live part continues them."""
+
+import asyncio
+import time
+from itertools import count
+from pathlib import Path
+
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.observation import Kind
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.monitor.recorded import watch
+from helios_desktop.core.system.tasks import in_background
+from helios_gateway.demo.demo_cluster import DemoOptions, demo_cluster
+from helios_gateway.demo.past import CRASH_S, PAST_S, SimulatedPast
+from helios_gateway.simulation.engine.simulation import Simulation
+
+
+async def test_the_past_has_one_leader_crash_and_the_live_part_continues_it(tmp_path: Path) -> None:
+    monitors: list[Monitor] = []
+    live: list[Event] = []
+    is_live = asyncio.Event()
+
+    def on_events(_observation: object, events: tuple[Event, ...]) -> None:
+        live.extend(events)
+        if len({event.node for event in live if event.type == "latency"}) == 3:
+            is_live.set()
+
+    def on_monitor(monitor: Monitor) -> None:
+        monitors.append(monitor)
+        monitor.listen(on_events)
+
+    started_ns = time.time_ns()
+    async with demo_cluster(DemoOptions(seed=3, has_past=True)) as demo:
+        config = demo.config()
+        async with in_background(watch(config, tmp_path, time.time_ns, on_monitor, print), "watch"):
+            await asyncio.wait_for(is_live.wait(), 60)
+    (monitor,) = monitors
+    state = monitor.state
+    assert config.past is not None
+    assert (state.health.headline, state.gaps, state.open_incidents) == ("Healthy", (), ())
+    first, second = state.leaderships
+    assert first.leader != second.leader
+    assert 0 < second.since_ns - (config.past.since_ns + CRASH_S * NS) < 10 * NS
+    incidents = [event.body for event in monitor.log.events(monitor.log.first) if isinstance(event.body, Incident)]
+    assert {incident.nodes for incident in incidents} == {(first.leader,)}
+    # Alerts come from what listeners get.
+    assert min(event.received_ns for event in live) > started_ns
+    assert {event.type for event in live} <= {"status", "latency", "uptime", "pong", "custom_metrics", "snapshot"}
+    assert monitor.history is not None
+    with JournalReader(monitor.history) as reader:
+        assert [run.started_ns for run in reader.runs()] == [config.past.since_ns]
+
+
+def test_the_past_reaches_the_present_on_a_slow_machine() -> None:
+    clock = count(1_800_000_000 * NS, NS // 20)
+    reached: list[int] = []
+    past = SimulatedPast(
+        Simulation(seed=1, nodes=1, is_calm=True),
+        now_ns=lambda: next(clock),
+        speed=1,
+        on_present=lambda: reached.append(next(clock)),
+    )
+    ticks_ns = [observation.received_ns for observation in past.observations if observation.kind is Kind.TICK]
+    assert ticks_ns[-1] - ticks_ns[0] > (PAST_S + 20) * NS
+    assert 0 <= reached[0] - ticks_ns[-1] < NS
