@@ -28,8 +28,9 @@ from helios_desktop.qt.widgets.flat_button import FlatButton
 from helios_desktop.qt.widgets.labels import make_note, show_text
 
 EVERYTHING: Final = 0
-LENGTHS_S: Final = (300, 900, 3_600, 21_600, EVERYTHING)
-_STEPS_S: Final = (60, 120, 180, 240, 300, 900, 3_600, 21_600, 86_400)
+LENGTHS_S: Final = (300, 600, 900, 3_600, 21_600, EVERYTHING)
+DEFAULT_LENGTH_S: Final = 600
+_STEPS_S: Final = (60, 120, 180, 240, 300, 600, 900, 3_600, 21_600, 86_400)
 """A new cluster is shown in the first range that has room for all its data."""
 _MIN_LENGTH_S: Final = 1.0
 _SETTING: Final = "range"
@@ -48,8 +49,8 @@ class VisibleRange(QObject):
     def __init__(self, settings: QSettings) -> None:
         super().__init__()
         self._settings = settings
-        length_s = settings.value(_SETTING, LENGTHS_S[0], int)
-        self.length_s: int = length_s if length_s in LENGTHS_S else LENGTHS_S[0]
+        length_s = settings.value(_SETTING, DEFAULT_LENGTH_S, int)
+        self.length_s: int = length_s if length_s in LENGTHS_S else DEFAULT_LENGTH_S
         self.selected: Span | None = None
 
     def follow(self, length_s: int) -> None:

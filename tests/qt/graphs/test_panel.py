@@ -252,7 +252,7 @@ def test_range_button_shows_and_changes_the_range(
     panel.range.changed.connect(lambda: menu.show_range(view.times))
     view.show(live.monitor)
     menu.show_range(view.times)
-    assert button.text() == "5\xa0min"
+    assert button.text() == "10\xa0min"
     next(action for action in menu.actions() if action.text() == "1\xa0h").trigger()
     assert button.text() == "1\xa0h"
     assert GraphsPanel(view, settings).range.length_s == 3_600
