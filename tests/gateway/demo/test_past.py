@@ -47,7 +47,7 @@ async def test_the_past_has_one_leader_crash_and_the_live_part_continues_it(tmp_
     incidents = [event.body for event in monitor.log.events(monitor.log.first) if isinstance(event.body, Incident)]
     assert {incident.nodes for incident in incidents} == {(first.leader,)}
     # Alerts come from what listeners get.
-    assert min(event.received_ns for event in live) > started_ns
+    assert min(event.observation.received_ns for event in live) > started_ns
     assert {event.type for event in live} <= {"status", "latency", "uptime", "pong", "custom_metrics", "snapshot"}
     assert monitor.history is not None
     with JournalReader(monitor.history) as reader:
