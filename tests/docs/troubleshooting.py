@@ -56,7 +56,7 @@ GROUPS: Final[dict[str, tuple[str, tuple[Cause, ...]]]] = {
         ),
     ),
     "No messages received": (
-        "The connection is open. First check that the topic is turned on under *Topics*, above the timeline.",
+        "The connection is open. First check that the topic is turned on under *Subscriptions*, in the top bar.",
         (
             Cause.REST_REFUSED,
             Cause.HUB_NOT_RUNNING,

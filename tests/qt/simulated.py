@@ -7,6 +7,7 @@ from helios_desktop.core.model.formatting import TimeStyle, moment
 from helios_desktop.core.model.json_codec import encode
 from helios_desktop.core.model.messages import PeerChange, Snapshot, StateChange
 from helios_desktop.core.model.observation import Kind, Observation, Phase
+from helios_desktop.core.model.topics import Topic, topic_of
 from helios_gateway.backend import NO_STATUS, NodeEvent, NodeStarted, NodeStopped, Notice
 from helios_gateway.simulation.engine.faults import AdvanceTime, Fault
 from helios_gateway.simulation.engine.simulation import Simulation
@@ -57,6 +58,12 @@ class SimulatedStory:
         """Do it, now."""
         await self.cluster.apply(fault)
 
+    def subscribe(self, topics: frozenset[Topic]) -> None:
+        """Subscribe at all gateways, as the sessions do."""
+        self.story.monitor.subscribe(topics)
+        for node in self.cluster.members():
+            self.story.sent_subscribe(node, topics)
+
     def _connect(self) -> None:
         """Connect to members that are new, as the demo does."""
         for node in self.cluster.members():
@@ -86,6 +93,8 @@ class SimulatedStory:
             self._frame(node, "error", NO_STATUS)
 
     def _frame(self, node: str, message_type: str, body: Any) -> None:
+        if topic_of(message_type) not in {None, *self.story.monitor.topics}:
+            return
         at = moment(self.story.now_ns, TimeStyle.UTC).isoformat()
         text = encode({"type": message_type, "timestamp": at, "data": body}).decode()
         self.story.see(Observation(node, 1, self.story.now_ns, Kind.FRAME, text))

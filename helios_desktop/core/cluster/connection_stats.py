@@ -125,7 +125,13 @@ def _subscribe(observer: ObserverState, wanted: frozenset[Topic], now_ns: int) -
     topics = {
         topic: known
         if known.is_confirmed and known.requested == (topic in wanted)
-        else replace(known, requested=topic in wanted, requested_ns=now_ns, is_confirmed=False)
+        else replace(
+            known,
+            requested=topic in wanted,
+            requested_ns=now_ns,
+            resumed_ns=now_ns if topic in wanted and not known.requested else known.resumed_ns,
+            is_confirmed=False,
+        )
         for topic, known in observer.topics.items()
     }
     return replace(observer, topics=topics)
@@ -278,8 +284,8 @@ def is_missing_status(observer: ObserverState, now_ns: int, within_ns: int = STA
         return False
     if is_reported_down(observer):
         return False
-    last_ns = observer.topics[Topic.STATUS].last_seen_ns
-    return now_ns - max(observer.opened_ns, last_ns or 0) > within_ns
+    topic = observer.topics[Topic.STATUS]
+    return now_ns - max(observer.opened_ns, topic.last_seen_ns or 0, topic.resumed_ns) > within_ns
 
 
 def missing_status_cause(observer: ObserverState, now_ns: int) -> Cause:

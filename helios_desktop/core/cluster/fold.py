@@ -46,6 +46,7 @@ from helios_desktop.core.model.observation import (
     connection_change,
 )
 from helios_desktop.core.model.report import MemberReport, Sourced, safe_name
+from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.reader import Reading
 from helios_desktop.core.sources.registry import SOURCES
 
@@ -224,6 +225,7 @@ def _update_view(
         state.members is not members
         or before.phase is not after.phase
         or before.cause is not after.cause
+        or before.topics[Topic.STATUS].requested is not after.topics[Topic.STATUS].requested
         or (before.is_catching_up and not after.is_catching_up)
     )
     if after.report is not before.report:

@@ -69,6 +69,8 @@ def status_timeout(observer: ObserverState, observation: Observation) -> Event |
         return None
     if observer.report.stopped is not None:
         return None
+    if observation.received_ns - observer.topics[Topic.STATUS].resumed_ns <= observer.stale_after_ns:
+        return None
     last_ns = observer.last_status_ns or observer.opened_ns or observation.received_ns
     body = NodeReach(observer.node, f"no status for {age_text(round(observation.received_ns - last_ns, -9))}", last_ns)
     status = observer.report.status

@@ -16,9 +16,12 @@ from msgspec import Struct
 
 from helios_desktop.core.cluster.rules import GRAPHS
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
+from helios_desktop.core.cluster.subscriptions import health_without_status
 from helios_desktop.core.model.messages import MAX_TEXT, Latency, Stats
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS, STATUS_PERIOD_S, Kind, Observation
+from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.topics import Topic
 
 CAPACITY: Final = 14_400
 """Samples that are kept per series: four hours at one per second."""
@@ -32,6 +35,12 @@ TREND_S: Final = 30.0
 _MIN_TREND_SAMPLES: Final = 3
 _MISSED_PERIODS: Final = 3
 _MIN_INTERVAL_S: Final = 0.5
+_TOPICS: Final = {
+    **dict.fromkeys(("peer", "rpc"), Topic.LATENCY),
+    **dict.fromkeys(("commit_rate", "lag", "term"), Topic.STATUS),
+    **dict.fromkeys(("gauge", "counter"), Topic.CUSTOM_METRICS),
+}
+"""The topic of each kind of series. No line crosses the time in which it was turned off."""
 _MAX_CHECKED_GAPS: Final = 64
 _METRICS_VALID_NS: Final = STATUS_PERIOD_NS * 3 // 2
 """The Go gateway repeats its metrics in each status, and samples are taken at other times than these arrive."""
@@ -296,10 +305,12 @@ class SeriesStore:
         if not (has_latency or has_status):
             return
         is_leader = observer.node is not None and observer.node == after.health.leader
+        if after.health.leader is None and health_without_status(after) is not None:
+            is_leader = observer.report.has_role(Role.LEADER)  # the view names none without statuses
         key_observer = "" if is_leader else _follower_key_observer(after, observer)
         if key_observer is None:
             return
-        if latency is not None and has_latency:
+        if latency is not None and has_latency and observer.topics[Topic.LATENCY].requested:
             self._add_latency(after, observer, key_observer, latency.value, observation.received_ns)
         if has_status and known is not None:
             self._add_commit_rate(after, known, observer, key_observer)
@@ -375,7 +386,10 @@ class SeriesStore:
                 continue
             key = SeriesKey("messages", "", "value", observer.name)
             self._append(key, observer.rate_hz, state, observer, now_ns)
-            if not observer.is_stale:
+            is_current = not observer.is_stale or not (
+                observer.topics[Topic.STATUS].requested or observer.report.stopped
+            )
+            if is_current and observer.topics[Topic.CUSTOM_METRICS].requested:
                 self._add_metrics(state, observer, now_ns)
 
     def _add_metrics(self, state: ClusterState, observer: ObserverState, now_ns: int) -> None:
@@ -421,6 +435,9 @@ class SeriesStore:
                 gap.observer == observer.name and (gap.until_ns is None or gap.until_ns >= int(series.last_s * NS))
                 for gap in state.gaps[-_MAX_CHECKED_GAPS:]
             )
+        if state.off_spans and len(series):
+            spans = (span for span in state.off_spans[-_MAX_CHECKED_GAPS:] if span.topic is _TOPICS.get(key.kind))
+            is_after_gap |= any((span.until_ns or 0) > series.last_s * NS for span in spans)
         series.append(at_ns / NS, value, origin=source, is_after_gap=is_after_gap)
 
 

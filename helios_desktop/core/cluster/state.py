@@ -35,6 +35,7 @@ class TopicState(Struct, frozen=True, gc=False):
 
     requested:    what our last `subscribe` said; a client that never subscribed gets all topics
     requested_ns: when that was sent, None if it was not
+    resumed_ns:   when it was last turned on after it was off, 0 for never. No message was due before that
     is_confirmed: messages confirm the subscription, or their absence for two periods confirms the unsubscribe
     count:        messages since the session began
     rate_hz:      over the last ten seconds
@@ -42,6 +43,7 @@ class TopicState(Struct, frozen=True, gc=False):
 
     requested: bool = True
     requested_ns: int | None = None
+    resumed_ns: int = 0
     is_confirmed: bool = False
     count: int = 0
     rate_hz: float = 0.0

@@ -3,9 +3,10 @@
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.connection_stats import add_gap, end_gap
-from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.cluster.health import ClusterHealth, MemberHealth
+from helios_desktop.core.cluster.state import STALE_AFTER_NS, ClusterState
 from helios_desktop.core.model.event import Event, Gap
-from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.observation import RECEIVING, Observation
 from helios_desktop.core.model.topics import Topic
 
 
@@ -17,6 +18,31 @@ def off_spans(state: ClusterState, topic: Topic) -> list[Gap]:
 def off_since_ns(state: ClusterState, topic: Topic) -> int | None:
     """Return since when a topic is turned off; None if it is on."""
     return next((span.since_ns for span in off_spans(state, topic) if span.until_ns is None), None)
+
+
+def status_resumed_ns(state: ClusterState) -> int:
+    """Return when Status was last turned on again; 0 if it never was."""
+    return max((span.until_ns or 0 for span in off_spans(state, Topic.STATUS)), default=0)
+
+
+def health_without_status(state: ClusterState) -> ClusterHealth | None:
+    """Return the view while Status is turned off, and until the first statuses after that; otherwise None.
+
+    The other messages are not enough to judge a cluster, and that no status arrives is no fault.
+    """
+    if not state.off_spans:
+        return None
+    since_ns, resumed_ns = off_since_ns(state, Topic.STATUS), status_resumed_ns(state)
+    members = {node: MemberHealth(node) for node in state.members}
+    if since_ns is not None:
+        return ClusterHealth(
+            headline="Status is turned off", detail="Health is unknown until you turn it on.", members=members
+        )
+    is_waiting = state.now_ns - resumed_ns <= STALE_AFTER_NS and any(
+        one.phase in RECEIVING and one.report.stopped is None and (one.last_status_ns or 0) < resumed_ns
+        for one in state.observers.values()
+    )
+    return ClusterHealth(members=members) if is_waiting else None
 
 
 def after_subscribe(

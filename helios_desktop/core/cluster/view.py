@@ -41,6 +41,7 @@ from helios_desktop.core.cluster.state import (
     ObserverState,
     WriteHistory,
 )
+from helios_desktop.core.cluster.subscriptions import health_without_status, status_resumed_ns
 from helios_desktop.core.cluster.writes import judge_writes, track_majority, track_progress, update_outages
 from helios_desktop.core.model.event import Event, LeaderChange, LeaderLost, NodeReach, TermChange
 from helios_desktop.core.model.incident import Votes
@@ -122,6 +123,8 @@ def reset_cluster(state: ClusterState) -> ClusterState:
 
 def update_view(state: ClusterState, observation: Observation) -> Step:
     """Compute the view from the reports that are valid now."""
+    if (unknown := health_without_status(state)) is not None:
+        return _without_status(state, unknown), []
     before, state = state, _with_blind_spans(state)
     if not state.members:
         return replace(state, health=_without_members(state), nodes={}), []
@@ -152,6 +155,19 @@ def update_view(state: ClusterState, observation: Observation) -> Step:
     return state, events
 
 
+def _without_status(state: ClusterState, health: ClusterHealth) -> ClusterState:
+    """End what is known about roles. Open incidents stay as they are, since nothing shows whether they are over."""
+    evidence = Evidence(state)
+    nodes = collect_nodes(evidence, None, health.members)
+    return replace(
+        state,
+        health=health,
+        nodes=nodes,
+        leaderships=_update_leaderships(evidence, Leadership()),
+        role_spans=update_role_spans(state.role_spans, health, nodes, state.now_ns),
+    )
+
+
 def _without_members(state: ClusterState) -> ClusterHealth:
     if any(observer.report.has_role(Role.LEARNER) for observer in state.observers.values()):
         text = "Only a learner reports, and it does not know the other members. Connect to a voting member."
@@ -170,7 +186,7 @@ def _with_blind_spans(state: ClusterState) -> ClusterState:
     last_ns = max((observer.last_status_ns or 0 for observer in state.observers.values()), default=0)
     if is_open or not last_ns:
         return state
-    return replace(state, blind_spans=(*spans, BlindSpan(last_ns))[-MAX_SPANS:])
+    return replace(state, blind_spans=(*spans, BlindSpan(max(last_ns, status_resumed_ns(state))))[-MAX_SPANS:])
 
 
 def _update_leaderships(evidence: Evidence, leadership: Leadership) -> tuple[LeadershipSpan, ...]:

@@ -272,6 +272,11 @@ class Monitor:
 
     # Connections
 
+    @property
+    def is_relayed(self) -> bool:
+        """Whether another process observes the cluster and passes on everything, so that `subscribe` has no effect."""
+        return self._is_relayed
+
     def subscribe(self, topics: frozenset[Topic]) -> None:
         """Subscribe to exactly these topics at every gateway, now and after each reconnect."""
         self.topics = topics

@@ -91,6 +91,7 @@ class MenuSection(Enum):
     PROGRAM = auto()
     PAUSE = auto()
     GRAPHS = auto()
+    SUBSCRIPTIONS = auto()
     WINDOW = auto()
     DETAILS = auto()
     THEME = auto()

@@ -37,6 +37,7 @@ MENUS: Final = {
     "&View": (
         MenuSection.PAUSE,
         MenuSection.GRAPHS,
+        MenuSection.SUBSCRIPTIONS,
         MenuSection.WINDOW,
         MenuSection.DETAILS,
         MenuSection.THEME,
@@ -46,7 +47,12 @@ MENUS: Final = {
     "&Help": (MenuSection.HELP,),
 }
 """The sections of each menu, from top to bottom."""
-SUBMENUS: Final = {MenuSection.GRAPHS: "&Graphs", MenuSection.THEME: "&Theme", MenuSection.TIMES: "T&imes"}
+SUBMENUS: Final = {
+    MenuSection.GRAPHS: "&Graphs",
+    MenuSection.SUBSCRIPTIONS: "Su&bscriptions",
+    MenuSection.THEME: "&Theme",
+    MenuSection.TIMES: "T&imes",
+}
 
 
 class Commands(QObject):
@@ -93,8 +99,9 @@ class Commands(QObject):
         return shown_keys(action.keys)
 
     def update_checks(self) -> None:
-        """Update the check marks. Call this before the actions are shown."""
+        """Update the check marks and what is available. Call this before the actions are shown."""
         for action in self._declared.values():
+            self._qt_actions[action.id].setEnabled(not self.disabled_reason(action))
             if action.is_on is not None:
                 self._qt_actions[action.id].setChecked(action.is_on())
 

@@ -31,6 +31,7 @@ SHAPES: Final = {
     "minus": '<path d="M4.5 8H11.5" stroke="currentColor" stroke-width="1.2"/>',
     "check": '<path d="M3 8.5 6.5 12 13 4.5" fill="none" stroke="currentColor" stroke-width="1.6"/>',
     "chevron_down": '<path d="M4.5 6.5 8 10 11.5 6.5" fill="none" stroke="currentColor" stroke-width="1.3"/>',
+    "chevron_up": '<path d="M4.5 9.5 8 6 11.5 9.5" fill="none" stroke="currentColor" stroke-width="1.3"/>',
     "chevron_right": '<path d="M6.5 4.5 10 8 6.5 11.5" fill="none" stroke="currentColor" stroke-width="1.3"/>',
     "arrow": '<path d="M2 8H13.5M9.5 4 13.5 8 9.5 12" fill="none" stroke="currentColor" stroke-width="1.3"/>',
     "search": '<circle cx="7" cy="7" r="4.3" fill="none" stroke="currentColor" stroke-width="1.3"/>'
@@ -46,6 +47,8 @@ SHAPES: Final = {
     '3.5 11.5ZM6.7 13.6H9.3" fill="none" stroke="currentColor" stroke-width="1.2"/>',
     "document": '<path d="M4 2H9.5L12.5 5V14H4ZM9.5 2V5H12.5" fill="none" stroke="currentColor" stroke-width="1.2"/>',
     "bookmark": '<path d="M4.5 2.5H11.5V13.5L8 10.5 4.5 13.5Z" fill="none" stroke="currentColor" stroke-width="1.2"/>',
+    "switch": '<rect x="1.5" y="4.5" width="13" height="7" rx="3.5" fill="none" stroke="currentColor" '
+    'stroke-width="1.2"/><circle cx="5" cy="8" r="1.7" fill="currentColor"/>',
     "settings": '<path d="M2 5H14M2 11H14" stroke="currentColor" stroke-width="1.2"/>'
     '<circle cx="10" cy="5" r="1.9" fill="currentColor"/><circle cx="6" cy="11" r="1.9" fill="currentColor"/>',
 }

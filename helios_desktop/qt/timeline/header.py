@@ -15,7 +15,6 @@ from helios_desktop.core.model.incident_list import INCIDENT_TYPES
 from helios_desktop.qt.style.measures import MARGIN, measures_for
 from helios_desktop.qt.timeline.filter_text import FilterTextError, completions, filter_text, parse_filter
 from helios_desktop.qt.timeline.incidents import CHANGES
-from helios_desktop.qt.timeline.topic_switches import TopicSwitches
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.fields import SearchField
 from helios_desktop.qt.widgets.flat_button import PADDING, FlatButton
@@ -25,7 +24,6 @@ _TYPING_MS: Final = 120
 """The filter is applied when the user stops typing for this long."""
 _MAX_FIELD_PX: Final = 300
 _MIN_FIELD_PX: Final = 120
-_SWITCHES_FROM_PX: Final = 1_920
 
 
 class Tab(StrEnum):
@@ -70,13 +68,11 @@ class TimelineHeader(QWidget):
             Tab.CHANGES: FlatButton("Changes"),
             Tab.ALL: FlatButton("All"),
         }
-        self.topics = TopicSwitches(view)
         self.message = ElidedLabel("faint")
         self.stop = FlatButton("Cancel")
         self.search_button = FlatButton("Search", "search")
         self.search = _FilterField()
         self.nodes = FlatButton("All nodes", opens=True)
-        self.topics_button = FlatButton("Topics", opens=True)
         self.export = FlatButton("Export…")
         self._completions = QStringListModel(self)
         self._completer = QCompleter(self._completions, self)
@@ -139,11 +135,6 @@ class TimelineHeader(QWidget):
     def show_incidents(self, count: int) -> None:
         """Write the number of incidents into their tab."""
         self.tabs[Tab.INCIDENTS].show_parts("Incidents", "", count_text(count))
-
-    def refresh(self) -> None:
-        """Draw what changed."""
-        self._show_topics()
-        self.topics.refresh()
 
     def _apply(self, event_filter: EventFilter) -> None:
         has_changed, self.filter = event_filter != self.filter, event_filter
@@ -215,24 +206,14 @@ class TimelineHeader(QWidget):
             is_shown = tab is self._tab
             button.set_font_size(px, QFont.Weight.DemiBold if is_shown else QFont.Weight.Normal)
             button.set_colours(theme.text if is_shown else theme.text_secondary, theme.text_tertiary, theme.accent)
-        for button in (self.stop, self.search_button, self.nodes, self.topics_button, self.export):
+        for button in (self.stop, self.search_button, self.nodes, self.export):
             button.set_font_size(px)
             button.set_colours(theme.text_secondary, theme.text_tertiary, theme.accent)
 
     def resizeEvent(self, event: QResizeEvent) -> None:
-        """Show the topics as switches if the window is wide enough."""
+        """Follow the font size of the window."""
         super().resizeEvent(event)
         self._apply_theme()
-        self._show_topics()
-
-    def _show_topics(self) -> None:
-        width = self.window().width()
-        is_wide = width >= _SWITCHES_FROM_PX and self.width() >= _SWITCHES_FROM_PX * 2 // 3
-        # In a replay there is nothing to subscribe to, and members of etcd have no topics.
-        view = self._view
-        has_topics = not view.is_replay and all(one.capabilities.has_topics for one in view.state.observers.values())
-        self.topics.setVisible(is_wide and has_topics)
-        self.topics_button.setVisible(not is_wide and has_topics)
 
     def _build(self) -> None:
         row = QHBoxLayout(self)
@@ -244,10 +225,9 @@ class TimelineHeader(QWidget):
             group.addButton(button)
             row.addWidget(button)
         self.tabs[self._tab].setChecked(True)
-        row.addWidget(self.topics)
         row.addWidget(self.message, 1)
         row.addWidget(self.stop)
-        for control in (self.search_button, self.search, self.nodes, self.topics_button, self.export):
+        for control in (self.search_button, self.search, self.nodes, self.export):
             row.addWidget(control, 4 if control is self.search else 0)
         self.message.setAlignment(Qt.AlignmentFlag.AlignRight | Qt.AlignmentFlag.AlignVCenter)
         self.stop.hide()
@@ -270,11 +250,9 @@ class TimelineHeader(QWidget):
         self.search.blurred.connect(self._blurred)
         self._typing.timeout.connect(self._apply_text)
         self.nodes.clicked.connect(self._node_clicked)
-        self.topics_button.clicked.connect(lambda: _open_below(self.topics_button, self.topics.menu))
         self.export.clicked.connect(self.export_requested)
         self.stop.clicked.connect(self.stop_requested)
         self._view.appearance_changed.connect(self._apply_theme)
-        self._view.source_changed.connect(self._show_topics)
         self._view.node_changed.connect(lambda: self.choose_node(self._view.node))
 
 

@@ -119,7 +119,6 @@ class TimelinePanel(QWidget):
         """Show what arrived."""
         if not self.isVisible():
             return
-        self.header.refresh()
         if not self._view.is_paused:
             self.incidents.refresh()
         self.events.refresh()

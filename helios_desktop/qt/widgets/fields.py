@@ -89,6 +89,7 @@ class Switch(QCheckBox):
         painter.setRenderHint(QPainter.RenderHint.Antialiasing)
         room = QRectF(0.5, (self.height() - 18) / 2 + 0.5, _TRACK.width() - 1, 17)
         is_on = self.isChecked()
+        painter.setOpacity(1.0 if self.isEnabled() else 0.4)
         painter.setPen(QPen(theme.text if is_on else theme.field_line, 1))
         painter.setBrush(theme.text if is_on else theme.field)
         painter.drawRoundedRect(room, 8.5, 8.5)
@@ -98,7 +99,7 @@ class Switch(QCheckBox):
         if self.hasFocus():
             painter.setPen(QPen(theme.accent, 2))
             painter.setBrush(Qt.BrushStyle.NoBrush)
-            painter.drawRoundedRect(QRectF(self.rect()).adjusted(1, 1, -1, -1), 9, 9)
+            painter.drawRoundedRect(room.adjusted(0.5, 0, -0.5, 0), 9, 9)
 
 
 class ColourButton(QToolButton):

@@ -357,7 +357,7 @@ def summary_of(opened: OpenCluster, problems: ProblemTracker, view: ViewContext)
         opened.config.name,
         environment_of(source),
         health.level,
-        headline_of(health, problem, now_ns),
+        headline_of(state, health, problem, now_ns),
         tuple(tiles_of(state, health, now_ns, view.times)),
         current_commits(source, is_stopped=health.writes is Writes.STOPPED),
     )

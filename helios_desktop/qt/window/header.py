@@ -8,10 +8,13 @@ from PySide6.QtGui import QColor, QFont, QFontMetricsF, QPainter, QPaintEvent, Q
 from PySide6.QtWidgets import QHBoxLayout, QWidget
 
 from helios_desktop.core.cluster.health import ClusterHealth, Health
-from helios_desktop.core.cluster.state import assess
+from helios_desktop.core.cluster.state import ClusterState, assess
+from helios_desktop.core.cluster.subscriptions import off_since_ns
 from helios_desktop.core.model.formatting import age_text, date_text, time_text
 from helios_desktop.core.model.observation import Phase
+from helios_desktop.core.model.short_names import short_names
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.cluster_source import environment_of
 from helios_desktop.core.sources.tls import NOT_VERIFIED, NOT_VERIFIED_ADVICE
 from helios_desktop.qt.alerts.bell import AlertBell
@@ -23,6 +26,7 @@ from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import PADDING, FlatButton
 from helios_desktop.qt.widgets.labels import show_tip
 from helios_desktop.qt.widgets.painting import environment_colours, is_production
+from helios_desktop.qt.window.subscriptions import SubscriptionsButton
 from helios_desktop.qt.wording.connection_text import (
     ConnectionProblem,
     ProblemTracker,
@@ -35,7 +39,7 @@ from helios_desktop.qt.wording.connection_text import (
 _MINUTE_NS: Final = 60 * NS
 _BADGE_PX: Final = 18
 _DATE_FROM_PX: Final = 1_100
-_WORDS_FROM_PX: Final = 800
+_WORDS_FROM_PX: Final = 860
 """In a narrower window, symbols replace words to make room for times."""
 _LEVELS_WITH_FOR: Final = (Health.HEALTHY, Health.UNKNOWN)
 """Their duration reads "Healthy for 5 m"."""
@@ -77,6 +81,8 @@ class Header(QWidget):
         self.pause = FlatButton()
         self.bell = AlertBell(view)
         self.search = FlatButton("Search", "search", "Ctrl K")
+        self.subscriptions = SubscriptionsButton(view)
+        self.turn_on = FlatButton("Turn on")
         self.wait = FlatButton()
         self.why = FlatButton("Why?")
         self.show_ = FlatButton("Show")
@@ -84,7 +90,7 @@ class Header(QWidget):
         self.sign_in = FlatButton("Sign in")
         self.is_explained: Callable[[], bool] = lambda: False
         """Returns whether the page that *Why?* opens is already shown."""
-        self._actions = (self.wait, self.why, self.show_, self.reconnect, self.sign_in)
+        self._actions = (self.turn_on, self.wait, self.why, self.show_, self.reconnect, self.sign_in)
         self._build()
         view.source_changed.connect(self._on_source_changed)
         view.appearance_changed.connect(self.refresh)
@@ -101,7 +107,7 @@ class Header(QWidget):
             return
         health, now_ns = view.health, view.now_ns
         problem = self._problems.update(active_observers(view.state), now_ns)
-        headline = headline_of(health, problem, now_ns)
+        headline = headline_of(view.state, health, problem, now_ns)
         if (health.level, view.is_replay) != (self._level, self._has_replay_bar):
             self._level, self._has_replay_bar = health.level, view.is_replay
             self.update()
@@ -109,6 +115,7 @@ class Header(QWidget):
             self.headline = headline
             self.setAccessibleName(f"{headline.text} {headline.duration}")
             self.setAccessibleDescription(headline.sentence)
+            show_tip(self, health.text)
             self.update(0, self._bar.height(), self.width(), self.height() - self._bar.height())
         self._show_bar()
         self._show_actions(health, problem)
@@ -134,7 +141,7 @@ class Header(QWidget):
             self.time.show_parts(f"{date_text(view.now_ns, view.times)} {at}" if has_date else at, "")
             live = view.live
             now = "" if live is None else assess(live.state, live.now_ns()).headline
-            self.live.show_parts(f"Live: {now}" if now else "", "")
+            self.live.show_parts(f"Live: {view.names.shorten(now)}" if now else "", "")
             self.pause.show_parts("Close recording" if live is None else "Go live", "")
             self.badge.show_text("REPLAY", view.theme.on_accent, view.theme.accent_fill)
         elif view.is_paused:
@@ -159,6 +166,7 @@ class Header(QWidget):
                 )
             else:
                 self.badge.show_text(environment, None, band.quiet)
+        self.subscriptions.refresh()
         self.search.show_parts("Search" if is_wide else "", "search", "Ctrl K" if is_wide else "")
 
     def _show_actions(self, health: ClusterHealth, problem: ConnectionProblem | None) -> None:
@@ -168,9 +176,12 @@ class Header(QWidget):
         is_wrong = health.level in (Health.DEGRADED, Health.CRITICAL)
         wait = "" if problem is None or not is_lost else _wait_text(problem, self._view.now_ns)
         self.wait.show_parts(wait, "")
+        is_off = Topic.STATUS not in self.subscriptions.topics
+        is_unexplained = health.level is Health.UNKNOWN and not is_lost and not is_off
         for button, is_offered in (
+            (self.turn_on, is_off),
             (self.wait, bool(wait)),
-            (self.why, (is_wrong or (health.level is Health.UNKNOWN and not is_lost)) and not self.is_explained()),
+            (self.why, (is_wrong or is_unexplained) and not self.is_explained()),
             (self.show_, is_wrong),
             (self.reconnect, is_lost and not needs_login),
             (self.sign_in, needs_login),
@@ -188,11 +199,13 @@ class Header(QWidget):
         for button in self._bar.findChildren(FlatButton):
             if button is self.pause and self._view.is_replay:
                 button.set_colours(theme.accent_fill, theme.accent_fill, theme.accent, theme.on_accent)
+            elif button is self.subscriptions and button.text():
+                button.set_colours(theme.text if is_plain else band.text, ink, theme.accent, band.button)
             elif button is not self.cluster:
                 button.set_colours(*bar)
         name = theme.on_accent if self._view.is_replay else theme.text if is_plain else band.text
         self.cluster.set_colours(name, band.quiet, theme.accent)
-        for button in (self.why, self.show_, self.reconnect, self.sign_in):
+        for button in (self.turn_on, self.why, self.show_, self.reconnect, self.sign_in):
             button.set_colours(theme.text if is_plain else band.text, band.quiet, theme.accent, band.button)
 
     @property
@@ -279,7 +292,7 @@ class Header(QWidget):
         row.addWidget(self.time)
         row.addStretch(1)
         row.setSpacing(PADDING)
-        for control in (self.live, self.range, self.pause, self.bell, self.search):
+        for control in (self.live, self.range, self.pause, self.bell, self.search, self.subscriptions):
             row.addWidget(control)
         for button in self._actions:
             button.setParent(self)
@@ -289,6 +302,7 @@ class Header(QWidget):
             text.setEnabled(False)
         self.pause.setAccessibleName("Pause the view")
         self.search.setAccessibleName("Search")
+        self.turn_on.clicked.connect(lambda: self._view.subscribe({Topic.STATUS}))
         self.why.clicked.connect(self.why_requested)
         self.show_.clicked.connect(self.show_requested)
         self.reconnect.clicked.connect(self.reconnect_requested)
@@ -327,8 +341,8 @@ class _Badge(QWidget):
         painter.drawText(self.rect(), Qt.AlignmentFlag.AlignCenter, self.text)
 
 
-def headline_of(health: ClusterHealth, problem: ConnectionProblem | None, now_ns: int) -> Headline:
-    """Return the headline. If the health is unknown, the sentence names the connection problem."""
+def headline_of(state: ClusterState, health: ClusterHealth, problem: ConnectionProblem | None, now_ns: int) -> Headline:
+    """Return the headline, with short names. If the health is unknown, the sentence names the connection problem."""
     lasted_ns = 0 if health.since_ns is None else now_ns - health.since_ns
     if health.level is Health.HEALTHY and lasted_ns >= _MINUTE_NS:
         lasted_ns -= lasted_ns % _MINUTE_NS  # seconds would be movement without information
@@ -337,7 +351,10 @@ def headline_of(health: ClusterHealth, problem: ConnectionProblem | None, now_ns
     sentence = health.detail
     if problem is not None and health.level is Health.UNKNOWN:
         sentence = f"{problem.sentence} {health.writes_text}"
-    return Headline(health.headline, duration, sentence)
+    if health.level is not Health.UNKNOWN and off_since_ns(state, Topic.LATENCY) is not None:
+        sentence += " Latency is not monitored."
+    names = short_names(state.members)
+    return Headline(names.shorten(health.headline), duration, names.shorten(sentence))
 
 
 def _wait_text(problem: ConnectionProblem, now_ns: int) -> str:

@@ -527,6 +527,7 @@ class MainWindow(QMainWindow):
             *self.settings_controller.create_actions(),
             *self.clusters.create_actions(),
             *self.panels.header.bell.create_actions(),
+            *self.panels.header.subscriptions.create_actions(),
             *window_actions(self, self.panels, self.wall, toggle_pause=self.toggle_pause, go_live=self.go_live),
         )
 

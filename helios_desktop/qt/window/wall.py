@@ -68,7 +68,7 @@ class WallDisplay(QWidget):
         """The same headline as in the header of the window."""
         view = self._view
         problem = self._problems.update(active_observers(view.state), view.now_ns)
-        return headline_of(view.health, problem, view.now_ns)
+        return headline_of(view.state, view.health, problem, view.now_ns)
 
     def toggle(self) -> None:
         """Open it, or leave it."""

@@ -85,7 +85,7 @@ def _common_absence(state: ClusterState, topic: Topic, now_ns: int) -> str:
             return "No data yet: connecting."
         return "No data: not connected. See the top of the window."
     if not any(observer.topics[topic].requested for observer in working):
-        return f"No data: {topic.value} is turned off. Turn it on under Topics."
+        return f"No data: {topic.value} is turned off. Turn it on under Subscriptions."
     best = min(working, key=lambda observer: connection_rank(observer, now_ns))
     return _waiting_text(best, now_ns) if best.report.status is None else ""
 

@@ -147,6 +147,8 @@ def is_stale(observer: ObserverState, now_ns: int) -> bool:
     has_no_status = is_reported_down(observer) or not observer.topics[Topic.STATUS].requested
     if has_no_status and observer.last_ns is not None and observer.phase is Phase.LIVE:
         last_report_ns = observer.last_ns
+    if now_ns - observer.topics[Topic.STATUS].resumed_ns <= observer.stale_after_ns:
+        return False
     return observer.is_silent or (last_report_ns is not None and now_ns - last_report_ns > observer.stale_after_ns)
 
 
@@ -225,10 +227,10 @@ def _polling_text(observer: ObserverState, now_ns: int) -> str:
 
 def _backoff_text(observer: ObserverState, now_ns: int) -> str:
     if observer.retry_at_ns is None:
-        return f"Reconnecting (attempt {observer.attempt})"
+        return f"Reconnecting (attempt {observer.attempt + 1})"
     # Round up, so that "0 s" is not shown before the attempt begins.
     wait_s = max(0, -(-(observer.retry_at_ns - now_ns) // NS))
-    return f"Reconnecting in {age_text(wait_s * NS)} (attempt {observer.attempt})"
+    return f"Reconnecting in {age_text(wait_s * NS)} (attempt {observer.attempt + 1})"
 
 
 def _rejected_text(cause: Cause) -> str:

@@ -29,6 +29,8 @@ THREE = {"node-1": "follower None None", "node-2": "follower None None", "node-3
 """The result if only the leader is connected: its role, term and commit index, and who responds to it."""
 EMPTY = {**THREE, "node-3": "leader 1 1"}
 UNHEARD = {"node-1": "unknown None None", "node-2": "unknown None None"}
+STATUS_OFF = {**UNHEARD, "node-3": "unknown 1 126"}
+"""At the end, the client is not subscribed to `status`."""
 PUSHED_METRICS = "custom_metrics"
 
 
@@ -85,20 +87,20 @@ SCENARIOS = {
     "steady_leader_60s_query": Scenario("node-3", EMPTY, IDLE),
     "subscribe_partial_data": Scenario(
         None,
-        {**UNHEARD, "node-3": "unknown 1 126"},
-        UNKNOWN,  # at the end, the client unsubscribed from `status`
+        STATUS_OFF,
+        UNKNOWN,
         [LEADS, *[ERROR] * 5, PUSHED_METRICS, ERROR, PUSHED_METRICS, ERROR],
     ),
     "subscribe_subset": Scenario(
-        "node-3",
-        {**THREE, **UNHEARD, "node-9": "unknown None None"},
-        UNKNOWN_PEERS,
+        None,
+        {**STATUS_OFF, "node-9": "unknown None None"},
+        UNKNOWN,
         [LEADS, PUSHED_METRICS, "peer_change node-9 added (127.0.0.1:7009)", ERROR],
     ),
     "token_expires_while_connected": STEADY,
-    "two_clients": STEADY,
+    "two_clients": Scenario(None, STATUS_OFF, UNKNOWN),
     "unknown_type": STEADY,
-    "unsubscribe": Scenario("node-3", THREE | UNHEARD, UNKNOWN_PEERS, [LEADS, ERROR, ERROR]),
+    "unsubscribe": Scenario(None, STATUS_OFF, UNKNOWN, [LEADS, ERROR, ERROR]),
     "uptime_broadcast": Scenario("node-3", EMPTY | UNHEARD, UNKNOWN_PEERS),
     "no_quorum_candidate_loop": Scenario(
         None,

@@ -152,7 +152,7 @@ def test_disabled_topic_is_the_reason_for_an_empty_graph(panel: GraphsPanel, vie
     for node in ("node1", "node2", "node3"):
         live.sent_subscribe(node, frozenset(Topic) - {Topic.LATENCY})
     view.show(live.monitor)
-    assert graph(panel).absence.endswith("turned off. Turn it on under Topics.")
+    assert graph(panel).absence.endswith("turned off. Turn it on under Subscriptions.")
 
 
 def test_latency_follows_the_leader(panel: GraphsPanel, view: ViewContext) -> None:

@@ -319,13 +319,11 @@ async def test_no_control_of_a_replay_reaches_the_cluster(
         assert not action.isEnabled()
         assert action.toolTip() == "Not available in a replay: it is not connected to a cluster."
         action.trigger()
-    topics = replaying.panels.timeline.header.topics
-    for switch in topics.switches.values():
-        assert not switch.isEnabled()
-        assert switch.toolTip().startswith("This is a replay")
-        switch.click()
+    assert replaying.panels.header.subscriptions.isHidden()
+    replaying.view.subscriptions_requested.emit()
+    replaying.commands["subscriptions.status"].trigger()
     for controls in (QAbstractButton, QComboBox):
-        for control in topics.findChildren(controls) + replaying.panels.demo.findChildren(controls):
+        for control in replaying.panels.demo.findChildren(controls):
             if isinstance(control, QAbstractButton):
                 control.click()
     for panel in (

@@ -11,6 +11,7 @@ from PySide6.QtWidgets import QApplication
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.cluster.health import ClusterHealth, Health
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.observation import Cause, Phase
@@ -21,7 +22,6 @@ from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.tls import Tls
 from helios_desktop.qt.style.theme import DARK, LIGHT
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.widgets.flat_button import FlatButton
 from helios_desktop.qt.window.header import Header, headline_of
 from helios_gateway.simulation.engine.faults import Add, Start, Stop
 from tests.qt.recordings import Until, begin, written
@@ -84,8 +84,8 @@ def test_a_healthy_cluster_has_a_calm_headline(header: Header, view: ViewContext
 
 def test_duration_is_that_of_the_view_and_is_left_out_if_it_is_unknown() -> None:
     health = ClusterHealth(Health.DEGRADED, "node3 is unreachable", since_ns=50 * NS)
-    assert headline_of(health, None, 60 * NS).duration == "10\xa0s"
-    assert headline_of(replace(health, since_ns=None), None, 60 * NS).duration == ""
+    assert headline_of(ClusterState(), health, None, 60 * NS).duration == "10\xa0s"
+    assert headline_of(ClusterState(), replace(health, since_ns=None), None, 60 * NS).duration == ""
 
 
 def test_unknown_is_a_headline_with_its_cause_and_the_next_attempt(
@@ -134,7 +134,6 @@ def test_height_does_not_depend_on_the_state(header: Header, view: ViewContext, 
 def test_time_of_a_pause_is_not_cut_in_a_small_window(
     header: Header, view: ViewContext, live: Story, width: int
 ) -> None:
-    header.tools.addWidget(FlatButton("Faults"))
     view.show(live.monitor)
     view.pause(True)
     header.resize(width, header.height())

@@ -273,13 +273,12 @@ async def test_space_pauses_and_l_goes_back_to_live(watching: MainWindow, live: 
     assert watching.panels.nodes.tiles["node2"].tile.state == "Leader"
 
 
-async def test_space_belongs_to_the_control_that_has_the_focus(watching: MainWindow, live: Story) -> None:
-    switch = next(iter(watching.panels.timeline.header.topics.switches.values()))
-    switch.setFocus()
-    QTest.keyClick(switch, Qt.Key.Key_Space)
-    assert not switch.isChecked()
+async def test_space_belongs_to_the_control_that_has_the_focus(watching: MainWindow) -> None:
+    tile = watching.panels.nodes.tiles["node2"]
+    tile.setFocus()
+    QTest.keyClick(tile, Qt.Key.Key_Space)
+    assert watching.view.node == "node2"
     assert not watching.view.is_paused
-    assert len(live.monitor.asked) == 1
 
 
 async def test_pause_button_pauses_and_becomes_go_live(watching: MainWindow) -> None:

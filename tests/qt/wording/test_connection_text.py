@@ -22,7 +22,7 @@ def test_live_connections_are_not_counted_if_all_are_live(live: Story) -> None:
 def test_summary_describes_the_worst_connection_and_counts_live_ones(live: Story) -> None:
     live.phase("node2", Phase.BACKOFF, Cause.REFUSED, attempt=3, retry_at_ns=live.now_ns + 8 * NS)
     stands = connection_summary(live.monitor.state, live.now_ns)
-    assert (stands.level, stands.text) == (Health.DEGRADED, "Reconnecting in 8\xa0s (attempt 3)")
+    assert (stands.level, stands.text) == (Health.DEGRADED, "Reconnecting in 8\xa0s (attempt 4)")
     assert stands.live_text == "2 of 3 live"
     live.phase("node3", Phase.REJECTED, Cause.NOT_ADMIN)
     stands = connection_summary(live.monitor.state, live.now_ns)
@@ -50,9 +50,9 @@ def test_a_member_whose_connection_was_ended_is_offline(live: Story) -> None:
 def test_reconnect_countdown_follows_the_clock(live: Story) -> None:
     live.phase("node2", Phase.BACKOFF, Cause.REFUSED, attempt=1, retry_at_ns=live.now_ns + 4 * NS)
     live.now_s += 2.5
-    assert connection_summary(live.monitor.state, live.now_ns).text == "Reconnecting in 2\xa0s (attempt 1)"
+    assert connection_summary(live.monitor.state, live.now_ns).text == "Reconnecting in 2\xa0s (attempt 2)"
     live.now_s += 9
-    assert connection_summary(live.monitor.state, live.now_ns).text == "Reconnecting in 0\xa0s (attempt 1)"
+    assert connection_summary(live.monitor.state, live.now_ns).text == "Reconnecting in 0\xa0s (attempt 2)"
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,298 @@
+"""The *Subscriptions* button in the top bar, and its popover with a switch per topic."""
+
+from functools import partial
+from typing import Any, Final
+
+from PySide6.QtCore import QPoint, QPointF, QRectF, QSize, Qt, QTimer
+from PySide6.QtGui import QHideEvent, QKeyEvent, QPainter, QPaintEvent, QShowEvent
+from PySide6.QtWidgets import QFrame, QHBoxLayout, QVBoxLayout, QWidget
+
+from helios_desktop.core.cluster.state import ClusterState, ObserverState
+from helios_desktop.core.cluster.subscriptions import off_since_ns
+from helios_desktop.core.model.event_types import PERIODIC_TYPES
+from helios_desktop.core.model.formatting import TimeStyle, age_text, amount_text, clock_style, minute_text
+from helios_desktop.core.model.report import Sourced
+from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.topics import ALL_TOPICS, TOPIC_NAMES, Topic, types_of
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.qt.commands.actions import Action, ActionContext, MenuSection, needs_connection
+from helios_desktop.qt.style.style_sheet import BODY, SMALL
+from helios_desktop.qt.style.theme import ui_font
+from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.fields import Switch
+from helios_desktop.qt.widgets.flat_button import FlatButton
+from helios_desktop.qt.widgets.labels import make_label, make_note, show_text, tint
+from helios_desktop.qt.widgets.painting import MEDIUM, SEMIBOLD, draw_text, draw_text_before
+from helios_desktop.qt.wording.connection_text import active_observers
+
+_CONTENTS: Final = {
+    Topic.STATUS: "Health, roles, terms, lag and commits",
+    Topic.STATE_CHANGES: "Elections and role changes",
+    Topic.PEER_CHANGES: "Nodes added or removed",
+    Topic.LATENCY: "Latency graphs and slow followers",
+    Topic.UPTIME: "Time since each node started",
+    Topic.SNAPSHOT: "Index, size and duration",
+    Topic.CUSTOM_METRICS: "Counters and gauges of the application",
+}
+_SYNONYMS: Final = "subscriptions subscribe unsubscribe topics toggles"
+_RELAYED: Final = "This gateway passes on all that it observes, so nothing can be turned off here."
+_WIDTH_PX: Final = 408
+_WORDS_FROM_PX: Final = 1_000
+"""In a narrower window, the button is only a symbol."""
+_ROW_PX: Final = 44
+_PAD_PX: Final = 16
+_TEXT_AT: Final = 44
+_UPDATE_MS: Final = 1_000
+_DAY_NS: Final = 86_400 * NS
+
+
+class TopicSwitch(Switch):
+    """A row with a switch, the name and contents of its topic, and `traffic`: whether its messages arrive."""
+
+    def __init__(self, view: ViewContext, topic: Topic) -> None:
+        super().__init__()
+        self._view = view
+        self._topic = topic
+        self.traffic = ""
+        self.setAccessibleName(TOPIC_NAMES[topic])
+        self.setCursor(Qt.CursorShape.PointingHandCursor)
+
+    def show_traffic(self, traffic: str) -> None:
+        """Write this at the right end."""
+        if traffic != self.traffic:
+            self.traffic = traffic
+            self.setAccessibleDescription(f"{_CONTENTS[self._topic]}: {traffic}")
+            self.update()
+
+    def sizeHint(self) -> QSize:
+        """Return the size of the whole row."""
+        return QSize(_WIDTH_PX - 2 * _PAD_PX, _ROW_PX)
+
+    def paintEvent(self, event: QPaintEvent) -> None:
+        """Draw the switch and its texts."""
+        super().paintEvent(event)
+        painter, theme = QPainter(self), self._view.theme
+        draw_text(painter, QPointF(_TEXT_AT, 14), TOPIC_NAMES[self._topic], theme.text, BODY, MEDIUM)
+        draw_text(painter, QPointF(_TEXT_AT, 31), _CONTENTS[self._topic], theme.text_tertiary, SMALL)
+        ink = theme.text if self.traffic[:1].isdigit() else theme.text_tertiary
+        draw_text_before(painter, QPointF(self.width(), _ROW_PX / 2), self.traffic, ink)
+
+
+class SubscriptionsPopover(QFrame):
+    """Its switches apply immediately. It stays open until Escape or a click outside."""
+
+    def __init__(self, view: ViewContext, button: "SubscriptionsButton") -> None:
+        super().__init__(button.window(), Qt.WindowType.Popup)
+        self._view = view
+        self._button = button
+        self.heading = make_label("", font=ui_font(weight=SEMIBOLD))
+        self.all = FlatButton("All")
+        self.none = FlatButton("None")
+        self.switches = {topic: TopicSwitch(view, topic) for topic in TOPIC_NAMES}
+        self.note = make_note(kind="")
+        self._timer = QTimer(self, interval=_UPDATE_MS)
+        self._build()
+
+    def refresh(self) -> None:
+        """Show the subscriptions as they are now, also while the view is paused."""
+        monitor, theme = self._button.monitor, self._view.theme
+        if monitor is None:
+            self.hide()
+            return
+        state, can_change = monitor.state, not monitor.is_relayed
+        show_text(self.heading, f"Messages from {plural(len(active_observers(state)), 'gateway')}")
+        show_text(self.note, "Messages that you turn off are not received or recorded." if can_change else _RELAYED)
+        tint(self.note, theme.text_secondary)
+        for button in (self.all, self.none):
+            button.setVisible(can_change)
+            button.set_colours(theme.text, theme.text_tertiary, theme.accent, theme.dialog_button)
+        for topic, switch in self.switches.items():
+            is_on = topic in self._button.topics
+            switch.setEnabled(can_change)
+            switch.setChecked(is_on)
+            switch.show_traffic(
+                traffic_text(state, topic, monitor.now_ns())
+                if is_on
+                else _off_text(off_since_ns(state, topic), monitor.now_ns(), self._view.times)
+            )
+
+    def open(self) -> None:
+        """Show it below the button, with the same right edge."""
+        button = self._button
+        self.refresh()
+        self.resize(_WIDTH_PX, self.heightForWidth(_WIDTH_PX))
+        corner = button.mapToGlobal(QPoint(button.width() - self.width(), button.height() + 4))
+        self.move(max(button.screen().availableGeometry().left(), corner.x()), corner.y())
+        self.show()
+        self.switches[Topic.STATUS].setFocus()
+
+    def showEvent(self, event: QShowEvent) -> None:
+        """Update the rates while it is open."""
+        super().showEvent(event)
+        self._timer.start()
+        self._button.set_end_symbol("chevron_up")
+
+    def hideEvent(self, event: QHideEvent) -> None:
+        """Stop updating."""
+        super().hideEvent(event)
+        self._timer.stop()
+        self._button.set_end_symbol("chevron_down")
+
+    def keyPressEvent(self, event: QKeyEvent) -> None:
+        """Enter presses the control with the focus, as in the window."""
+        focused = self.focusWidget()
+        if event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter) and isinstance(focused, FlatButton | Switch):
+            focused.click()
+        else:
+            super().keyPressEvent(event)
+
+    def paintEvent(self, event: QPaintEvent) -> None:
+        """Draw the lines above and below the switches."""
+        super().paintEvent(event)
+        painter, rows = QPainter(self), list(self.switches.values())
+        for y in (rows[0].y() - 7, rows[-1].geometry().bottom() + 7):
+            painter.fillRect(QRectF(1, y, self.width() - 2, 1), self._view.theme.hairline)
+
+    def _subscribe(self, topics: frozenset[Topic], is_on: bool) -> None:
+        self._view.subscribe(topics, is_on=is_on)
+        self._button.refresh()
+        self.refresh()
+
+    def _build(self) -> None:
+        self.setProperty("kind", "popup")
+        self.setAccessibleName("Subscriptions")
+        self.setFixedWidth(_WIDTH_PX)
+        # Otherwise the click on the button that closes it would open it again.
+        self.setAttribute(Qt.WidgetAttribute.WA_NoMouseReplay)
+        self._timer.timeout.connect(self.refresh)
+        head = QWidget()
+        head.setFixedHeight(48)
+        row = QHBoxLayout(head)
+        row.setContentsMargins(0, 0, 0, 0)
+        row.setSpacing(6)
+        row.addWidget(self.heading, 1)
+        for button, is_on in ((self.all, True), (self.none, False)):
+            button.set_font_size(BODY, MEDIUM)
+            button.setAccessibleName(f"Turn all subscriptions {'on' if is_on else 'off'}")
+            button.clicked.connect(lambda _is_checked, is_on=is_on: self._subscribe(ALL_TOPICS, is_on))
+            row.addWidget(button)
+        column = QVBoxLayout(self)
+        column.setContentsMargins(_PAD_PX - 1, 0, _PAD_PX - 1, 12)
+        column.setSpacing(0)
+        column.addWidget(head)
+        column.addSpacing(7)
+        for topic, switch in self.switches.items():
+            switch.clicked.connect(lambda is_on, topic=topic: self._subscribe(frozenset({topic}), is_on))
+            column.addWidget(switch)
+        column.addSpacing(19)
+        column.addWidget(self.note)
+
+
+class SubscriptionsButton(FlatButton):
+    """Shows how many topics are on. It is hidden in a replay, and for a source without topics."""
+
+    def __init__(self, view: ViewContext) -> None:
+        super().__init__("Subscriptions", opens=True)
+        self._view = view
+        self._popover: SubscriptionsPopover | None = None
+        self.set_font_size(BODY, MEDIUM)
+        self.clicked.connect(self.open)
+        view.subscriptions_requested.connect(self.open)
+
+    @property
+    def monitor(self) -> Monitor | None:
+        """The shown cluster, if it is live and has topics."""
+        source = self._view.source
+        if not isinstance(source, Monitor):
+            return None
+        observers = source.state.observers.values()
+        return source if observers and all(one.capabilities.has_topics for one in observers) else None
+
+    @property
+    def topics(self) -> frozenset[Topic]:
+        """The topics that are on."""
+        monitor = self.monitor
+        return ALL_TOPICS if monitor is None or monitor.is_relayed else monitor.topics
+
+    @property
+    def popover(self) -> SubscriptionsPopover:
+        """It is created on first use, so that the window appears sooner."""
+        if self._popover is None:
+            self._popover = SubscriptionsPopover(self._view, self)
+        return self._popover
+
+    def refresh(self) -> None:
+        """Update the count."""
+        count = f"{len(self.topics)} of {len(Topic)}"
+        self.setVisible(self.monitor is not None)
+        is_wide = self._opens = self.window().width() >= _WORDS_FROM_PX
+        self.show_parts(*(("Subscriptions", "", count) if is_wide else ("", "switch")))
+        self.setAccessibleName(f"Subscriptions, {count}")
+
+    def open(self) -> None:
+        """Open the popover."""
+        if self.monitor is not None:
+            self.popover.open()
+
+    def create_actions(self) -> tuple[Action, ...]:
+        """Return the action that opens the popover, and one per switch."""
+        place = MenuSection.SUBSCRIPTIONS
+        switches = (
+            Action(
+                f"subscriptions.{topic.value}",
+                f"Subscribe to {name}",
+                partial(self._toggle, topic),
+                place,
+                tip=_CONTENTS[topic],
+                needs=self._needs_switches,
+                is_on=partial(self._is_on, topic),
+                synonyms=f"{_SYNONYMS} peers" if topic is Topic.PEER_CHANGES else _SYNONYMS,
+            )
+            for topic, name in TOPIC_NAMES.items()
+        )
+        show = Action("subscriptions.show", "&Subscriptions…", self.open, place, needs=self._needs_topics)
+        return (show, *switches)
+
+    def _is_on(self, topic: Topic) -> bool:
+        return topic in self.topics
+
+    def _toggle(self, topic: Topic) -> None:
+        self._view.subscribe({topic}, is_on=not self._is_on(topic))
+        self.refresh()
+
+    def _needs_topics(self, context: ActionContext) -> str:
+        return needs_connection(context) or ("" if self.monitor else "Only Helios gateways have subscriptions.")
+
+    def _needs_switches(self, context: ActionContext) -> str:
+        monitor = self.monitor
+        return self._needs_topics(context) or (_RELAYED if monitor is not None and monitor.is_relayed else "")
+
+
+def traffic_text(state: ClusterState, topic: Topic, now_ns: int) -> str:
+    """Return how many messages of a topic arrive from all gateways, or when its data last arrived."""
+    observers = active_observers(state)
+    rate_hz = sum(observer.topics[topic].rate_hz for observer in observers)
+    if rate_hz and types_of(topic) & PERIODIC_TYPES:
+        return f"{amount_text(round(60 * rate_hz))} per minute"
+    last_ns = max((_last_ns(topic, observer) for observer in observers), default=0)
+    return f"last {age_text(now_ns - last_ns)} ago" if last_ns else "no messages yet"
+
+
+def _last_ns(topic: Topic, observer: ObserverState) -> int:
+    """Some gateways never push a topic, but report the same data in a status or over REST."""
+    report = observer.report
+    found: Sourced[Any] | None = {
+        Topic.STATUS: report.status,
+        Topic.LATENCY: report.latency,
+        Topic.UPTIME: report.uptime,
+        Topic.SNAPSHOT: report.snapshot,
+        Topic.CUSTOM_METRICS: report.metrics,
+    }.get(topic)
+    return observer.topics[topic].last_seen_ns or (0 if found is None else found.at_ns)
+
+
+def _off_text(since_ns: int | None, now_ns: int, times: TimeStyle) -> str:
+    if since_ns is None:
+        return "off"
+    return f"off since {minute_text(since_ns, clock_style(times), with_day=now_ns - since_ns >= _DAY_NS)}"
