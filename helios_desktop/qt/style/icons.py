@@ -37,6 +37,7 @@ SHAPES: Final = {
     "search": '<circle cx="7" cy="7" r="4.3" fill="none" stroke="currentColor" stroke-width="1.3"/>'
     '<path d="M10.2 10.2 14 14" stroke="currentColor" stroke-width="1.3"/>',
     "pause": '<path d="M5.5 3V13M10.5 3V13" stroke="currentColor" stroke-width="1.5"/>',
+    "stop": '<rect x="3.5" y="3.5" width="9" height="9" rx="1.5" fill="currentColor"/>',
     "play": '<path d="M4 2.5 13 8 4 13.5Z" fill="currentColor"/>',
     "previous": '<path d="M13 3 6 8 13 13Z" fill="currentColor"/><path d="M4 3V13" stroke="currentColor" '
     'stroke-width="1.5"/>',

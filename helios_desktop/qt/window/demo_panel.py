@@ -8,25 +8,28 @@ from PySide6.QtCore import QRectF, QSize, Qt
 from PySide6.QtGui import QFont, QGuiApplication, QPainter, QPaintEvent, QPen
 from PySide6.QtWidgets import QAbstractButton, QGridLayout, QSizePolicy, QVBoxLayout, QWidget
 
+from helios_desktop.core.cluster.connection_stats import is_reported_down
+from helios_desktop.core.cluster.state import ClusterState, observers_by_node
 from helios_desktop.core.config.cluster_config import DemoAccess
-from helios_desktop.core.model.formatting import age_text, latency_text, share_text
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.formatting import age_text, latency_text
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.style.measures import MARGIN
 from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.flat_button import FlatButton
 from helios_desktop.qt.widgets.labels import make_label, make_note, show_text, tint
 from helios_desktop.qt.widgets.painting import draw_background, draw_focus
 from helios_desktop.qt.window.layout import scroll_area
 
+STOP_LEADER: Final = "Stop the leader"
 SLOW_MS: Final = 200
-LOSS: Final = 0.3
 _SPEEDS: Final = (1, 5, 10, 50)
 _ROW_PX: Final = 30
 _GAP_PX: Final = 6
 _COLUMNS: Final = 6
 """So that a row has room for one, two or three buttons of equal width."""
-_PAUSE: Final = "pause"
+_MAX_NAMED_NODES: Final = 4
+"""More nodes show only their numbers. A second row would move all buttons below it."""
 
 Command = Mapping[str, object]
 
@@ -67,10 +70,13 @@ class DemoPanel(QWidget):
         """By the id of a fault, or by the name of a command."""
         self.error = make_note(kind="")
         self.address = make_note(kind="")
-        self._headings = [make_label(font=ui_font(weight=QFont.Weight.DemiBold)) for _heading in range(3)]
+        self._headings = [make_label(font=ui_font(weight=QFont.Weight.DemiBold)) for _heading in range(2)]
         self._hint = make_label("Other clients can connect to it:")
         self._choice = _Frame(view)
         self._node_grid, self._grid = QGridLayout(self._choice), QGridLayout()
+        self.leader = FlatButton()
+        """For the headline band: stops the leader, or starts a node that is stopped."""
+        self.leader.clicked.connect(self._stop_or_start)
         self._build()
 
     def show_demo(self, demo: DemoAccess | None) -> None:
@@ -81,6 +87,7 @@ class DemoPanel(QWidget):
             show_text(self.address, demo.url)
         show_text(self.error, "")
         self.refresh()
+        self.refresh_leader()
 
     def refresh(self) -> None:
         """Update the list of nodes and the duration of each fault."""
@@ -88,14 +95,11 @@ class DemoPanel(QWidget):
         if list(state.nodes) != list(self.nodes):
             self._show_nodes(list(state.nodes))
         for node, button in self.nodes.items():
-            button.show_state(node, is_on=node == self._node)
+            name = node if len(self.nodes) <= _MAX_NAMED_NODES else node.removeprefix("node")
+            button.show_state(name, is_on=node == self._node)
         for fault in FAULTS:
             since_ns = self._since_ns.get((fault.id, self._node))
             self.buttons[fault.id].show_state(fault.name, _on_for_text(since_ns, now_ns), is_on=since_ns is not None)
-        paused_ns = self._since_ns.get((_PAUSE, ""))
-        self.buttons[_PAUSE].show_state(
-            "Pause simulation", _on_for_text(paused_ns, now_ns), is_on=paused_ns is not None
-        )
         self.buttons["speed"].show_state(f"Speed: {self._speed}×")
         show_text(self._headings[0], f"Commands to {self._node}")
         for heading in self._headings:
@@ -105,6 +109,22 @@ class DemoPanel(QWidget):
         tint(self.error, theme.critical_text)
         self.error.setVisible(bool(self.error.text()))
 
+    def refresh_leader(self) -> None:
+        """Update the button in the headline band."""
+        stopped = self._stopped_node()
+        self.leader.show_parts(*((STOP_LEADER, "stop") if stopped is None else (f"Start {stopped}", "play")))
+        self.leader.setEnabled(stopped is not None or self._present.health.leader is not None)
+
+    @property
+    def _present(self) -> ClusterState:
+        """The state that faults act on, also while the view is paused."""
+        return self._view.state if self._view.source is None else self._view.source.state
+
+    def _stopped_node(self) -> str | None:
+        state = self._present
+        observers = observers_by_node(state.observers.values())
+        return next((node for node in state.nodes if node in observers and is_reported_down(observers[node])), None)
+
     def _show_nodes(self, nodes: Sequence[str]) -> None:
         for button in self.nodes.values():
             button.hide()
@@ -112,16 +132,24 @@ class DemoPanel(QWidget):
         self.nodes = {}
         for number, node in enumerate(nodes):
             self.nodes[node] = button = FaultButton(self._view, partial(self._choose, node), is_choice=True)
-            self._node_grid.addWidget(button, number // 3, number % 3)
+            self._node_grid.addWidget(button, 0, number)
         if self._node not in self.nodes:
             self._node = next(iter(nodes), "")
-        self._since_ns = {key: since_ns for key, since_ns in self._since_ns.items() if key[1] in ("", *nodes)}
+        self._since_ns = {key: since_ns for key, since_ns in self._since_ns.items() if key[1] in nodes}
 
     def _choose(self, node: str) -> None:
         self._node = node
         self.refresh()
 
     # Commands
+
+    def _stop_or_start(self) -> None:
+        stopped, leader = self._stopped_node(), self._present.health.leader
+        if stopped is not None:
+            self._send([{"fault": "start", "node": stopped}], lambda: self._since_ns.pop(("stop", stopped), None))
+        elif leader is not None:
+            stop = {"fault": "stop", "node": leader}
+            self._send([stop], lambda: self._since_ns.update({("stop", leader): self._view.now_ns}))
 
     def _toggle(self, fault: NodeFault) -> None:
         """Begin a fault, or end it."""
@@ -144,17 +172,9 @@ class DemoPanel(QWidget):
         """End all faults of the network, and start all nodes that are stopped."""
         stopped = {node for name, node in self._since_ns if name == "stop"}
         stopped |= {member.id for member in self._view.state.health.members.values() if member.is_lost}
-        paused = {key: since_ns for key, since_ns in self._since_ns.items() if key[0] == _PAUSE}
         commands = [{"fault": "heal"}, *({"fault": "start", "node": node} for node in sorted(stopped))]
         # A node that was only partitioned runs already, which is no error.
-        self._send(commands, lambda: setattr(self, "_since_ns", paused), is_strict=False)
-
-    def _toggle_pause(self) -> None:
-        key = _PAUSE, ""
-        if key in self._since_ns:
-            self._send([{"fault": "resume"}], lambda: self._since_ns.pop(key, None))
-        else:
-            self._send([{"fault": "pause"}], lambda: self._since_ns.update({key: self._view.now_ns}))
+        self._send(commands, self._since_ns.clear, is_strict=False)
 
     def _change_speed(self) -> None:
         speed = _SPEEDS[(_SPEEDS.index(self._speed) + 1) % len(_SPEEDS)]
@@ -203,7 +223,6 @@ class DemoPanel(QWidget):
         column.addStretch(1)
         for fault in FAULTS:
             self._add(fault.id, fault.name, partial(self._toggle, fault), fault.tip)
-        self._grid.addWidget(self.error, self._grid.rowCount(), 0, 1, _COLUMNS)
         self._add_heading(0, "")
         here = partial(self._command, needs_node=True)
         transfer, snapshot, remove = {"fault": "transfer"}, {"fault": "snapshot"}, {"fault": "remove"}
@@ -213,10 +232,7 @@ class DemoPanel(QWidget):
         self._add_heading(1, "Cluster")
         self._add("heal", "Heal all", self._heal_all, "End all faults, and start stopped nodes", half=1)
         self._add("add", "Add node", partial(self._command, {"fault": "add"}), half=2)
-        self._add_heading(2, "Time")
-        self._add(_PAUSE, "Pause simulation", self._toggle_pause)
-        self._add("step", f"Step {age_text(NS)}", partial(self._command, {"fault": "step", "seconds": 1}), half=1)
-        self._add("speed", "", self._change_speed, "Speed of the simulated cluster's clock", half=2)
+        self._add("speed", "", self._change_speed, "Speed of the simulated cluster's clock")
         row = self._grid.rowCount()
         self._grid.setRowMinimumHeight(row, 10)
         self._grid.addWidget(self._hint, row + 1, 0, 1, _COLUMNS)
@@ -225,7 +241,10 @@ class DemoPanel(QWidget):
         self._add("password", "Copy password", partial(self._copy, "password"), "For the user admin", half=2)
         outer = QVBoxLayout(self)
         outer.setContentsMargins(0, 0, 0, 0)
-        outer.addWidget(scroll_area(body))
+        outer.addWidget(scroll_area(body), 1)
+        # Below all buttons, so that none of them moves when it appears.
+        self.error.setContentsMargins(MARGIN, 8, MARGIN, 12)
+        outer.addWidget(self.error)
 
     def _add_heading(self, number: int, text: str) -> None:
         row = self._grid.rowCount()
@@ -337,12 +356,5 @@ FAULTS: Final = (
         "Delay all messages from and to this node",
         {"fault": "slow", "delay_ms": SLOW_MS},
         {"fault": "slow", "delay_ms": 0},
-    ),
-    NodeFault(
-        "lose",
-        f"Drop {share_text(LOSS * 100)} of packets",
-        "Drop part of the messages from and to this node",
-        {"fault": "lose", "loss": LOSS},
-        {"fault": "lose", "loss": 0},
     ),
 )

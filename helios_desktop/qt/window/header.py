@@ -38,6 +38,7 @@ from helios_desktop.qt.wording.connection_text import (
 
 _MINUTE_NS: Final = 60 * NS
 _BADGE_PX: Final = 18
+_DEMO_BUTTON_PX: Final = 150
 _DATE_FROM_PX: Final = 1_100
 _WORDS_FROM_PX: Final = 860
 """In a narrower window, symbols replace words to make room for times."""
@@ -72,8 +73,8 @@ class Header(QWidget):
         self.badge = _Badge()
         self.insecure = _Badge()
         """Shown for as long as certificates are not verified."""
-        self.tools = QHBoxLayout()
-        """Buttons that only some clusters have, to the right of the badge."""
+        self._demo_buttons: tuple[FlatButton, ...] = ()
+        self._is_demo = False
         self.time = FlatButton()
         """Shows the time of a replay."""
         self.live = FlatButton()
@@ -96,6 +97,20 @@ class Header(QWidget):
         view.appearance_changed.connect(self.refresh)
         view.paused.connect(self.refresh)
 
+    def add_demo_buttons(self, other: FlatButton, main: FlatButton) -> None:
+        """Put the buttons of the demo at the right end of the band. They keep their place, whatever they say."""
+        self._demo_buttons = other, main
+        for button in self._demo_buttons:
+            button.setParent(self)
+            button.hide()
+            button.set_font_size(BODY, QFont.Weight.Medium)
+        main.setFixedWidth(_DEMO_BUTTON_PX)
+
+    def show_demo_buttons(self, *, is_shown: bool) -> None:
+        """Show or hide the buttons of the demo."""
+        self._is_demo = is_shown
+        self.refresh()
+
     def _on_source_changed(self) -> None:
         self._problems = ProblemTracker()
         self.refresh()
@@ -104,6 +119,8 @@ class Header(QWidget):
         """Update what has changed."""
         view, source = self._view, self._view.source
         if source is None:
+            for button in self._demo_buttons:
+                button.hide()
             return
         health, now_ns = view.health, view.now_ns
         problem = self._problems.update(active_observers(view.state), now_ns)
@@ -118,8 +135,9 @@ class Header(QWidget):
             show_tip(self, health.text)
             self.update(0, self._bar.height(), self.width(), self.height() - self._bar.height())
         self._show_bar()
-        self._show_actions(health, problem)
+        # A filled button is wider, so the colours come first.
         self._apply_colours()
+        self._show_actions(health, problem)
 
     def _show_bar(self) -> None:
         view, source = self._view, self._view.source
@@ -185,6 +203,7 @@ class Header(QWidget):
             (self.show_, is_wrong),
             (self.reconnect, is_lost and not needs_login),
             (self.sign_in, needs_login),
+            *((button, self._is_demo) for button in self._demo_buttons),
         ):
             if button.isHidden() is is_offered:
                 button.setVisible(is_offered)
@@ -207,6 +226,10 @@ class Header(QWidget):
         self.cluster.set_colours(name, band.quiet, theme.accent)
         for button in (self.turn_on, self.why, self.show_, self.reconnect, self.sign_in):
             button.set_colours(theme.text if is_plain else band.text, band.quiet, theme.accent, band.button)
+        if self._demo_buttons:
+            other, main = self._demo_buttons
+            other.set_colours(theme.text if is_plain else band.text, band.quiet, theme.accent, band.button)
+            main.set_colours(theme.background, theme.text_tertiary, theme.accent, theme.text)
 
     @property
     def _band(self) -> Band:
@@ -227,9 +250,9 @@ class Header(QWidget):
         measures = measures_for(self.window().width())
         right = self.width() - MARGIN
         top = measures.top_bar + (measures.header - measures.top_bar - measures.button) // 2 - 5
-        for button in reversed(self._actions):
+        for button in reversed((*self._actions, *self._demo_buttons)):
             if not button.isHidden():
-                size = button.sizeHint()
+                size = button.sizeHint().expandedTo(button.minimumSize())
                 button.setGeometry(right - size.width(), top, size.width(), measures.button)
                 right -= size.width() + PADDING
         self._room = right - MARGIN
@@ -288,7 +311,6 @@ class Header(QWidget):
         row.addWidget(self.badge)
         row.addWidget(self.insecure)
         show_tip(self.insecure, f"{NOT_VERIFIED} {NOT_VERIFIED_ADVICE}")
-        row.addLayout(self.tools)
         row.addWidget(self.time)
         row.addStretch(1)
         row.setSpacing(PADDING)

@@ -50,7 +50,7 @@ class Panels(QWidget):
         self.timeline = TimelinePanel(view, tasks)
         self.inspector = EventDetails(view, tasks, self._find_older)
         self.demo = DemoPanel(view, tasks)
-        self.faults = FlatButton("Faults")
+        self.faults = FlatButton("Other faults…")
         self._main = QWidget()
         self._main.setFocusProxy(self.timeline)
         self.side = SidePanel(view, settings, self._main)
@@ -65,7 +65,7 @@ class Panels(QWidget):
         """Show the source of the view, with this event selected."""
         self.selected = selected
         self.demo.show_demo(demo)
-        self.faults.setVisible(demo is not None)
+        self.header.show_demo_buttons(is_shown=demo is not None)
         if demo is None and self.side.is_open("demo"):
             self.side.hide()
         self.timeline.show_source(selected)
@@ -77,6 +77,7 @@ class Panels(QWidget):
         # The banner must also be refreshed while it is hidden, so it depends on the visibility of the header.
         pacer.add(self.header, self.header.refresh)
         pacer.add(self.header, self.banner.refresh)
+        pacer.add(self.demo.leader, self.demo.refresh_leader)
         for panel in (self.nodes, self.charts, self.timeline, self.side):
             pacer.add(panel, panel.refresh)
 
@@ -203,7 +204,7 @@ class Panels(QWidget):
     def _build(self) -> None:
         for key, page in (("why", self.why), ("node", self.node), ("inspector", self.inspector), ("demo", self.demo)):
             self.side.add(key, page)
-        self.header.tools.addWidget(self.faults)
+        self.header.add_demo_buttons(self.faults, self.demo.leader)
         self.header.is_explained = lambda: self.side.is_open("why")
         column = QVBoxLayout(self._main)
         column.setContentsMargins(0, 10, 0, 0)

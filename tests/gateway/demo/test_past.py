@@ -20,6 +20,7 @@ from helios_gateway.simulation.engine.simulation import Simulation
 
 async def test_the_past_has_one_leader_crash_and_the_live_part_continues_it(tmp_path: Path) -> None:
     monitors: list[Monitor] = []
+    journals: list[Path] = []
     live: list[Event] = []
     is_live = asyncio.Event()
 
@@ -30,6 +31,7 @@ async def test_the_past_has_one_leader_crash_and_the_live_part_continues_it(tmp_
 
     def on_monitor(monitor: Monitor) -> None:
         monitors.append(monitor)
+        journals.append(monitor.history or tmp_path)
         monitor.listen(on_events)
 
     started_ns = time.time_ns()
@@ -49,8 +51,7 @@ async def test_the_past_has_one_leader_crash_and_the_live_part_continues_it(tmp_
     # Alerts come from what listeners get.
     assert min(event.observation.received_ns for event in live) > started_ns
     assert {event.type for event in live} <= {"status", "latency", "uptime", "pong", "custom_metrics", "snapshot"}
-    assert monitor.history is not None
-    with JournalReader(monitor.history) as reader:
+    with JournalReader(journals[0]) as reader:
         assert [run.started_ns for run in reader.runs()] == [config.past.since_ns]
 
 

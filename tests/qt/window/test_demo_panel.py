@@ -57,16 +57,16 @@ async def test_ending_a_partition_keeps_the_other_faults(panel: DemoPanel, demo:
 async def test_heal_all_ends_every_fault_and_starts_stopped_nodes(
     panel: DemoPanel, demo: FakeDemo, live: Story, until: Until
 ) -> None:
-    panel.buttons["lose"].click()
-    await until(lambda: panel.buttons["lose"].is_on)
+    panel.buttons["slow"].click()
+    await until(lambda: panel.buttons["slow"].is_on)
     live.frame("node3", "error", {"error": "Failed to retrieve cluster status"})
     panel.buttons["heal"].click()
-    await until(lambda: not panel.buttons["lose"].is_on)
+    await until(lambda: not panel.buttons["slow"].is_on)
     assert demo.faults[1:] == [{"fault": "heal"}, {"fault": "start", "node": "node3"}]
 
 
 async def test_commands_are_sent_once(panel: DemoPanel, demo: FakeDemo, until: Until) -> None:
-    for number, name in enumerate(("transfer", "snapshot", "remove", "add", "step"), 1):
+    for number, name in enumerate(("transfer", "snapshot", "remove", "add"), 1):
         panel.buttons[name].click()
         await until(lambda number=number: len(demo.faults) == number)  # type: ignore[misc]  # a lambda with a default
     assert demo.faults == [
@@ -74,7 +74,6 @@ async def test_commands_are_sent_once(panel: DemoPanel, demo: FakeDemo, until: U
         {"fault": "snapshot", "node": "node1"},
         {"fault": "remove", "node": "node1"},
         {"fault": "add"},
-        {"fault": "step", "seconds": 1},
     ]
 
 
@@ -90,13 +89,13 @@ async def test_refused_command_is_explained_and_changes_nothing(panel: DemoPanel
 
 async def test_faults_of_this_demo_are_remembered(panel: DemoPanel, demo: FakeDemo, until: Until) -> None:
     panel.buttons["speed"].click()
-    panel.buttons["pause"].click()
-    await until(lambda: panel.buttons["pause"].is_on)
+    panel.buttons["slow"].click()
+    await until(lambda: panel.buttons["slow"].is_on)
     panel.show_demo(None)
     panel.show_demo(demo)
-    assert (panel.buttons["speed"].text(), panel.buttons["pause"].is_on) == ("Speed: 5×", True)
+    assert (panel.buttons["speed"].text(), panel.buttons["slow"].is_on) == ("Speed: 5×", True)
     panel.show_demo(FakeDemo())
-    assert (panel.buttons["speed"].text(), panel.buttons["pause"].is_on) == ("Speed: 1×", False)
+    assert (panel.buttons["speed"].text(), panel.buttons["slow"].is_on) == ("Speed: 1×", False)
 
 
 async def test_address_and_password_can_be_copied(panel: DemoPanel) -> None:

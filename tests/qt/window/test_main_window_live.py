@@ -47,12 +47,20 @@ async def test_failover_and_lost_gateway_are_shown(
         assert first is not None
         assert panels.nodes.tiles[first].tile.state == "Leader"
 
+        button = panels.demo.leader
+        places = button.geometry(), panels.faults.geometry()
+        assert button.text() == "Stop the leader"
+        button.click()
         panels.faults.click()
         panels.demo.nodes[first].click()
-        panels.demo.buttons["stop"].click()
         await until(lambda: panels.demo.buttons["stop"].is_on)
         await until(lambda: panels.nodes.tiles[first].tile.state == "Unreachable")
         await until(lambda: monitor.state.health.leader not in {None, first})
+        panels.faults.click()
+        await until(lambda: button.text() == f"Start {first}" and not panels.header.why.isHidden())
+        assert (button.geometry(), panels.faults.geometry()) == places
+        button.click()
+        await until(lambda: button.text() == "Stop the leader")
         assert panels.header.live.text() == "Live"
 
     await until(lambda: panels.header.headline.text == "Unknown")

@@ -90,7 +90,7 @@ async def test_why_is_not_offered_while_it_is_open(window: MainWindow, live: Sto
     assert (side.isHidden(), header.why.isHidden()) == (True, False)
 
 
-async def test_faults_are_beside_the_demo_label(window: MainWindow) -> None:
+async def test_other_faults_open_the_drawer(window: MainWindow) -> None:
     window.panels.faults.click()
     assert window.panels.side.is_open("demo")
     assert window.panels.side.width() == MIN_PX
