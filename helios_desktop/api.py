@@ -73,15 +73,16 @@ class ConnectError(Exception):
 
 
 class Cluster:
-    """A cluster that is being watched. Lost connections are opened again.
-
-    name: as in the list of saved clusters; otherwise its address
-    """
+    """A cluster that is being watched. Lost connections are opened again."""
 
     def __init__(self, monitor: Monitor, running: "asyncio.Task[None]") -> None:
         self._monitor = monitor
         self._running = running
-        self.name = monitor.config.name
+
+    @property
+    def name(self) -> str:
+        """As in the list of saved clusters, or at the gateway that serves it; otherwise its address."""
+        return self._monitor.config.name
 
     @property
     def health(self) -> ClusterHealth:

@@ -261,6 +261,8 @@ async def _serve(
         for node, port in gateway.ports.items():
             url = _public_url(port, config.server)
             _print_status(config, f"gateway of {node} at {url}" if node else f"open {url} in a browser")
+        if len(gateway.ports) == 1:
+            _print_status(config, f"to see the whole cluster in the app, run: helios-desktop {url}")
 
     return await service.run(announce)
 

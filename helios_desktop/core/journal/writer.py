@@ -3,7 +3,7 @@
 import sqlite3
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Final, assert_never
 
 import msgspec
@@ -59,12 +59,14 @@ class NewRun:
     ended_ns:         by the old clock, if it was set
     started_ns:       by the new one
     history_since_ns: if a gateway recorded what happened before `started_ns`, the earliest time to fetch from it
+    about:            facts for `meta` that replace the known ones
     """
 
     ended_ns: int
     started_ns: int
     first_event: int
     history_since_ns: int | None = None
+    about: Mapping[str, str] = field(default_factory=dict)
 
 
 Item = RecordedObservation | Checkpoint | RecordingGap | PutNote | RemoveNote | NewRun
@@ -268,6 +270,7 @@ class Writer:
         execute = self._connection.execute
         program, fold = execute("SELECT program, fold FROM run WHERE id = ?", (self._run,)).fetchone()
         execute("UPDATE run SET ended_ns = ? WHERE id = ?", (new.ended_ns, self._run))
+        self._connection.executemany("INSERT OR REPLACE INTO meta VALUES (?, ?)", list(new.about.items()))
         self._chunk = None
         # Leave out one number, for the checkpoint at which the run begins.
         self._last_seq += 1

@@ -39,6 +39,11 @@ class OpenCluster:
         self.demo = demo
         self.is_ready = asyncio.Event()
 
+    @property
+    def shown_config(self) -> ClusterConfig:
+        """The configuration with the name and the label to show, which a gateway may have added."""
+        return self.config if self.monitor is None else self.monitor.config
+
 
 class Fleet:
     """Opens and closes clusters. All methods must be called on one event loop, and `end` must be the last call.

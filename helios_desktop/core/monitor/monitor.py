@@ -65,7 +65,7 @@ from helios_desktop.core.monitor.clock import shifted
 from helios_desktop.core.monitor.data_comparison import ComparisonResult, compare_data
 from helios_desktop.core.monitor.known_members import KnownMembers
 from helios_desktop.core.monitor.polling import messages_to_poll
-from helios_desktop.core.monitor.relay import PROTOCOL, read_relayed
+from helios_desktop.core.monitor.relay import PROTOCOL, NamedCheckpoint, read_relayed
 from helios_desktop.core.recordings.live_recorder import LiveRecorder, checkpoint_of
 from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.credentials import RefusedPasswords
@@ -101,7 +101,7 @@ class Monitor:
 
     All methods must be called on the event loop of `run`.
 
-    config: how to connect
+    config: how to connect. A gateway that relays can add the name and the label of its cluster
     topics: the current subscription
     """
 
@@ -366,7 +366,7 @@ class Monitor:
             on_members=self._watch_members,
             earlier=self._recalled.get(name),
             may_try=lambda: self._spend_one(self._tries, "addresses of members to try"),
-            relay_protocol=PROTOCOL if len(self.config.addresses) == 1 and not self.config.follows_members else "",
+            relay_protocol=PROTOCOL if len(self.config.addresses) == 1 and node is None else "",
             on_relayed=self._on_relayed,
         )
         return SOURCES[address.source].open_session(self.config.endpoint(address), options)
@@ -392,15 +392,24 @@ class Monitor:
             _log.warning("more than %d %s in one minute; the others must wait", allowance.per_minute, what)
         return is_allowed
 
+    @property
+    def _follows_members(self) -> bool:
+        """Whether one address serves all members with `?node=`, as a gateway does that simulates its cluster."""
+        is_one_gateway = len(self.config.addresses) == 1 and not self._is_relayed
+        return self.config.follows_members or (is_one_gateway and self.state.is_simulated)
+
     def _update_sessions(self) -> None:
         """Start a session for each new member of the cluster, and stop those of removed members."""
         members = self.state.nodes.keys()
         if not members or self._group is None:
             return
-        for member in sorted(members - self._sessions.keys()):
+        # A session without `?node=` stays, and observes the gateway's default node.
+        named = {address.name for address in self.config.addresses}
+        observed = {observer.node for name, observer in self.state.observers.items() if name in named}
+        for member in sorted(members - self._sessions.keys() - observed):
             if self._may_start_session(member):
                 self._start_session(self._group, member, self.config.address, member)
-        for removed in self._sessions.keys() - members:
+        for removed in self._sessions.keys() - members - named:
             self._stop_session(removed)
 
     def _watch_members(self, members: Mapping[str, Address]) -> None:
@@ -543,7 +552,7 @@ class Monitor:
             for event in recorded.events:
                 if event.type == "node_reachable":
                     self._reconnect_to(event.node)
-        if self.config.follows_members and nodes is not projection.state.nodes:
+        if nodes is not projection.state.nodes and self._follows_members:
             self._update_sessions()
         if self._known is not None:
             self._recall_members(self._known, observations)
@@ -552,6 +561,11 @@ class Monitor:
 
     def _on_relayed(self, text: str) -> None:
         message = read_relayed(text)
+        if isinstance(message, NamedCheckpoint):
+            self.config = message.applied_to(self.config)
+            # If a simulation was served at this address before, its members are gone.
+            for member in self._sessions.keys() - {self.config.address.name}:
+                self._stop_session(member)
         if self._is_cut_off and isinstance(message, Checkpoint):
             # A gateway whose monitor is stuck sends its old state, too. Only an observation shows that it works again.
             self._held_checkpoint = message
@@ -605,7 +619,7 @@ class Monitor:
 
     async def _fetch_history(self) -> None:
         """Add what the gateway has recorded to the journal. After an error, the rest follows at the next connect."""
-        (session,) = self._sessions.values()
+        session = next(iter(self._sessions.values()))
         if self._history_fetcher is None or self.history is None:
             return
         try:
@@ -646,7 +660,8 @@ class Monitor:
         log = EventLog(self.log.capacity, start=first_event)
         self._projection = ClusterProjection(state, log, series)
         if self._journal is not None and self.is_recording:
-            self._journal.begin_run(self._projection, ended_ns, history_since_ns)
+            about = {"cluster": self.config.name, "environment": self.config.environment}
+            self._journal.begin_run(self._projection, ended_ns, history_since_ns, about)
         self._notify_of_jump()
 
     def _notify_of_jump(self) -> None:

@@ -5,22 +5,45 @@ observation, and folds it like the gateway does.
 """
 
 from collections.abc import Sequence
+from dataclasses import dataclass, replace
 from typing import Final
 
 import msgspec
 from msgspec import Struct
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.config.saved_clusters import Colour
 from helios_desktop.core.journal.writer import Checkpoint
 from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.report import safe_name
+from helios_desktop.core.sources.address import short_name
 
 PROTOCOL: Final = f"helios-observations-{FOLD_VERSION}"
 """The WebSocket subprotocol. A gateway with another version of the fold sends the messages of one node instead."""
+_MAX_LABEL: Final = 16
+
+
+@dataclass(frozen=True)
+class NamedCheckpoint(Checkpoint):
+    """A checkpoint with the name, the label and the label's colour that the cluster has at the gateway."""
+
+    name: str = ""
+    environment: str = ""
+    colour: Colour = ""
+
+    def applied_to(self, config: ClusterConfig) -> ClusterConfig:
+        """Return the client's configuration with this name and label, unless the user has chosen others."""
+        if self.name and config.name == short_name(config.addresses):
+            config = replace(config, name=safe_name(self.name))
+        if not config.environment:
+            config = replace(config, environment=safe_name(self.environment)[:_MAX_LABEL], colour=self.colour)
+        return config
 
 
 class _CheckpointMessage(Struct, frozen=True, gc=False, tag_field="type", tag="checkpoint"):
-    data: Checkpoint
+    data: NamedCheckpoint
 
 
 class _ObservationsMessage(Struct, frozen=True, gc=False, tag_field="type", tag="observations"):

@@ -1,6 +1,6 @@
 """Records the observations of a projection, with regular checkpoints of its state."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, store
 from helios_desktop.core.cluster.projection import ClusterProjection
@@ -35,13 +35,15 @@ class LiveRecorder:
         self.recorder.put_checkpoint(checkpoint_of(self._projection, self._recorded))
         self._recorded = versions(self._projection.series)
 
-    def begin_run(self, projection: ClusterProjection, ended_ns: int, history_since_ns: int | None = None) -> None:
+    def begin_run(
+        self, projection: ClusterProjection, ended_ns: int, history_since_ns: int | None, about: Mapping[str, str]
+    ) -> None:
         """Begin a new run with another state, because the clock was set or a gateway has sent its own state.
 
         The other parameters are those of `NewRun`.
         """
         self._projection = projection
         checkpoint = checkpoint_of(projection, {})
-        run = NewRun(ended_ns, checkpoint.at_ns, checkpoint.next_event, history_since_ns)
+        run = NewRun(ended_ns, checkpoint.at_ns, checkpoint.next_event, history_since_ns, about)
         self.recorder.begin_run(run, checkpoint)
         self._recorded = versions(projection.series)

@@ -104,7 +104,7 @@ class AlertsModel(QAbstractListModel):
         """Return the title, the cluster with the time, and the duration."""
         title = "  ".join(filter(None, (title_of(one.alert), times_text(one.alert))))
         since = row_time_text(one.alert.since_ns, self.now_ns, self._view.times)
-        return title, f"{one.opened.config.name}  ·  {since}", alert_duration_text(one.alert, self.now_ns)
+        return title, f"{one.opened.shown_config.name}  ·  {since}", alert_duration_text(one.alert, self.now_ns)
 
 
 class _AlertDelegate(QStyledItemDelegate):

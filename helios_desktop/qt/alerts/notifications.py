@@ -170,7 +170,7 @@ class DesktopNotifications(QObject):
         key = (shown.opened, *shown.alert.key)
         self._shown[key] = shown
         now = self._settings.current
-        style, cluster = TimeStyle(now.window.times), shown.opened.config.name
+        style, cluster = TimeStyle(now.window.times), shown.opened.shown_config.name
         self._tasks.start(self._show(key, notice_of(shown.alert, cluster, style, has_sound=now.alerts.sound)))
 
     def _withdraw(self, key: _Key) -> None:

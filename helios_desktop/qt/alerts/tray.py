@@ -99,7 +99,7 @@ class Tray(QObject):
 
 def _line(opened: OpenCluster, level: Health, headline: str) -> str:
     # Some desktops interpret markup in this tool tip, and others would show an escape.
-    return f"{LEVEL_GLYPHS[level]} {opened.config.name}: {headline}".replace("<", "\u2039")
+    return f"{LEVEL_GLYPHS[level]} {opened.shown_config.name}: {headline}".replace("<", "\u2039")
 
 
 def level_icon(level: Health) -> QIcon:

@@ -67,7 +67,7 @@ class Rail(QWidget):
             return
         for gone in self.buttons.keys() - set(opened):
             self.buttons.pop(gone).deleteLater()
-        names = short_names([one.config.name for one in opened])
+        names = short_names([one.shown_config.name for one in opened])
         for number, (one, name) in enumerate(zip(opened, names, strict=True)):
             if one not in self.buttons:
                 button = self.buttons[one] = RailButton(self._view, "question", name)
@@ -75,7 +75,7 @@ class Rail(QWidget):
                 self._column.insertWidget(number, button)
             level, text = state_of(one)
             self.buttons[one].show_state(
-                name, level, f"{one.config.name}: {text}", is_shown=self.has_page and one is self._host.shown
+                name, level, f"{one.shown_config.name}: {text}", is_shown=self.has_page and one is self._host.shown
             )
 
     def paintEvent(self, _event: QPaintEvent) -> None:
@@ -188,7 +188,7 @@ class ClusterMenu:
         colours = {Health.DEGRADED: theme.warning, Health.CRITICAL: theme.critical}
         for opened in self._host.opened:
             level, headline = state_of(opened)
-            text = f"{opened.config.name}\t{headline}".replace("&", "&&")
+            text = f"{opened.shown_config.name}\t{headline}".replace("&", "&&")
             icon = line_icon(LEVEL_SYMBOLS[level], colours.get(level, theme.text_secondary))
             action = menu.addAction(icon, text, partial(self._show, opened))
             if opened is self._host.shown:

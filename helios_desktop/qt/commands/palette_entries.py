@@ -182,7 +182,9 @@ def cluster_entries(
         name = f"cluster.open.{config.saved_id or config.name}"
         run = partial(show, one)
         detail = "this window" if one is shown else ""
-        yield PaletteEntry(name, config.name, "Clusters", run, detail, symbol="dot", label=config.environment)
+        yield PaletteEntry(
+            name, one.shown_config.name, "Clusters", run, detail, symbol="dot", label=one.shown_config.environment
+        )
     for saved_cluster in saved_clusters:
         if saved_cluster.id not in ids:
             yield PaletteEntry(

@@ -207,7 +207,7 @@ class IncidentButton(RowButton):
         self._view = view
         self._listed = listed
         self.setText(listed.incident.sentence)
-        self.setAccessibleName(f"{listed.opened.config.name}: {self.text()}")
+        self.setAccessibleName(f"{listed.opened.shown_config.name}: {self.text()}")
         self.setParent(parent)
 
     def paintEvent(self, _event: QPaintEvent) -> None:
@@ -227,7 +227,7 @@ class IncidentButton(RowButton):
         symbol = incident_symbol(incident)
         colour = theme.text_tertiary if is_over else lasting_colour(symbol, theme)
         draw_symbol(painter, symbol, QPointF(152, middle), colour)
-        draw_text(painter, QPointF(168, middle), opened.config.name, theme.text_secondary, width=88)
+        draw_text(painter, QPointF(168, middle), opened.shown_config.name, theme.text_secondary, width=88)
         lasted = until_ns - incident.since_ns
         duration = "" if lasted < NS or (is_over and not has_duration(incident)) else age_text(lasted)
         right = draw_text_before(painter, QPointF(width - MARGIN, middle), duration, theme.text_secondary)
@@ -349,12 +349,12 @@ def summary_of(opened: OpenCluster, problems: ProblemTracker, view: ViewContext)
     source = opened.monitor
     if source is None:
         headline = Headline("Unknown", "", opened.message or "Connecting…")
-        return ClusterSummary(opened.config.name, opened.config.environment, Health.UNKNOWN, headline)
+        return ClusterSummary(opened.shown_config.name, opened.shown_config.environment, Health.UNKNOWN, headline)
     state, now_ns = source.state, source.now_ns()
     health = assess(state, now_ns)
     problem = problems.update(active_observers(state), now_ns)
     return ClusterSummary(
-        opened.config.name,
+        opened.shown_config.name,
         environment_of(source),
         health.level,
         headline_of(state, health, problem, now_ns),

@@ -352,6 +352,7 @@ class MainWindow(QMainWindow):
         """The log of the live cluster was replaced, or older events were fetched."""
         self.panels.timeline.reload()
         self.history_controller.history.reload()
+        self._show_title()
         self._jumped()
 
     def _jumped(self) -> None:

@@ -42,7 +42,7 @@ from helios_desktop.core.model.timestamps import NS, format_duration, format_tim
 from helios_desktop.core.monitor.alerting import notifying
 from helios_desktop.core.monitor.monitor import Monitor, internal_error
 from helios_desktop.core.monitor.recorded import watch
-from helios_desktop.core.monitor.relay import PROTOCOL
+from helios_desktop.core.monitor.relay import PROTOCOL, NamedCheckpoint
 from helios_desktop.core.recordings.saving import Creator, save
 from helios_desktop.core.system.tasks import Tasks, keep_running
 from helios_desktop.core.system.threads import in_thread
@@ -266,14 +266,24 @@ class ObservedCluster:
         return replace(uptime.value, current_uptime=format_duration(current_ns), statistics=None)
 
     def checkpoint(self) -> Checkpoint | None:
-        """Return the state, and the latest samples of the graphs."""
+        """Return the state, the latest samples of the graphs, and the name of the cluster."""
         if self._monitor is None:
             return None
         # Unsent observations are already part of the state, so they must be sent before it.
         self._flush()
         checkpoint = self._monitor.checkpoint()
         since_ns = self._monitor.state.now_ns - SAMPLES_NS
-        return dataclasses.replace(checkpoint, samples=split_samples(checkpoint.samples, since_ns)[1])
+        samples, config = split_samples(checkpoint.samples, since_ns)[1], self._config
+        return NamedCheckpoint(
+            checkpoint.at_ns,
+            checkpoint.next_event,
+            checkpoint.fold,
+            checkpoint.state,
+            samples,
+            config.name,
+            config.environment,
+            config.colour,
+        )
 
     def overview(self) -> dict[str, Any] | None:
         """Return what the web page shows."""

@@ -9,6 +9,7 @@ from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.system.tasks import in_background
 from helios_gateway.demo.embedded_gateway import embedded_gateway
 from helios_gateway.demo.fault_client import DemoClient
 
@@ -48,3 +49,16 @@ async def test_removed_member_is_disconnected_and_reconnected_when_it_returns() 
         assert epochs[1] > epochs[0]
         running.cancel()
         await asyncio.gather(running, return_exceptions=True)
+
+
+async def test_one_address_of_a_simulation_shows_the_whole_cluster_whoever_leads() -> None:
+    async with embedded_gateway(seed=4, speed=10) as gateway:
+        credentials, address = Credentials(gateway.username, gateway.password), parse_address(gateway.url)
+        monitor = Monitor(ClusterConfig("Test", (address,), credentials), now_ns=make_clock(), rng=random.Random(1))
+        demo = DemoClient(gateway.url, gateway.username, gateway.password)
+        async with in_background(monitor.run(), "monitor"):
+            await _until(lambda: monitor.state.health.headline == "Healthy")
+            assert _sessions() == [f"session {address.name}", "session node2", "session node3"]
+            assert await demo.fault({"fault": "stop", "node": "node1"}) is None
+            await _until(lambda: monitor.state.health.members["node1"].is_lost)
+            await _until(lambda: monitor.state.health.leader in {"node2", "node3"})

@@ -35,6 +35,7 @@ from helios_desktop.core.monitor.notifications import Notification, Notifier
 from helios_desktop.core.monitor.recorded import journal_of, watch
 from helios_desktop.core.monitor.relay import PROTOCOL
 from helios_desktop.core.recordings.state_at import position_at
+from helios_desktop.core.sources.address import short_name
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.failures import CallError
@@ -96,7 +97,7 @@ async def observed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIter
     gateway = Gateway({"": nodes}, options)
     async with gateway.serving():
         addresses = tuple(parse_address(port.url) for port in gateway.ports.values())
-        cluster = ObservedCluster(ClusterConfig("orders", addresses, ADMIN), SettingsFile(tmp_path))
+        cluster = ObservedCluster(ClusterConfig("orders", addresses, ADMIN, "PROD"), SettingsFile(tmp_path))
         yield Observed(nodes, cluster, tmp_path / "helios-desktop" / "journals")
 
 
@@ -507,3 +508,20 @@ async def test_cluster_that_fails_at_every_start_sends_an_alert(
         cluster = ObservedCluster(ClusterConfig("orders", (), ADMIN), SettingsFile(tmp_path), nats)
         async with in_background(cluster.run(), "cluster"), asyncio.timeout(30):
             assert (await sent.get()).id == "orders-observer_lost"
+
+
+async def test_a_cluster_keeps_its_name_and_label_unless_the_user_chose_others(
+    observed: Observed, tmp_path: Path
+) -> None:
+    async with observed.serving():
+        addresses, monitors = (parse_address(observed.url),), list[Monitor]()
+        config = ClusterConfig(short_name(addresses), addresses, ADMIN)
+        async with (
+            in_background(watch(config, tmp_path / "app", make_clock(), monitors.append, print), "watch"),
+            watching(observed.url) as named,
+        ):
+            await until(lambda: bool(monitors and monitors[0].state.members and named.state.members))
+    assert (monitors[0].config.name, monitors[0].config.environment) == ("orders", "PROD")
+    assert (named.config.name, named.config.environment) == ("Test", "PROD")
+    with JournalReader(journal_of(config, tmp_path / "app")) as reader:
+        assert (reader.meta()["cluster"], reader.meta()["environment"]) == ("orders", "PROD")
