@@ -197,7 +197,7 @@ async def panels(window: MainWindow, keys: tuple[str, ...]) -> QPixmap:
 async def incident(window: MainWindow) -> QPixmap:
     """The events of the last incident, in the timeline."""
     timeline = window.panels.timeline
-    timeline.incident_list.expand(timeline.incidents.index(0, 0))
+    timeline.jump_to_problem(0)
     await settle(window)
     return timeline.grab()
 

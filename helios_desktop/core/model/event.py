@@ -314,8 +314,12 @@ _SPACES_AND_CONTROLS: Final = re.compile(r"[\x00-\x20\x7f-\x9f\u2028\u2029\u200e
 
 def summary(event: Event) -> str:
     """Return what happened, in at most `MAX_CHARACTERS`, without control characters and changes of direction."""
-    text = event.body.summary(event.type)[:_MAX_SCANNED_CHARACTERS]
-    text = _SPACES_AND_CONTROLS.sub(" ", text).strip()
+    return one_line(event.body.summary(event.type))
+
+
+def one_line(text: str) -> str:
+    """Return a text from a server as `summary` does."""
+    text = _SPACES_AND_CONTROLS.sub(" ", text[:_MAX_SCANNED_CHARACTERS]).strip()
     return text if len(text) <= MAX_CHARACTERS else text[: MAX_CHARACTERS - 1] + "…"
 
 

@@ -20,7 +20,7 @@ from helios_desktop.core.model.formatting import (
 )
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data
-from helios_desktop.qt.graphs.definitions import LATENCY, METRIC, LatencySource, latency_sources
+from helios_desktop.qt.graphs.definitions import LATENCY, LatencySource, latency_sources
 from helios_desktop.qt.graphs.graph import GraphRow
 from helios_desktop.qt.graphs.painting import draw_text
 from helios_desktop.qt.graphs.panel import GraphsPanel
@@ -140,22 +140,11 @@ class GraphActions:
         panel = self._panel
         menu = QMenu(panel)
         menu.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
-        self._add_graph_toggles(menu)
-        menu.addSeparator()
         if graph is not None:
             self._add_graph_actions(menu, graph)
         menu.addAction("Show the values as a table", self.show_table)
         menu.addAction("Time range from … to …", self.ask_range)
         return menu
-
-    def _add_graph_toggles(self, menu: QMenu) -> None:
-        metrics = QMenu("Custom metrics", menu)
-        for key, title in self._panel.selection.titles.items():
-            action = (metrics if key.startswith(METRIC) else menu).addAction(title.replace("&", "&&"))
-            action.setCheckable(True)
-            action.setChecked(self._panel.is_shown(key))
-            action.triggered.connect(partial(self._panel.toggle, key))
-        menu.addMenu(metrics).setEnabled(not metrics.isEmpty())
 
     def _add_graph_actions(self, menu: QMenu, graph: GraphRow) -> None:
         panel, key = self._panel, graph.definition.key
@@ -165,6 +154,7 @@ class GraphActions:
         if key in shown:  # an open node has graphs of its own
             menu.addAction("Move up", partial(self._move, key, -1)).setEnabled(key != shown[0])
             menu.addAction("Move down", partial(self._move, key, 1)).setEnabled(key != shown[-1])
+            menu.addAction("Remove graph", partial(panel.toggle, key)).setEnabled(len(shown) > 1)
             menu.addSeparator()
         if graph.definition.can_be_log:
             log = menu.addAction("Logarithmic scale")

@@ -49,7 +49,9 @@ _PARTS: Final = 60
 
 
 class HistoryBar(QWidget):
-    """Hidden while nothing is recorded. Times are epoch nanoseconds, which no `int` signal can carry.
+    """Hidden until the recording is twice as long as the range of the graphs, except in a replay.
+
+    Times are epoch nanoseconds, which no `int` signal can carry.
 
     Shift with a drag or an arrow selects a range for reports and bookmarks; Escape clears it.
     Call `close_files` at the end.
@@ -89,7 +91,12 @@ class HistoryBar(QWidget):
             self._drawn = ()
             self.table.show_overview(None)
         self._since_load.invalidate()
-        self.setVisible(path is not None)
+        self._show_if_useful()
+
+    def _show_if_useful(self) -> None:
+        source, overview, (since_ns, until_ns) = self._view.source, self.overview, self._graph_range()
+        is_long = overview is not None and self._end_ns - overview.first_ns >= 2 * (until_ns - since_ns)
+        self.setVisible(source is not None and source.history is not None and (is_long or self._view.is_replay))
 
     def reload(self) -> None:
         """Read the file again now, for example after a bookmark was added."""
@@ -172,6 +179,7 @@ class HistoryBar(QWidget):
             more_ns = (shown[1] - shown[0]) // 2 if self._view.is_replay else 0
             self._loaded_range = shown[0] - more_ns, shown[1] + more_ns
             self._loader.load(OverviewRequest(source.history, self._loaded_range, state))
+        self._show_if_useful()
         self.controls.refresh()
         shown, graphs = self.shown_range, self._graph_range()  # the file may have been read already
         positions: tuple[int, ...] = ()

@@ -48,6 +48,8 @@ SHAPES: Final = {
     '3.5 11.5ZM6.7 13.6H9.3" fill="none" stroke="currentColor" stroke-width="1.2"/>',
     "document": '<path d="M4 2H9.5L12.5 5V14H4ZM9.5 2V5H12.5" fill="none" stroke="currentColor" stroke-width="1.2"/>',
     "bookmark": '<path d="M4.5 2.5H11.5V13.5L8 10.5 4.5 13.5Z" fill="none" stroke="currentColor" stroke-width="1.2"/>',
+    "database": '<path d="M3.5 4.3C3.5 1.9 12.5 1.9 12.5 4.3S3.5 6.7 3.5 4.3V11.7C3.5 14.1 12.5 14.1 12.5 11.7V4.3" '
+    'fill="none" stroke="currentColor" stroke-width="1.2"/>',
     "switch": '<rect x="1.5" y="4.5" width="13" height="7" rx="3.5" fill="none" stroke="currentColor" '
     'stroke-width="1.2"/><circle cx="5" cy="8" r="1.7" fill="currentColor"/>',
     "settings": '<path d="M2 5H14M2 11H14" stroke="currentColor" stroke-width="1.2"/>'

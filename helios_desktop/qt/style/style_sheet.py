@@ -110,7 +110,7 @@ QTableView[kind="ledger"]::item { padding: 0 6px; }
 QTreeView[kind="ledger"]::item { padding: 0 3px; }
 QTreeView[kind="ledger"]::item:selected { background: ${dialog_button}; color: ${text}; }
 QTableView:focus, QTreeView:focus, QListView:focus, QPlainTextEdit:focus, QTextEdit:focus { border-color: ${accent}; }
-QTableView[kind="timeline"], QTreeView[kind="timeline"] { border: none; }
+QTableView[kind="timeline"], QTreeView[kind="timeline"], QListView[kind="timeline"] { border: none; }
 QPlainTextEdit[kind="preview"] { background: ${field}; border: 1px solid ${hairline}; border-radius: ${radius}px; }
 QFrame[kind="segments"] { border: 1px solid ${field_line}; border-radius: ${radius}px; background: transparent; }
 QPushButton[kind="segment"] {

@@ -218,6 +218,7 @@ class TimelineModel(QAbstractListModel):
             return None
         theme = self._view.theme
         strong, quiet = sentence_of(event, self.titles)
+        strong, quiet = map(self._view.names.shorten, (strong, quiet))
         count = self.count_at(row)
         if count > 1:
             quiet = f"{quiet} ×{count_text(count)}".strip()

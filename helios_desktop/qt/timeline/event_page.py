@@ -1,4 +1,4 @@
-"""The views *Changes* and *All*: which rows are visible, how they stay in place while events arrive, and jumps."""
+"""The view *All messages*: which rows are visible, how they stay in place while events arrive, and jumps."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager

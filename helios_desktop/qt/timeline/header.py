@@ -14,7 +14,6 @@ from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.model.incident_list import INCIDENT_TYPES
 from helios_desktop.qt.style.measures import MARGIN, measures_for
 from helios_desktop.qt.timeline.filter_text import FilterTextError, completions, filter_text, parse_filter
-from helios_desktop.qt.timeline.incidents import CHANGES
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.fields import SearchField
 from helios_desktop.qt.widgets.flat_button import PADDING, FlatButton
@@ -29,8 +28,8 @@ _MIN_FIELD_PX: Final = 120
 class Tab(StrEnum):
     """What the timeline lists."""
 
+    TIMELINE = "timeline"
     INCIDENTS = "incidents"
-    CHANGES = "changes"
     ALL = "all"
 
 
@@ -46,7 +45,7 @@ class _FilterField(SearchField):
 
 
 class TimelineHeader(QWidget):
-    """`filter` is what the text says. The tab *Changes* also hides what repeats, unless the text names types."""
+    """`filter` is what the text says."""
 
     tab_changed = Signal()
     filter_changed = Signal()
@@ -59,21 +58,22 @@ class TimelineHeader(QWidget):
     def __init__(self, view: ViewContext) -> None:
         super().__init__()
         self._view = view
-        self._tab = Tab.INCIDENTS
+        self._tab = Tab.TIMELINE
         self._has_error = False
         self._is_typing = False
         self.filter = EventFilter()
         self.tabs = {
+            Tab.TIMELINE: FlatButton("Timeline"),
             Tab.INCIDENTS: FlatButton("Incidents"),
-            Tab.CHANGES: FlatButton("Changes"),
-            Tab.ALL: FlatButton("All"),
+            Tab.ALL: FlatButton("All messages"),
         }
         self.message = ElidedLabel("faint")
         self.stop = FlatButton("Cancel")
-        self.search_button = FlatButton("Search", "search")
+        self.search_button = FlatButton("Filter", "search")
         self.search = _FilterField()
         self.nodes = FlatButton("All nodes", opens=True)
         self.export = FlatButton("Export…")
+        self.more_graphs = FlatButton("More graphs", "plus")
         self._completions = QStringListModel(self)
         self._completer = QCompleter(self._completions, self)
         self._typing = QTimer(self, singleShot=True, interval=_TYPING_MS)
@@ -86,14 +86,6 @@ class TimelineHeader(QWidget):
     def tab(self) -> Tab:
         """The view that is shown."""
         return self._tab
-
-    @property
-    def effective_filter(self) -> EventFilter:
-        """The filter of the list of events: the text combined with the selected view."""
-        event_filter = self.filter
-        if self._tab is not Tab.CHANGES or event_filter.types is not None:
-            return event_filter
-        return replace(event_filter, hidden_types=event_filter.hidden_types | CHANGES.hidden_types)
 
     def choose_tab(self, tab: Tab) -> None:
         """Show another view."""
@@ -138,8 +130,8 @@ class TimelineHeader(QWidget):
 
     def _apply(self, event_filter: EventFilter) -> None:
         has_changed, self.filter = event_filter != self.filter, event_filter
-        if self._tab is Tab.INCIDENTS and event_filter.types and not event_filter.types & INCIDENT_TYPES:
-            self.choose_tab(Tab.CHANGES)
+        if event_filter.types and not event_filter.types & INCIDENT_TYPES:
+            self.choose_tab(Tab.ALL)
         self.show_message("")
         self._show_filter()
         if has_changed:
@@ -206,7 +198,7 @@ class TimelineHeader(QWidget):
             is_shown = tab is self._tab
             button.set_font_size(px, QFont.Weight.DemiBold if is_shown else QFont.Weight.Normal)
             button.set_colours(theme.text if is_shown else theme.text_secondary, theme.text_tertiary, theme.accent)
-        for button in (self.stop, self.search_button, self.nodes, self.export):
+        for button in (self.stop, self.search_button, self.nodes, self.export, self.more_graphs):
             button.set_font_size(px)
             button.set_colours(theme.text_secondary, theme.text_tertiary, theme.accent)
 
@@ -227,10 +219,11 @@ class TimelineHeader(QWidget):
         self.tabs[self._tab].setChecked(True)
         row.addWidget(self.message, 1)
         row.addWidget(self.stop)
-        for control in (self.search_button, self.search, self.nodes, self.export):
+        for control in (self.search_button, self.search, self.nodes, self.export, self.more_graphs):
             row.addWidget(control, 4 if control is self.search else 0)
         self.message.setAlignment(Qt.AlignmentFlag.AlignRight | Qt.AlignmentFlag.AlignVCenter)
         self.stop.hide()
+        self.more_graphs.hide()
         self.stop.setAccessibleName("Cancel the search and keep its results")
         self.search.setPlaceholderText("node:node1 type:leader_change election")
         self.search.setAccessibleName("Filter the timeline")

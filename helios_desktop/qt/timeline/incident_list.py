@@ -1,6 +1,9 @@
-"""The view *Incidents*: one row per incident, which opens to show its events."""
+"""The views *Timeline* and *Incidents*: a click on an incident shows it, and its arrow lists its events."""
 
-from PySide6.QtCore import QItemSelectionModel, QPoint, QPointF, QRect, Qt, Signal
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from PySide6.QtCore import QModelIndex, QPoint, QPointF, QRect, Qt, Signal
 from PySide6.QtGui import QFocusEvent, QKeyEvent, QMouseEvent, QPainter, QPaintEvent, QResizeEvent
 from PySide6.QtWidgets import QAbstractItemView, QFrame, QTreeView
 
@@ -14,7 +17,7 @@ from helios_desktop.qt.widgets.dialogs import Index
 
 
 class IncidentList(QTreeView):
-    """Right, Left, a double click and a click on the number of events open and close an incident."""
+    """Right, Left and a click on the arrow, or on the number beside it, expand and collapse a row."""
 
     event_activated = Signal(object)
     """The user selected a row: the number of its event, which has 64 bits."""
@@ -27,13 +30,15 @@ class IncidentList(QTreeView):
         super().__init__()
         self._view = view
         self._incidents = model
-        self._selected: int | None = None
-        self._is_restoring = False
+        self._is_expanded_by_user = False
+        self._auto_expanded: tuple[str, object] | None = None
+        self._is_silent = False
         self._history = PaintHistory()
-        self._delegate = RowDelegate(view, model.painted)
+        self._delegate = RowDelegate(view, model.painted, model.incident_at)
         self.setItemDelegate(self._delegate)
         self.setModel(model)
-        self.setAccessibleName("Incidents")
+        self.setAccessibleName("Timeline")
+        self.setExpandsOnDoubleClick(False)
         self.setHeaderHidden(True)
         self.setIndentation(0)
         self.setRootIsDecorated(False)
@@ -44,23 +49,71 @@ class IncidentList(QTreeView):
         self.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
         self.setEditTriggers(QAbstractItemView.EditTrigger.NoEditTriggers)
         self.setMouseTracking(True)
-        self.expanded.connect(lambda index: model.open(index, is_open=True))
-        self.collapsed.connect(lambda index: model.open(index, is_open=False))
-        model.modelReset.connect(self._restore)
+        for toggled in (self.expanded, self.collapsed):
+            toggled.connect(self._toggled)
+        model.modelReset.connect(self._forget)
+        model.layoutChanged.connect(self._expand_newest)
+        model.layoutChanged.connect(self._select_shown)
+        view.incident_changed.connect(self._show_incident)
         # Only the user triggers actions; the value also changes with the rows.
         self.verticalScrollBar().actionTriggered.connect(lambda _action: self.moved.emit())
 
     def select(self, number: int) -> bool:
-        """Select the incident with this event without a signal. Returns whether there is one."""
-        place = next((at for at, entry in enumerate(self._incidents.entries) if entry.number == number), None)
-        self._selected = number
-        self._is_restoring = True
-        if place is None:
+        """Select this event without a signal, or the row to which it belongs. Returns whether there is one."""
+        model = self._incidents
+        entry = model.entry_of(number)
+        if entry is None:
             self.clearSelection()
-        else:
-            self.setCurrentIndex(self._incidents.index(place, 0))
-        self._is_restoring = False
-        return place is not None
+            return False
+        line = model.index_of(entry.key, number)
+        self._select(line if line.isValid() else model.index_of(entry.key))
+        return True
+
+    def _select(self, index: QModelIndex) -> None:
+        with self._silently():
+            self.setCurrentIndex(index)
+
+    @contextmanager
+    def _silently(self) -> Iterator[None]:
+        """Change the list without reporting that the user did."""
+        was_silent, self._is_silent = self._is_silent, True
+        try:
+            yield
+        finally:
+            self._is_silent = was_silent
+
+    def _show_incident(self) -> None:
+        self._select(QModelIndex())
+        self._select_shown()
+        self._expand_newest()
+        self.viewport().update()
+
+    def _select_shown(self) -> None:
+        """Select the incident that the window shows, as soon as it has a row."""
+        incident = self._view.incident
+        if incident is not None and not self.currentIndex().isValid():
+            self._select(self._incidents.index_of(("incident", incident.key)))
+
+    def _expand_newest(self) -> None:
+        """Expand the newest incident if the list would not be full, until the user expands or collapses a row."""
+        if self._is_expanded_by_user:
+            return
+        model = self._incidents
+        has_room = len(model.entries) < self.height() // measures_for(self.window().width()).row
+        # The side panel has the same events as the incident that is shown.
+        incidents = (one.key for one in model.entries if one.incident is not None)
+        key = next(incidents, None) if has_room and self._view.incident is None else None
+        with self._silently():
+            if key != self._auto_expanded:
+                self.collapse(model.index_of(self._auto_expanded))
+            self.expand(model.index_of(key))
+        self._auto_expanded = key
+
+    def _toggled(self) -> None:
+        self._is_expanded_by_user = self._is_expanded_by_user or not self._is_silent
+
+    def _forget(self) -> None:
+        self._is_expanded_by_user, self._auto_expanded = False, None
 
     def show_notice(self, text: str) -> None:
         """Write why there are no rows; "" if there are some."""
@@ -79,7 +132,7 @@ class IncidentList(QTreeView):
         places = [
             place
             for place, other in enumerate(self._incidents.entries)
-            if other.has_events and (from_ns is None or (other.since_ns - from_ns) * (step or -1) > 0)
+            if other.incident is not None and (from_ns is None or (other.since_ns - from_ns) * (step or -1) > 0)
         ]
         if places:
             place = places[-1 if step > 0 and from_ns is not None else 0]
@@ -91,20 +144,18 @@ class IncidentList(QTreeView):
         """Report what the user selected."""
         super().currentChanged(current, previous)
         number = self._incidents.number_at(current)
-        if not self._is_restoring and current.isValid():
-            self._selected = number
+        if not self._is_silent and current.isValid():
             self.moved.emit()
             if number is not None:
                 self.event_activated.emit(number)
 
     def focusInEvent(self, event: QFocusEvent) -> None:
         """Let Qt make the first row the current one, which is no selection by the user and must not pause the view."""
-        self._is_restoring = True
-        super().focusInEvent(event)
-        self._is_restoring = False
+        with self._silently():
+            super().focusInEvent(event)
 
     def mousePressEvent(self, event: QMouseEvent) -> None:
-        """Open or close an incident by a click on its number of events."""
+        """Show an incident, or expand a row by a click on its arrow, which does nothing else."""
         seen = self._history.at(event)
         if seen is not None:
             # A new incident moves all others down. Select the one that was under the pointer.
@@ -119,9 +170,23 @@ class IncidentList(QTreeView):
             )
         place = event.position().toPoint()
         index = self.indexAt(place)
-        super().mousePressEvent(event)
-        if self._is_on_count(place) and self._incidents.hasChildren(index):
+        incident, row = self._incidents.incident_at(index), self._incidents.painted(index)
+        if event.button() is not Qt.MouseButton.LeftButton:
+            return
+        if self._is_on_count(place) and row is not None and row.events:
             self.setExpanded(index, not self.isExpanded(index))
+        elif incident is not None:
+            self._select(index)
+            self._view.incident_requested.emit(incident)
+        else:
+            super().mousePressEvent(event)
+
+    def mouseMoveEvent(self, event: QMouseEvent) -> None:
+        """Show which rows can be opened. A drag selects nothing, because a click can move the rows."""
+        if not event.buttons():
+            super().mouseMoveEvent(event)
+            is_link = self._incidents.incident_at(self.indexAt(event.position().toPoint())) is not None
+            self.viewport().setCursor(Qt.CursorShape.PointingHandCursor if is_link else Qt.CursorShape.ArrowCursor)
 
     def paintEvent(self, event: QPaintEvent) -> None:
         """Remember which rows are visible."""
@@ -140,17 +205,17 @@ class IncidentList(QTreeView):
         """Treat a double click on the number of events as two single clicks."""
         if self._is_on_count(event.position().toPoint()):
             self.mousePressEvent(event)
-        else:
-            super().mouseDoubleClickEvent(event)
 
     def _is_on_count(self, place: QPoint) -> bool:
         return place.x() >= self.width() - OUTDENT // 2 - COUNT_PX
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
-        """Show a row in the inspector with Enter; leave Space to the window."""
+        """Show an incident or an event with Enter; leave Space to the window."""
         if event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter):
-            number = self._incidents.number_at(self.currentIndex())
-            if number is not None:
+            model, index = self._incidents, self.currentIndex()
+            if (incident := model.incident_at(index)) is not None:
+                self._view.incident_requested.emit(incident)
+            elif (number := model.number_at(index)) is not None:
                 self.inspect_requested.emit(number)
         elif event.key() == Qt.Key.Key_Space:
             event.ignore()
@@ -165,14 +230,4 @@ class IncidentList(QTreeView):
         super().resizeEvent(event)
         self.setUniformRowHeights(not has_two_lines(self))
         self.scheduleDelayedItemsLayout()
-
-    def _restore(self) -> None:
-        """Open and select the same rows as before."""
-        self._is_restoring = True
-        for place, entry in enumerate(self._incidents.entries):
-            index = self._incidents.index(place, 0)
-            if entry.is_open:
-                self.setExpanded(index, True)
-            if entry.number is not None and entry.number == self._selected:
-                self.selectionModel().setCurrentIndex(index, QItemSelectionModel.SelectionFlag.ClearAndSelect)
-        self._is_restoring = False
+        self._expand_newest()

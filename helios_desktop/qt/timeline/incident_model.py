@@ -1,115 +1,143 @@
-"""The incidents of a cluster as a tree model, newest first: below each one are its events in order of time."""
+"""The views *Timeline* and *Incidents* as a tree model, newest first. Below a row are its events, or its repeats."""
 
 from collections.abc import Sequence
-from functools import partial
-from typing import Any
+from functools import lru_cache
+from typing import Any, Final
 
 from msgspec.structs import replace
 from PySide6.QtCore import QAbstractItemModel, QModelIndex, QObject, Qt
 from PySide6.QtGui import QColor
 
 from helios_desktop.core.cluster.event_log import EventLog
-from helios_desktop.core.journal.events import JournalRow
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter, TextMatcher
-from helios_desktop.core.model.formatting import count_text, duration_text, row_time_text, signed_text
+from helios_desktop.core.model.formatting import count_text, row_time_text
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.monitor.cluster_source import ClusterSource
-from helios_desktop.qt.event_rows import JournalWorker, Priority, row_of
-from helios_desktop.qt.timeline.event_model import sentence_of
+from helios_desktop.core.monitor.cluster_source import ClusterSource, opened_recording
+from helios_desktop.qt.event_rows import EventRowCache, JournalWorker, OpenFile, Priority
+from helios_desktop.qt.timeline.changes import CHANGE_TYPES, ChangeIndex, ChangeKind
 from helios_desktop.qt.timeline.incidents import (
     INCIDENT_EVENTS,
     LEAD_NS,
     LISTED,
-    MAX_EVENTS,
+    MAX_LINES,
+    ChangeRows,
     Entry,
     JournalHistory,
     entry_duration_text,
-    event_count_text,
-    has_row,
+    gap_entries,
     incident_entries,
+    line_count_text,
     matches_filter,
-    other_entries,
-    read_events,
     read_history,
+    start_entry,
+    subscription_entries,
 )
 from helios_desktop.qt.timeline.row_delegate import PaintedRow
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.dialogs import Index
+from helios_desktop.qt.widgets.labels import plain_tip
+from helios_desktop.qt.wording.change_text import ChangeLine, change_line, incident_lines, subject_of
+from helios_desktop.qt.wording.connection_text import observer_title
 from helios_desktop.qt.wording.event_text import lasting_colour
+
+_CACHED_EVENTS: Final = 1_000
+_Key = tuple[str, object]
 
 
 class IncidentModel(QAbstractItemModel):
-    """Rows from memory are there immediately, older ones when the journal was read. `close` it."""
+    """Rows from memory are there immediately, older ones when the journal was read. `close` it.
+
+    Rows move when the layout changes, so the view keeps its selection and what is expanded.
+    """
 
     def __init__(self, view: ViewContext, parent: QObject | None = None) -> None:
         super().__init__(parent)
         self._view = view
         self._source: ClusterSource | None = None
         self._worker: JournalWorker | None = None
+        self._file: OpenFile | None = None
         self._log = EventLog(1)
+        self._read_older = lru_cache(_CACHED_EVENTS)(self._read_from_file)
         self._past = JournalHistory()
+        self._is_waiting = False  # the rows are those of the same journal, until it was read again
         self._seen = (0, -1, 0)  # end and revision of the log, and the second, at the last refresh
-        self._serials: dict[tuple[str, int], int] = {}  # by key; the index of an event has that of its incident as id
-        self._rows: dict[int, int] = {}  # by serial
+        self._seen_spans: object = None
         self._listed: list[tuple[int, Event]] = []
-        self.entries: list[Entry] = []
+        self._changes = ChangeIndex()
+        self._periods: list[Entry] = []  # incidents and gaps
+        self._others: list[Entry] = []  # subscriptions and the start
+        self._change_rows = ChangeRows(())
+        self._serials: dict[_Key, int] = {}  # the index of a line has that of its row as id
+        self._rows: dict[int, int] = {}  # by serial
         self._filter = EventFilter()
+        self._has_changes = True
+        self.entries: list[Entry] = []
         self.total = 0
         """How many incidents there are, without other rows."""
 
     def show_source(self, source: ClusterSource | None) -> None:
-        """Show the incidents of another cluster."""
+        """Show the rows of another cluster, or of a replay of the same one."""
+        path = None if source is None else source.history
+        self._is_waiting = self._file is not None and self._file.path == path and bool(self.entries)
         self.close()
-        self.beginResetModel()
-        self._source, self._past, self.entries, self._listed = source, JournalHistory(), [], []
+        self._source, self._past, self._listed, self._changes = source, JournalHistory(), [], ChangeIndex()
         self._log = EventLog(1) if source is None else source.log
-        self._seen = (0, -1, 0)
-        self.total = 0
-        self.endResetModel()
-        if source is not None and source.history is not None:
-            self._worker = JournalWorker(source.history, lambda _error: None)  # the list of events reports it
+        self._seen = (self._log.first, -1, 0)
+        if not self._is_waiting:
+            self.beginResetModel()
+            self.entries, self._periods, self._others, self._serials, self._rows = [], [], [], {}, {}
+            self.total = 0
+            self.endResetModel()
+        if path is not None:
+            # The list of events reports errors.
+            self._worker = JournalWorker(path, lambda _error: self._past_loaded(JournalHistory()))
+            self._file = OpenFile(path)
             before = 2**63 - 1 if self._reads_all else self._log.first
             self._worker.ask(Priority.ROWS, lambda reader: read_history(reader, before), self._past_loaded)
         self.refresh()
 
-    def show_filter(self, event_filter: EventFilter) -> None:
-        """Show only incidents that match. Raises `PatternError`."""
+    def show_filter(self, event_filter: EventFilter, *, has_changes: bool) -> None:
+        """Show only the rows that match, and without `has_changes` only incidents and gaps. Raises `PatternError`."""
         TextMatcher(event_filter)
-        self._filter = event_filter
+        self._filter, self._has_changes = event_filter, has_changes
         self._show_entries()
 
     def close(self) -> None:
         """Close the journal."""
-        worker, self._worker = self._worker, None
-        if worker is not None:
-            worker.close()
+        for opened in (self._worker, self._file):
+            if opened is not None:
+                opened.close()
+        self._worker = self._file = None
+        self._read_older.cache_clear()
 
     def refresh(self) -> None:
-        """Add incidents that began, and update those that last."""
-        source = self._source
-        if source is None:
+        """Add what happened, and update what lasts."""
+        source, log, state = self._source, self._log, self._view.state
+        if source is None or self._is_waiting:
             return
-        if source.log is not self._log and not self._reads_all:
-            self.show_source(source)
+        (end, revision, second), seen = self._seen, (log.end, log.revision, self._view.now_ns // NS)
+        if not self._reads_all and (source.log is not log or (end < log.first and self._worker is not None)):
+            self.show_source(source)  # the log was replaced, or events were dropped before they were read here
             return
-        seen = (self._log.end, self._log.revision, self._view.now_ns // NS)
-        if seen == self._seen:
-            return
-        found: list[tuple[int, Event]] = []
-        if not self._reads_all:
-            log, (end, revision, _second) = self._log, self._seen
-            if 0 < end < log.first and self._worker is not None:
-                self.show_source(source)  # some events were dropped before they were read here
-                return
-            is_same = seen[1] == revision
-            first = end if is_same else log.first
-            found = [(number, log[number]) for number in log.select(LISTED, first) if has_row(log[number])]
+        spans = (state.blind_spans, bool(state.members), log.end > log.start)
+        is_stale = revision < 0 or spans != self._seen_spans
+        has_changes = False
+        if not self._reads_all and seen[:2] != (end, revision):
+            first = end if seen[1] == revision else log.first
+            found = [(number, log[number]) for number in log.select(LISTED, first)]
             self._listed = [*(one for one in self._listed if one[0] < first), *found]
-        is_new_second = seen[2] != self._seen[2]
-        self._seen = seen
-        lasts = bool(self._view.state.open_incidents) or any(entry.until_ns is None for entry in self.entries)
-        if found or (is_new_second and (lasts or self._view.is_replay)):
+            is_stale = is_stale or bool(found)
+            has_changes = self._changes.add_from_log(log, end) or seen[1] != revision
+        self._seen, self._seen_spans = seen, spans
+        if seen[2] != second and (self._view.is_replay or any(one.until_ns is None for one in self._periods)):
+            is_stale = True
+        # The oldest row names the first leader, which is reported within some seconds.
+        is_starting = any(self._view.now_ns - one.since_ns < 2 * LEAD_NS for one in self._others)
+        if is_stale or (has_changes and is_starting):
+            self._find_periods()
+        if is_stale or has_changes:
             self._show_entries()
 
     @property
@@ -118,57 +146,97 @@ class IncidentModel(QAbstractItemModel):
         return self._source is not None and self._source.history is not None and self._source.recording is None
 
     def _past_loaded(self, past: JournalHistory) -> None:
-        self._past = past
-        self._show_entries()
+        for kind, added in self._changes.kinds.items():
+            past.changes.add(kind, added)
+        self._past, self._changes, self._is_waiting = past, past.changes, False
+        self._seen = (self._seen[0], -1, 0)
+        self.refresh()
+
+    def _read(self, number: int) -> Event | None:
+        in_memory = not self._reads_all and self._log.first <= number < self._log.end
+        return self._log[number] if in_memory else self._read_older(number)
+
+    def _read_from_file(self, number: int) -> Event | None:
+        return EventRowCache(self._log, self._file, reads_all=True).event(number)
+
+    @property
+    def _titles(self) -> dict[str, str]:
+        return {name: observer_title(observer) for name, observer in self._view.state.observers.items()}
+
+    # Rows
+
+    def _find_periods(self) -> None:
+        listed, view = [*self._past.events, *self._listed], self._view
+        lasting = {incident.key: incident for incident in view.state.open_incidents}
+        writes = view.health.writes_text
+        incidents = list(
+            incident_entries(
+                listed, self._past.ends_ns, lasting, view.now_ns, is_replay=self._reads_all, writes_text=writes
+            )
+        )
+        blind = [(span.since_ns, span.until_ns) for span in view.state.blind_spans]
+        self.total = len(incidents)
+        self._periods = [*incidents, *gap_entries(listed, self._past, blind)]
+        self._others = [*subscription_entries(listed), *self._start()]
+        self._change_rows = ChangeRows([*self._periods, *self._others])
+
+    def _start(self) -> list[Entry]:
+        source, log = self._source, self._log
+        times_ns = [self._past.started_ns, *log.columns(log.start, log.start + 1)[0].tolist()]
+        known_ns = [at_ns for at_ns in times_ns if at_ns is not None]
+        if source is None or not known_ns:
+            return []
+        if source.config.environment == "DEMO":
+            sentence = "Demo started."
+        elif source.history is not None:
+            sentence = "Recording started."
+        else:
+            sentence = "Connected." if self._view.state.members else "Monitoring started."
+        return [start_entry(min(known_ns), sentence, self._changes, self._read)]
 
     def _show_entries(self) -> None:
-        listed = [*self._past.events, *self._listed]
-        state, now_ns = self._view.state, self._view.now_ns
-        lasting = {incident.key: incident for incident in state.open_incidents}
-        writes = self._view.health.writes_text
-        entries = [
-            *incident_entries(
-                listed, self._past.ends_ns, lasting, now_ns, is_replay=self._reads_all, writes_text=writes
-            ),
-            *other_entries(listed, self._past, [(span.since_ns, span.until_ns) for span in state.blind_spans]),
-        ]
-        self.total = sum(entry.event is not None for entry in entries if entry.has_events)
-        entries = [entry for entry in entries if matches_filter(self._filter, entry)]
-        entries.sort(key=lambda entry: (entry.since_ns, entry.number or 0), reverse=True)
-        known = {entry.key: entry for entry in self.entries}
-        for entry in entries:
-            entry.serial = self._serials.setdefault(entry.key, len(self._serials) + 1)
-            before = known.get(entry.key)
-            if before is not None:
-                entry.events, entry.count, entry.is_open = before.events, before.count, before.is_open
-                entry.is_requested = before.is_requested and entry.until_ns == before.until_ns and not entry.is_lasting
-        self._replace(entries)
-        for entry in entries:
-            if entry.has_events and not entry.is_requested:
-                self._read_events(entry)
+        if self._is_waiting:
+            return
+        entries = list(self._periods)
+        if self._has_changes:
+            entries += self._others
+            entries += self._change_rows.entries(self._changes, self._filter, self._read, self._titles)
+        if self._filter != EventFilter():
+            entries = [entry for entry in entries if matches_filter(self._filter, entry)]
+        entries.sort(key=lambda entry: (entry.key[0] != "start", entry.since_ns, entry.number or 0), reverse=True)
+        self.layoutAboutToBeChanged.emit()
+        indexes = self.persistentIndexList()
+        places = [(self.entry_at(index), self._line_at(index)) for index in indexes]
+        for entry in self._periods:
+            entry.lines = None
+        self.entries = list({entry.key: entry for entry in entries}.values())
+        serials = self._serials
+        self._rows = {serials.setdefault(one.key, len(serials) + 1): row for row, one in enumerate(self.entries)}
+        moved = [self.index_of(entry and entry.key, line and line.number) for entry, line in places]
+        self.changePersistentIndexList(indexes, moved)
+        self.layoutChanged.emit()
 
-    def _replace(self, entries: list[Entry]) -> None:
-        before = self.entries
-        new = len(entries) - len(before)
-        if new >= 0 and [entry.key for entry in entries[new:]] == [entry.key for entry in before]:
-            if new:
-                self.beginInsertRows(QModelIndex(), 0, new - 1)
-            self._set_entries(entries)
-            if new:
-                self.endInsertRows()
-            is_changed = entries[new:] != before or any(entry.is_lasting for entry in entries)
-            if entries and (is_changed or self._view.is_replay):
-                self.dataChanged.emit(self.index(0, 0), self.index(len(entries) - 1, 0))
-        else:
-            self.beginResetModel()
-            self._set_entries(entries)
-            self.endResetModel()
+    def index_of(self, key: _Key | None, number: int | None = None) -> QModelIndex:
+        """Return the row with this key, or its line with this event; an invalid index if that is not shown."""
+        row = None if key is None else self._rows.get(self._serials.get(key, 0))
+        if row is None or number is None:
+            return self.index(-1 if row is None else row, 0)
+        numbers = [line.number for line in self._lines(self.entries[row])]
+        return self.index(numbers.index(number), 0, self.index(row, 0)) if number in numbers else QModelIndex()
 
-    def _set_entries(self, entries: list[Entry]) -> None:
-        self.entries = entries
-        self._rows = {entry.serial: place for place, entry in enumerate(entries)}
+    def entry_of(self, number: int) -> Entry | None:
+        """Return the row that stands for an event, or to which it belongs."""
+        found = next((one for one in self.entries if number == one.number or number in one.repeats), None)
+        event = self._read(number) if found is None else None
+        if event is None:
+            return found
+        if isinstance(event.body, Incident):
+            return self.entry_at(self.index_of(("incident", event.body.key)))
+        kind = ChangeKind(event.type, event.node)
+        spans = ((one, one.span_of(kind)) for one in self.entries if event.type in CHANGE_TYPES)
+        return next((one for one, span in spans if span and span[0] <= event.at_ns <= span[1]), None)
 
-    # Events of an incident
+    # Lines below a row
 
     def events_filter(self, entry: Entry) -> EventFilter:
         """Return the filter for the events of an incident."""
@@ -177,120 +245,103 @@ class IncidentModel(QAbstractItemModel):
             until_ns = max(until_ns, entry.event.at_ns)
         return replace(INCIDENT_EVENTS, since_ns=entry.since_ns - LEAD_NS, until_ns=until_ns + 1)
 
-    def open(self, index: Index, *, is_open: bool) -> None:
-        """Remember whether a row is expanded, and read its events if it is."""
-        entry = self.entry_at(index)
-        if entry is not None and entry.is_open != is_open:
-            entry.is_open = is_open
-            if is_open:
-                self._read_events(entry)
+    def _lines(self, entry: Entry) -> Sequence[ChangeLine]:
+        if entry.lines is None:
+            numbers = entry.repeats or self._changes.within(entry.span_of)
+            events = [(number, event) for number in numbers[:MAX_LINES] if (event := self._read(number)) is not None]
+            titles = self._titles
+            if entry.repeats:
+                entry.lines = [change_line(number, event, subject_of(event, titles)) for number, event in events]
+            else:
+                entry.lines = incident_lines(events, titles, entry.incident)
+            entry.is_cut = len(numbers) > MAX_LINES
+        return entry.lines
 
-    def _read_events(self, entry: Entry) -> None:
-        """Count the events of an incident, and read them if it is open: from memory, otherwise from the journal."""
-        entry.is_requested = True
-        event_filter = self.events_filter(entry)
-        log, is_open, loaded = self._log, entry.is_open, partial(self._events_loaded, entry.serial)
-        at_ns, _codes = log.columns(log.first, log.first + 1)
-        is_in_memory = len(at_ns) > 0 and entry.since_ns - LEAD_NS >= at_ns[0] and not self._reads_all
-        if is_in_memory or self._worker is None:
-            numbers = log.select(event_filter, log.first)[:MAX_EVENTS]
-            loaded((len(numbers), [row_of(number, log[number]) for number in numbers] if is_open else []))
-        else:
-            self._worker.ask(
-                Priority.COUNTS, lambda reader: read_events(reader, event_filter, has_rows=is_open), loaded
-            )
-
-    def _events_loaded(self, serial: int, found: tuple[int, Sequence[JournalRow]]) -> None:
-        place = self._rows.get(serial)
-        if place is None:
-            return
-        entry, parent = self.entries[place], self.index(place, 0)
-        has_changed, entry.count = entry.count != found[0], found[0]
-        counts: dict[tuple[str, str], tuple[JournalRow, int]] = {}
-        for row in found[1]:
-            sentence = sentence_of(row, {})
-            first, count = counts.get(sentence, (row, 0))
-            counts[sentence] = first, count + 1
-        events, before = list(counts.values()), len(entry.events)
-        if len(events) > before:
-            self.beginInsertRows(parent, before, len(events) - 1)
-            entry.events = events
-            self.endInsertRows()
-        elif events:
-            entry.events = events
-        if has_changed:
-            self.dataChanged.emit(parent, parent)
+    def _line_at(self, index: Index) -> ChangeLine | None:
+        entry = self.entry_at(index) if index.internalId() else None
+        lines = () if entry is None else self._lines(entry)
+        return lines[index.row()] if 0 <= index.row() < len(lines) else None
 
     # For the view
 
     def entry_at(self, index: Index) -> Entry | None:
-        """Return the incident of a row, also for one of its events."""
+        """Return the row of an index, also for one of its lines."""
         if not index.isValid():
             return None
         place = self._rows.get(index.internalId(), -1) if index.internalId() else index.row()
         return self.entries[place] if 0 <= place < len(self.entries) else None
 
+    def incident_at(self, index: Index) -> Incident | None:
+        """Return the incident of a row; None for another row, or for a line."""
+        entry = None if index.internalId() else self.entry_at(index)
+        return None if entry is None else entry.incident
+
     def number_at(self, index: Index) -> int | None:
-        """Return the number of the event that a row stands for."""
-        entry = self.entry_at(index)
-        if entry is None or not index.internalId():
-            return None if entry is None else entry.number
-        return entry.events[index.row()][0].id if index.row() < len(entry.events) else None
+        """Return the number of the event that a row or a line stands for."""
+        found = self._line_at(index) if index.internalId() else self.entry_at(index)
+        return None if found is None else found.number
 
     def painted(self, index: Index) -> PaintedRow | None:
-        """Return what the delegate draws."""
-        entry = self.entry_at(index)
-        if entry is None:
-            return None
-        return self._painted_event(entry, index.row()) if index.internalId() else self._painted_entry(entry, index)
+        """Return what the delegate draws, with short names."""
+        row = self._row(index)
+        shorten = self._view.names.shorten
+        return row and row._replace(strong=shorten(row.strong), quiet=shorten(row.quiet))
 
-    def _painted_entry(self, entry: Entry, index: Index) -> PaintedRow:
-        view, theme = self._view, self._view.theme
-        is_later = view.is_replay and entry.since_ns > view.now_ns
+    def _row(self, index: Index) -> PaintedRow | None:
+        view, entry = self._view, self.entry_at(index)
+        if entry is None or index.internalId():
+            line = self._line_at(index)
+            return line and self._painted_line(line)
+        is_later = view.is_replay and view.incident is None and entry.since_ns > view.now_ns
         after = self.entries[index.row() + 1] if index.row() + 1 < len(self.entries) else None
-        colour = lasting_colour(entry.symbol, theme) if entry.is_lasting else theme.text_tertiary
+        is_shown = view.incident is not None and entry.key == ("incident", view.incident.key)
+        if not entry.earlier:
+            self._lines(entry)
+        count = line_count_text(entry)
         return PaintedRow(
-            row_time_text(entry.since_ns, view.now_ns, view.times),
+            row_time_text(entry.since_ns, self._today_ns, view.times),
             entry.symbol,
-            colour,
+            lasting_colour(entry.symbol, view.theme) if entry.is_lasting or is_shown else view.theme.text_tertiary,
             entry.strong,
             entry.quiet,
             entry_duration_text(entry, view.now_ns),
-            event_count_text(entry),
-            "" if not entry.count else "chevron_down" if entry.is_open else "chevron_right",
+            count,
+            is_bold=entry.incident is not None,
             is_faint=is_later,
             is_present=is_later and (after is None or after.since_ns <= view.now_ns),
         )
 
-    def _painted_event(self, entry: Entry, row: int) -> PaintedRow | None:
-        if row >= len(entry.events):
-            return None
-        event, count = entry.events[row]
-        text = " ".join(filter(None, sentence_of(event, {}))) + (f" ×{count_text(count)}" if count > 1 else "")
-        time = row_time_text(event.at_ns, self._view.now_ns, self._view.times, digits=1)
-        after_ns = max(0, event.at_ns - entry.events[0][0].at_ns)
-        is_later = self._view.is_replay and event.at_ns > self._view.now_ns
-        return PaintedRow(
-            time, "", QColor(), "", text, signed_text(duration_text, after_ns), is_inside=True, is_faint=is_later
-        )
+    @property
+    def _today_ns(self) -> int:
+        """The time on whose day rows need no date: the present, also while the past of a live cluster is shown."""
+        view = self._view
+        is_own_past = view.is_replay and opened_recording(view.source, view.live) is None
+        return view.live.now_ns() if is_own_past and view.live is not None else view.now_ns
+
+    def _painted_line(self, line: ChangeLine) -> PaintedRow:
+        view = self._view
+        text = line.text + (f" ×{count_text(line.times)}" if line.times > 1 else "")
+        time = row_time_text(line.at_ns, self._today_ns, view.times, digits=1)
+        is_later = view.is_replay and view.incident is None and line.at_ns > view.now_ns
+        return PaintedRow(time, "", QColor(), "", text, is_inside=True, is_faint=is_later)
 
     def data(self, index: Index, role: int = Qt.ItemDataRole.DisplayRole) -> Any:
-        """Return the row as text."""
+        """Return the row as text, with full names."""
         if role not in (Qt.ItemDataRole.DisplayRole, Qt.ItemDataRole.AccessibleTextRole, Qt.ItemDataRole.ToolTipRole):
             return None
-        row = self.painted(index)
+        row = self._row(index)
         if row is None:
             return None
         sentence = f"{row.strong} {row.quiet}".strip()
         if role == Qt.ItemDataRole.AccessibleTextRole:
             return ", ".join(part for part in (row.time, sentence, row.duration, row.events) if part)
-        return sentence
+        return plain_tip(sentence) if role == Qt.ItemDataRole.ToolTipRole else sentence
 
     def index(self, row: int, column: int, parent: Index = QModelIndex()) -> QModelIndex:  # noqa: B008 - Qt's own signature
         """Return the index of an incident, or of one of its events."""
         if row < 0 or column != 0 or row >= self.rowCount(parent):
             return QModelIndex()
-        return self.createIndex(row, column, self.entries[parent.row()].serial if parent.isValid() else 0)
+        return self.createIndex(row, column, self._serials[self.entries[parent.row()].key] if parent.isValid() else 0)
 
     def parent(self, index: Index = QModelIndex()) -> Any:  # noqa: B008 - Qt's own signature
         """Return the incident that an event belongs to."""
@@ -302,7 +353,7 @@ class IncidentModel(QAbstractItemModel):
         if not parent.isValid():
             return len(self.entries)
         entry = None if parent.internalId() else self.entry_at(parent)
-        return 0 if entry is None else len(entry.events)
+        return 0 if entry is None else len(self._lines(entry))
 
     def columnCount(self, _parent: Index = QModelIndex()) -> int:  # noqa: B008 - Qt's own signature
         """Return 1."""
@@ -311,4 +362,5 @@ class IncidentModel(QAbstractItemModel):
     def hasChildren(self, parent: Index = QModelIndex()) -> bool:  # noqa: B008 - Qt's own signature
         """Return whether a row can be opened, also before its events were read."""
         entry = self.entry_at(parent)
-        return not parent.isValid() or (not parent.internalId() and entry is not None and entry.has_events)
+        is_row = not parent.internalId()
+        return not parent.isValid() or (is_row and entry is not None and bool(entry.span_ns or entry.earlier))

@@ -1,7 +1,7 @@
-"""The rows of the incident list: incidents, removed members, and periods without data."""
+"""The rows of the timeline: incidents, changes, periods without data, subscriptions, and the start."""
 
 import itertools
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
@@ -9,30 +9,36 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.rule import Scope
 from helios_desktop.core.cluster.rules import RULES
-from helios_desktop.core.journal.events import JournalRow
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import Search
-from helios_desktop.core.model.event import Event, MonitorSuspended
+from helios_desktop.core.model.event import Event, Gap, LeaderChange, MonitorSuspended
 from helios_desktop.core.model.event_filter import EventFilter, PatternError, TextMatcher, matches_event
 from helios_desktop.core.model.event_types import PERIODIC_TYPES, Severity
 from helios_desktop.core.model.formatting import age_text, count_text, duration_text
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.incident_list import INCIDENT_TYPES, incident_rows
-from helios_desktop.core.model.messages import PeerChange
-from helios_desktop.core.model.sentences import as_sentence
+from helios_desktop.core.model.sentences import as_sentence, names_text
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.topics import TOPIC_NAMES
+from helios_desktop.qt.timeline.changes import ChangeIndex, ChangeKind, Periods, read_changes
+from helios_desktop.qt.wording.change_text import ChangeLine, change_sentence, subject_of, without_duplicates
 from helios_desktop.qt.wording.event_text import incident_symbol
 
-CHANGES: Final = EventFilter(hidden_types=PERIODIC_TYPES | {"snapshot", "connection"})
-"""All events except periodic messages, snapshots and routine connection events."""
-LISTED: Final = EventFilter(types=INCIDENT_TYPES | {"peer_change", "monitor_suspended"})
-INCIDENT_EVENTS: Final = replace(CHANGES, hidden_types=CHANGES.hidden_types | INCIDENT_TYPES)
+LISTED: Final = EventFilter(types=INCIDENT_TYPES | {"monitor_suspended", "subscription"})
+INCIDENT_EVENTS: Final = EventFilter(hidden_types=PERIODIC_TYPES | INCIDENT_TYPES | {"snapshot", "connection"})
 _MAX_LISTED: Final = 2_000
-MAX_EVENTS: Final = 1_000
-"""Events that are read of one incident."""
+MAX_LINES: Final = 200
+"""Events that are read for the lines below one row."""
 LEAD_NS: Final = 12 * NS
 """An incident is recognised some seconds after the first events that belong to it."""
 _SHORTEST_GAP_NS: Final = 10 * NS
+_SLACK_NS: Final = 2 * NS
+_LONGEST_ELECTION_NS: Final = 10 * NS
+_NO_END: Final = 2**62
+_ELECTION_TYPES: Final = frozenset({"state_change", "leader_change", "leader_lost"})
+_ROUTINE_TYPES: Final = frozenset({"snapshot", "malformed", "clock_changed"})
+"""They are never a part of an incident."""
+_SYMBOLS: Final = {"snapshot": "database", "leader_change": "star", "node_unreachable": "cross"}
 
 
 @dataclass(frozen=True)
@@ -43,13 +49,20 @@ class JournalHistory:
     ends_ns: Sequence[int] = ()
     started_ns: int | None = None
     gaps: Sequence[tuple[int, int]] = ()
+    changes: ChangeIndex = field(default_factory=ChangeIndex)
 
 
 @dataclass
 class Entry:
-    """One row. `number` is the event that it stands for, None for a gap; `events` are read when it is opened."""
+    """One row.
 
-    key: tuple[str, int]
+    number:  the event that it stands for, None if there is none
+    span_ns: the changes of its `nodes` in this period belong to it, and have no rows of their own; without `nodes`, all
+    repeats: the numbers of earlier changes of the same kind, newest first; `earlier` counts all of them
+    lines:   what it shows if it is expanded; None until that is needed. `is_cut` if there are more
+    """
+
+    key: tuple[str, object]
     since_ns: int
     until_ns: int | None
     strong: str
@@ -58,21 +71,23 @@ class Entry:
     severity: Severity = Severity.NOTICE
     number: int | None = None
     event: Event | None = None
+    incident: Incident | None = None
     nodes: frozenset[str] = frozenset()
     is_lasting: bool = False
     is_at_least: bool = False  # its end is unknown
     has_duration: bool = True
-    has_events: bool = False
-    count: int | None = None
-    serial: int = 0
-    is_open: bool = False
-    is_requested: bool = field(default=False, compare=False)
-    events: list[tuple[JournalRow, int]] = field(default_factory=list, compare=False, repr=False)
+    span_ns: tuple[int, int] | None = None
+    repeats: Sequence[int] = ()
+    earlier: int = 0
+    lines: Sequence[ChangeLine] | None = field(default=None, compare=False, repr=False)
+    is_cut: bool = field(default=False, compare=False)
 
-
-def has_row(event: Event) -> bool:
-    """Return whether an event that `LISTED` selects is in the list. Of the peer changes, only removals are."""
-    return not isinstance(event.body, PeerChange) or event.body.event_type == "removed"
+    def span_of(self, kind: ChangeKind) -> tuple[int, int] | None:
+        """Return the period in which changes of this kind belong to this row; None if they never do."""
+        if self.span_ns is None or kind.type in _ROUTINE_TYPES:
+            return None
+        is_own = not self.nodes or kind.node in self.nodes
+        return self.span_ns if is_own or kind.type in _ELECTION_TYPES else None
 
 
 def read_history(reader: JournalReader, before: int) -> JournalHistory:
@@ -84,9 +99,8 @@ def read_history(reader: JournalReader, before: int) -> JournalHistory:
     last_ns = reader.extent().last_ns
     gaps = [(gap.since_ns, gap.until_ns) for gap in reader.gaps()]
     gaps += [(run.ended_ns, later.started_ns) for run, later in itertools.pairwise(runs) if run.ended_ns is not None]
-    return JournalHistory(
-        events, [*ends_ns, *([] if last_ns is None else [last_ns])], runs[0].started_ns if runs else None, gaps
-    )
+    ends_ns += [] if last_ns is None else [last_ns]
+    return JournalHistory(events, ends_ns, runs[0].started_ns if runs else None, gaps, read_changes(reader, before))
 
 
 def incident_entries(
@@ -120,22 +134,37 @@ def incident_entries(
             incident = replace(incident, until_ns=incident.until_ns or row.last_ns)
             writes = "Writes continued." if incident.wrote and incident.outage is None else ""
         strong, outage = sentence_of_incident(incident)
+        # A condition, such as a certificate that expires, lasts for days and causes none of the changes meanwhile.
+        rule = RULES.get(incident.cause)
+        is_condition = rule is not None and rule.scope is Scope.CONDITION and incident.cause != "membership_change"
+        # A restart is only noticed with the next uptime, which can be as late as the event that ends the incident.
+        end_ns = _NO_END if is_lasting else max(incident.until_ns or 0, row.event.at_ns)
         yield Entry(
-            ("incident", numbers[id(row.begun)]),
+            ("incident", incident.key),
             row.incident.since_ns,
             incident.until_ns,
-            strong,
-            outage or (writes if _can_affect_writes(incident) else ""),
-            incident_symbol(incident),
-            row.severity,
-            numbers[id(row.begun)],
-            row.event,
-            frozenset(node for node in (*incident.nodes, incident.new_leader) if node),
+            *_took_over(strong, incident) or (strong, outage or (writes if _can_affect_writes(incident) else "")),
+            symbol=incident_symbol(incident),
+            severity=row.severity,
+            number=numbers[id(row.begun)],
+            event=row.event,
+            incident=incident if is_lasting else row.incident,
+            nodes=frozenset(node for node in (*incident.nodes, incident.new_leader) if node),
             is_lasting=is_lasting,
             is_at_least=row.incident.until_ns is None and not is_lasting,
             has_duration=is_lasting or has_duration(incident),
-            has_events=True,
+            span_ns=None if is_condition else (incident.since_ns - _SLACK_NS, end_ns),
         )
+
+
+def _took_over(sentence: str, incident: Incident) -> tuple[str, str] | None:
+    """Return `…; node2 took over` and `after 0.9 to 1.3 s.`, if the election was all that stopped writes."""
+    outage = incident.outage
+    if outage is None or incident.new_leader is None or incident.outages > 1:
+        return None
+    is_short = 0 < outage.shortest_ns <= (outage.longest_ns or 0) <= _LONGEST_ELECTION_NS
+    is_election = outage.is_leaderless and outage.is_proved and is_short
+    return (sentence.removesuffix("."), f"after {outage.text}.") if is_election else None
 
 
 def has_duration(incident: Incident) -> bool:
@@ -155,47 +184,90 @@ def sentence_of_incident(incident: Incident) -> tuple[str, str]:
     return what.sentence, outage and as_sentence(outage)
 
 
-def other_entries(
+def gap_entries(
     listed: Iterable[tuple[int, Event]], past: JournalHistory, blind_spans: Iterable[tuple[int, int | None]]
-) -> Iterable[Entry]:
-    """Return the rows of everything else: removed members, periods without data, and the start of the recording."""
-    for number, event in listed:
-        match event.body:
-            case PeerChange(event_type="removed") as change:
-                text = f"{change.peer_id} was removed from the cluster."
-                yield Entry(
-                    ("removed", number),
-                    event.at_ns,
-                    event.at_ns,
-                    text,
-                    symbol="close",
-                    number=number,
-                    event=event,
-                    nodes=frozenset({change.peer_id}),
-                )
-            case MonitorSuspended(since_ns=since_ns, until_ns=until_ns):
-                yield _gap(since_ns, until_ns, "Helios Desktop was suspended.")
+) -> Iterator[Entry]:
+    """Yield the rows of periods without data."""
+    for _number, event in listed:
+        if isinstance(event.body, MonitorSuspended):
+            yield _gap(event.body.since_ns, event.body.until_ns, "Helios Desktop was suspended.")
     for since_ns, until_ns in past.gaps:
         if until_ns - since_ns >= _SHORTEST_GAP_NS:
             yield _gap(since_ns, until_ns, "Nothing was recorded.")
     for since_ns, ended_ns in blind_spans:
         if ended_ns is None or ended_ns - since_ns >= _SHORTEST_GAP_NS:
             yield _gap(since_ns, ended_ns, "The state of the cluster was not reported.")
-    if past.started_ns is not None:
-        yield Entry(("start", 0), past.started_ns, past.started_ns, "Recording started.", symbol="plus")
 
 
 def _gap(since_ns: int, until_ns: int | None, reason: str) -> Entry:
-    return Entry(("gap", since_ns), since_ns, until_ns, "No data.", reason, "question")
+    span_ns = since_ns, _NO_END if until_ns is None else until_ns + _SLACK_NS
+    return Entry(("gap", since_ns), since_ns, until_ns, "No data.", reason, "question", span_ns=span_ns)
 
 
-def read_events(
-    reader: JournalReader, event_filter: EventFilter, *, has_rows: bool
-) -> tuple[int, Sequence[JournalRow]]:
-    """Return the number of matching events, and their rows if wanted. Runs in the worker's thread."""
-    numbers = Search(reader, event_filter).newer(0, MAX_EVENTS).numbers.tolist()
-    rows = reader.rows(numbers) if has_rows else {}
-    return len(numbers), [rows[number] for number in numbers if number in rows]
+def subscription_entries(listed: Iterable[tuple[int, Event]]) -> Iterator[Entry]:
+    """Yield a row for each time that the user turned subscriptions off or on."""
+    switched: dict[tuple[str, int], tuple[int, Event, list[str]]] = {}
+    for number, event in listed:
+        if isinstance(event.body, Gap) and event.body.topic is not None:
+            key = "off" if event.body.until_ns is None else "on", event.at_ns
+            switched.setdefault(key, (number, event, []))[2].append(TOPIC_NAMES[event.body.topic])
+    for (word, at_ns), (number, event, names) in switched.items():
+        text = f"You turned {word} {'all subscriptions' if len(names) == len(TOPIC_NAMES) else names_text(names)}."
+        yield Entry((word, at_ns), at_ns, at_ns, text, symbol="switch", number=number, event=event)
+
+
+def start_entry(started_ns: int, sentence: str, changes: ChangeIndex, read: Callable[[int], Event | None]) -> Entry:
+    """Return the oldest row, which also names the leader if one was reported at once."""
+    entry = Entry(("start", 0), started_ns, started_ns, sentence, symbol="plus")
+    first = changes.within(lambda kind: (0, started_ns + LEAD_NS) if kind.type == "leader_change" else None)
+    event = read(first[0]) if first else None
+    if event is not None and isinstance(event.body, LeaderChange) and event.body.old_leader is None:
+        entry.quiet = " ".join(change_sentence(event, event.node)).strip(" .") + "."
+        entry.number, entry.span_ns, entry.nodes = first[0], (0, event.at_ns), frozenset({event.node})
+        entry.lines = ()
+    return entry
+
+
+class ChangeRows:
+    """Makes the rows of the changes that belong to none of `others`."""
+
+    def __init__(self, others: Sequence[Entry]) -> None:
+        self._others = others
+        self._taken: dict[ChangeKind, Periods] = {}
+
+    def entries(
+        self,
+        changes: ChangeIndex,
+        event_filter: EventFilter,
+        read: Callable[[int], Event | None],
+        titles: Mapping[str, str],
+    ) -> list[Entry]:
+        """Return one row per type and node, with the latest change in the time range of the filter."""
+        rows: dict[int, Entry] = {}
+        since_ns, until_ns = event_filter.since_ns, event_filter.until_ns
+        for kind, (numbers, at_ns, earlier) in changes.kinds.items():
+            if kind not in self._taken:
+                self._taken[kind] = Periods([span for other in self._others if (span := other.span_of(kind))])
+            is_listed = ~self._taken[kind].contain(at_ns) & (at_ns >= (since_ns or 0)) & (at_ns < (until_ns or _NO_END))
+            listed = numbers[is_listed]
+            event = read(int(listed[-1])) if len(listed) else None
+            if event is None:
+                continue
+            rows[int(listed[-1])] = Entry(
+                ("change", kind),
+                event.at_ns,
+                event.at_ns,
+                *change_sentence(event, subject_of(event, titles)),
+                symbol=_SYMBOLS.get(kind.type, "dot" if event.severity < Severity.WARNING else "warning"),
+                severity=event.severity,
+                number=int(listed[-1]),
+                event=event,
+                nodes=frozenset({kind.node}),
+                repeats=listed[-2 : -MAX_LINES - 2 : -1].tolist(),
+                earlier=len(listed) - 1 + (earlier if is_listed[0] else 0),
+            )
+        events = [(number, row.event) for number, row in rows.items() if row.event is not None]
+        return [rows[number] for number, _event in without_duplicates(events)]
 
 
 def matches_filter(event_filter: EventFilter, entry: Entry) -> bool:
@@ -205,7 +277,7 @@ def matches_filter(event_filter: EventFilter, entry: Entry) -> bool:
         event_filter.since_ns is not None and until_ns is not None and until_ns < event_filter.since_ns
     ):
         return False
-    if entry.event is None:  # a gap concerns every node, but has no text or severity to search for
+    if entry.event is None:  # it concerns every node, but has no text or severity to search for
         return not (event_filter.text or event_filter.pattern or event_filter.severities or event_filter.types)
     if (
         event_filter.nodes is not None and not entry.nodes & event_filter.nodes
@@ -221,13 +293,13 @@ def matches_filter(event_filter: EventFilter, entry: Entry) -> bool:
         return False
 
 
-def event_count_text(entry: Entry) -> str:
-    """Return the number of events as text."""
-    if not entry.count:
+def line_count_text(entry: Entry) -> str:
+    """Return how much there is below a row: `20 earlier`, `5 events`, or ""."""
+    if entry.earlier:
+        return f"{count_text(entry.earlier)} earlier"
+    if not entry.lines:
         return ""
-    if entry.count >= MAX_EVENTS:
-        return f"{count_text(MAX_EVENTS)}+ events"
-    return count_text(entry.count, "event")
+    return f"{count_text(len(entry.lines))}+ events" if entry.is_cut else count_text(len(entry.lines), "event")
 
 
 def entry_duration_text(entry: Entry, now_ns: int) -> str:

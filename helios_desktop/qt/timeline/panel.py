@@ -1,4 +1,4 @@
-"""The timeline: incidents, changes, or all events, filtered by one text."""
+"""The timeline: incidents and changes, only incidents, or all messages, filtered by one text."""
 
 from collections.abc import Callable
 from pathlib import Path
@@ -93,14 +93,14 @@ class TimelinePanel(QWidget):
         source = self._view.source
         self.header.show_message("")
         self.incidents.show_source(source)
-        self.events.show_source(source, self.header.effective_filter, selected)
+        self.events.show_source(source, self.header.filter, selected)
         self._update_status()
 
     def reload(self) -> None:
         """Show events that were added before the first one."""
         self.incidents.show_source(self._view.source)
         if self.events.feed.is_at_oldest:
-            self.events.show_filter(self.header.effective_filter)
+            self.events.show_filter(self.header.filter)
 
     def set_instant(self, at_ns: int | None) -> None:
         """Mark the time that a replay shows, and follow it until the user scrolls away; None for none."""
@@ -110,9 +110,8 @@ class TimelinePanel(QWidget):
 
     def select(self, number: int) -> None:
         """Select this event, for example because it was selected on a graph."""
-        is_incident = self.incident_list.select(number)
-        if not is_incident and self.header.tab is Tab.INCIDENTS:
-            self.header.choose_tab(Tab.CHANGES)
+        if not self.incident_list.select(number):
+            self.header.choose_tab(Tab.ALL)
         self.events.select(number)
 
     def refresh(self) -> None:
@@ -130,7 +129,8 @@ class TimelinePanel(QWidget):
 
     def jump_to_problem(self, step: int) -> None:
         """Select the next incident (1) or the previous one (-1), or open the newest one (0)."""
-        self.header.choose_tab(Tab.INCIDENTS)
+        if self.header.tab is Tab.ALL:
+            self.header.choose_tab(Tab.TIMELINE)
         self.incident_list.step(step)
 
     def point(self, at_ns: int | None) -> None:
@@ -157,10 +157,10 @@ class TimelinePanel(QWidget):
         """Return what can be exported, the most specific first."""
         view, scopes = self._view, []
         entry = self.incidents.entry_at(self.incident_list.currentIndex())
-        if entry is not None and entry.has_events and self.header.tab is Tab.INCIDENTS:
+        if entry is not None and entry.incident is not None and self.header.tab is not Tab.ALL:
             name = f"Selected incident: {entry.strong.rstrip('.')}"
             scopes.append(ExportScope(name, self.incidents.events_filter(entry)))
-        listed = self.header.effective_filter
+        listed = self.header.filter
         if listed != EVERYTHING:
             scopes.append(ExportScope("Events that match the filter", listed))
         visible = self.visible_ns()
@@ -177,17 +177,16 @@ class TimelinePanel(QWidget):
     # Slots
 
     def _show_tab(self) -> None:
-        is_incidents = self.header.tab is Tab.INCIDENTS
-        self._pages.setCurrentIndex(0 if is_incidents else 1)
-        self.setFocusProxy(self.incident_list if is_incidents else self.events)
-        if not is_incidents:
-            self.events.show_filter(self.header.effective_filter)
-        self._update_status()
+        page = self.events if self.header.tab is Tab.ALL else self.incident_list
+        self._pages.setCurrentWidget(page)
+        self.setFocusProxy(page)
+        self._show_filter()
 
     def _show_filter(self) -> None:
-        self.incidents.show_filter(self.header.filter)
-        if self.header.tab is not Tab.INCIDENTS:
-            self.events.show_filter(self.header.effective_filter)
+        header = self.header
+        self.incidents.show_filter(header.filter, has_changes=header.tab is not Tab.INCIDENTS)
+        if header.tab is Tab.ALL:
+            self.events.show_filter(header.filter)
         self._update_status()
 
     def _update_status(self) -> None:
@@ -195,7 +194,7 @@ class TimelinePanel(QWidget):
         header, feed = self.header, self.events.feed
         header.show_incidents(self.incidents.total)
         self.incident_list.show_notice(self._incident_notice())
-        is_events = header.tab is not Tab.INCIDENTS
+        is_events = header.tab is Tab.ALL
         header.stop.setVisible(is_events and feed.can_stop)
         if header.filter == EventFilter():
             header.show_count("")
@@ -214,7 +213,10 @@ class TimelinePanel(QWidget):
             return ""
         source = self._view.source
         if source is None:
-            return "No incidents: not connected."
+            return "Not connected."
+        if self.header.tab is Tab.TIMELINE:
+            is_filtered = self.header.filter != EventFilter()
+            return "No rows match the filter. Try All messages." if is_filtered else "Waiting for the first message."
         if self.incidents.total:
             return "No incidents match the filter."
         if self._view.health.level is Health.UNKNOWN:
@@ -270,6 +272,7 @@ class TimelinePanel(QWidget):
         header.stop_requested.connect(events.feed.stop)
         header.left.connect(self.setFocus)
         events.changed.connect(self._update_status)
+        self.incidents.layoutChanged.connect(self._update_status)
         events.feed.failed.connect(lambda sentence: header.show_message(sentence, is_error=True))
         events.live_requested.connect(self.live_requested)
         events.pointed.connect(self.pointed)

@@ -28,7 +28,7 @@ class PaintedRow(NamedTuple):
     """What a row shows. `strong` comes first in the sentence; only `quiet` is cut if there is no room.
 
     symbol:    "" for none; a line from the symbol above if the row `is_inside` an incident
-    chevron:   the symbol at the right, "" for none
+    events:    what is below it, beside an arrow; "" for nothing
     is_faint:  it is later than the time that a replay shows; the last row before that `is_present`
     is_pointed: the pointer is at its time on a graph
     """
@@ -40,7 +40,7 @@ class PaintedRow(NamedTuple):
     quiet: str = ""
     duration: str = ""
     events: str = ""
-    chevron: str = ""
+    is_bold: bool = True
     is_inside: bool = False
     is_faint: bool = False
     is_present: bool = False
@@ -50,15 +50,21 @@ class PaintedRow(NamedTuple):
 class RowDelegate(QStyledItemDelegate):
     """Paints what `content` returns for an index, in the colours and measures of the window."""
 
-    def __init__(self, view: ViewContext, content: Callable[[Index], PaintedRow | None]) -> None:
+    def __init__(
+        self,
+        view: ViewContext,
+        content: Callable[[Index], PaintedRow | None],
+        is_incident: Callable[[Index], object] = lambda _index: False,
+    ) -> None:
         super().__init__()
+        self._is_incident = is_incident
         self._view = view
         self._content = content
         self._fonts: dict[int, tuple[QFont, QFont, QFontMetricsF, QFontMetricsF]] = {}
 
     def sizeHint(self, option: QStyleOptionViewItem, index: Index) -> QSize:
         """Return the height of a row."""
-        is_tall = not index.parent().isValid() and has_two_lines(option.widget)
+        is_tall = has_two_lines(option.widget) and self._is_incident(index)
         return QSize(0, _TWO_LINES_PX if is_tall else measures_for(option.widget.window().width()).row)
 
     def paint(self, painter: QPainter, option: QStyleOptionViewItem, index: Index) -> None:
@@ -80,10 +86,14 @@ class RowDelegate(QStyledItemDelegate):
             painter.setPen(QPen(theme.accent, 2))
             painter.setBrush(Qt.BrushStyle.NoBrush)
             painter.drawRoundedRect(area.adjusted(1, 1, -1, -1), RADIUS, RADIUS)
+        if row.events:
+            arrow = "chevron_down" if state & QStyle.StateFlag.State_Open else "chevron_right"
+            centre = QPointF(area.right() - OUTDENT - ICON_PX / 2, area.bottom() - min(measures.row, area.height()) / 2)
+            draw_symbol(painter, arrow, centre - QPointF(0, 4 * (rect.height() == _TWO_LINES_PX)), theme.text_secondary)
         if rect.height() == _TWO_LINES_PX:
             line = QRectF(area.x(), area.y() + 6, area.width(), (area.height() - 12) / 2)
-            below = PaintedRow("", "", row.colour, "", row.quiet, events=row.events, chevron=row.chevron)
-            above = row._replace(quiet="", events="", chevron="")
+            below = PaintedRow("", "", row.colour, "", row.quiet, events=row.events)
+            above = row._replace(quiet="", events="")
             self._draw(painter, above, line, measures, duration_px=0)
             self._draw(painter, below, line.translated(0, line.height()), measures, duration_px=0)
         else:
@@ -93,6 +103,8 @@ class RowDelegate(QStyledItemDelegate):
     def _draw(self, painter: QPainter, row: PaintedRow, area: QRectF, measures: Measures, *, duration_px: int) -> None:
         theme = self._view.theme
         plain, bold, plain_metrics, bold_metrics = self._fonts_for(measures.body)
+        if not row.is_bold:
+            bold, bold_metrics = plain, plain_metrics
         quiet = theme.text_tertiary if row.is_faint or row.is_inside else theme.text_secondary
         middle, right = area.center().y(), area.right() - OUTDENT
         left = float(OUTDENT + measures.gutter)
@@ -104,8 +116,6 @@ class RowDelegate(QStyledItemDelegate):
             painter.fillRect(QRectF(centre.x(), area.top(), 1, area.height()), theme.mark)
         elif row.symbol:
             draw_symbol(painter, row.symbol, centre, quiet if row.is_faint else row.colour, _SYMBOL_PX)
-        if row.chevron:
-            draw_symbol(painter, row.chevron, QPointF(right - ICON_PX / 2, middle), quiet)
         end = right
         if row.events:
             painter.setPen(theme.text_tertiary)

@@ -17,8 +17,14 @@ MIN_GRAPH: Final = 90
 MAX_GRAPH: Final = 150
 MIN_ROWS: Final = 3
 WANTED_ROWS: Final = 8
+MORE_ROWS: Final = 10
+_GOOD_GRAPH: Final = 110
+"""The lists get `MORE_ROWS` before the graphs grow beyond this height."""
 AXIS: Final = 20
 _GAP: Final = 12
+_GRAPH_LIST_FROM_PX: Final = 1_200
+_GRAPH_LIST_SHARE: Final = 0.343
+_MAX_GRAPH_LIST_PX: Final = 560
 _VERSION: Final = 4
 _LINE_PX: Final = 10
 """Widgets whose tops differ by less are in one line."""
@@ -49,10 +55,13 @@ class Heights(NamedTuple):
     history: int
 
 
-def share_height(room: int, graphs: int, measures: Measures, *, is_beside: bool = False) -> Heights:
+def share_height(
+    room: int, graphs: int, measures: Measures, *, is_beside: bool = False, has_history: bool = True
+) -> Heights:
     """Share the height below the nodes and the lanes. Graphs are left out so that the timeline keeps three rows.
 
     is_beside: the timeline is beside the graphs, and needs none of the height
+    has_history: the history bar is shown
     """
     if is_beside:
         most = (room - AXIS - HISTORY) // (MIN_GRAPH + _GAP)
@@ -60,15 +69,21 @@ def share_height(room: int, graphs: int, measures: Measures, *, is_beside: bool 
         graph = min((room - AXIS - HISTORY) // graphs - _GAP, 2 * MAX_GRAPH) if graphs else 0
         return Heights(graphs, graph, room, HISTORY)
     header = measures.row + 6
-    history = HISTORY if room >= AXIS + header + MIN_ROWS * measures.row + HISTORY + MIN_GRAPH else 0
+    history = HISTORY if has_history and room >= AXIS + header + MIN_ROWS * measures.row + HISTORY + MIN_GRAPH else 0
     free = room - AXIS - header - history
     while graphs and free - graphs * (MIN_GRAPH + _GAP) < MIN_ROWS * measures.row:
         graphs -= 1
     if not graphs:
         return Heights(0, 0, max(0, room - history), history)
-    graph = (free - WANTED_ROWS * measures.row) // graphs - _GAP
+    graph, with_more_rows = ((free - rows * measures.row) // graphs - _GAP for rows in (WANTED_ROWS, MORE_ROWS))
+    graph = min(graph, max(with_more_rows, _GOOD_GRAPH))
     graph = min(max(graph, MIN_GRAPH), MAX_GRAPH)
     return Heights(graphs, graph, room - history - AXIS - graphs * (graph + _GAP), history)
+
+
+def graph_list_width(width: int) -> int:
+    """Return the width of *Custom metrics* and *More graphs* in a window of this width; 0 if there is no room."""
+    return 0 if width < _GRAPH_LIST_FROM_PX else min(round(width * _GRAPH_LIST_SHARE), _MAX_GRAPH_LIST_PX)
 
 
 def save_geometry(settings: QSettings, window: QMainWindow) -> None:

@@ -509,7 +509,8 @@ class MainWindow(QMainWindow):
         self.panels.timeline.live_requested.connect(self.go_live)
         self.panels.add_actions(self.commands)
         self.panels.add_to_pacer(self.pacer)
-        self.pacer.add(self.history_controller.history, self.history_controller.history.refresh)
+        # The history bar decides whether it is shown, and reads the bookmarks also while it is hidden.
+        self.pacer.add(self.panels, self.history_controller.history.refresh)
         self.pacer.add(self.start_page, self._start_controller.refresh)
         self.pacer.add(self.all_clusters, self.all_clusters.refresh)
         self.pacer.add(self._central, self.rail.refresh)

@@ -1,9 +1,9 @@
 """The page that shows a cluster: its nodes, graphs and events on one time axis, and details at the right."""
 
 from msgspec.structs import replace
-from PySide6.QtCore import QSettings, Signal
+from PySide6.QtCore import QEvent, QObject, QSettings, Signal
 from PySide6.QtGui import QResizeEvent
-from PySide6.QtWidgets import QGridLayout, QHBoxLayout, QVBoxLayout, QWidget
+from PySide6.QtWidgets import QBoxLayout, QGridLayout, QHBoxLayout, QVBoxLayout, QWidget
 
 from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.config.cluster_config import DemoAccess
@@ -11,6 +11,7 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.commands.commands import Commands
 from helios_desktop.qt.graphs.actions import GraphActions
+from helios_desktop.qt.graphs.graph_list import GraphList, graph_menu
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.time_range import RangeMenu
 from helios_desktop.qt.inspector.event_details import EventDetails
@@ -24,7 +25,7 @@ from helios_desktop.qt.widgets.flat_button import FlatButton
 from helios_desktop.qt.window.banner import Banner
 from helios_desktop.qt.window.demo_panel import DemoPanel
 from helios_desktop.qt.window.header import Header
-from helios_desktop.qt.window.layout import share_height
+from helios_desktop.qt.window.layout import graph_list_width, share_height
 from helios_desktop.qt.window.node_tiles import NodeTiles
 from helios_desktop.qt.window.side_panel import SidePanel
 from helios_desktop.qt.wording.connection_text import connection_summary
@@ -48,6 +49,7 @@ class Panels(QWidget):
         self.charts = GraphsPanel(view, settings)
         self.graph_actions = GraphActions(self.charts)
         self.timeline = TimelinePanel(view, tasks)
+        self.graph_list = GraphList(self.charts)
         self.inspector = EventDetails(view, tasks, self._find_older)
         self.demo = DemoPanel(view, tasks)
         self.faults = FlatButton("Other faults…")
@@ -56,6 +58,7 @@ class Panels(QWidget):
         self.side = SidePanel(view, settings, self._main)
         self._grid = QGridLayout()
         self._graphs = QVBoxLayout()
+        self._lists = QHBoxLayout()
         self._history: QWidget | None = None
         self._is_wide: bool | None = None
         self._build()
@@ -142,13 +145,15 @@ class Panels(QWidget):
     @property
     def in_order(self) -> tuple[QWidget, ...]:
         """The parts of the page in reading order."""
-        middle = (self.timeline, self.charts) if self._is_wide else (self.charts, self.timeline)
+        lists = (self.timeline, self.graph_list)
+        middle = (*lists, self.charts) if self._is_wide else (self.charts, *lists)
         history = () if self._history is None else (self._history,)
         return (self.nodes, *middle, *history, self.side)
 
     def add_history(self, history: QWidget) -> None:
         """Show the history of the recording below the graphs or the timeline."""
         self._history = history
+        history.installEventFilter(self)
         self._arrange(is_wide=False)
 
     def _arrange(self, *, is_wide: bool) -> None:
@@ -159,13 +164,14 @@ class Panels(QWidget):
         for index in reversed(range(grid.count())):
             grid.takeAt(index)
         if is_wide:
-            grid.addWidget(self.timeline, 0, 0, 3, 1)
+            grid.addLayout(self._lists, 0, 0, 3, 1)
             grid.addLayout(self._graphs, 0, 1)
             grid.addWidget(self._history, 2, 1)
         else:
             grid.addLayout(self._graphs, 0, 0)
-            grid.addWidget(self.timeline, 1, 0)
+            grid.addLayout(self._lists, 1, 0)
             grid.addWidget(self._history, 2, 0)
+        self._lists.setDirection(QBoxLayout.Direction.TopToBottom if is_wide else QBoxLayout.Direction.LeftToRight)
         grid.setRowStretch(1, 1)
         for column in range(2):
             grid.setColumnStretch(column, column + 1 if is_wide else 1 - column)
@@ -176,9 +182,29 @@ class Panels(QWidget):
         self.side.fit_to_window(width)
         is_wide = width >= WIDE_PX
         self._arrange(is_wide=is_wide)
+        self._place_graph_list(width)
         room = self.height() - 10 - self.nodes.height() - 14 - self.charts.lanes_px - 10
-        heights = share_height(room, self.charts.wanted_graphs, measures, is_beside=is_wide)
+        has_history = self._history is not None and not self._history.isHidden()
+        heights = share_height(room, self.charts.wanted_graphs, measures, is_beside=is_wide, has_history=has_history)
         self.charts.set_heights(heights.graphs, heights.graph)
+
+    def _place_graph_list(self, width: int) -> None:
+        """Show the further graphs as a list if there is room, otherwise as a menu."""
+        list_px = graph_list_width(width) if self.side.isHidden() else 0
+        self.graph_list.setVisible(list_px > 0)
+        self.timeline.header.more_graphs.setVisible(not list_px)
+        self.graph_list.setMinimumWidth(0 if self._is_wide else list_px)
+        self.graph_list.setMaximumWidth(width if self._is_wide else list_px)
+
+    def _open_graph_menu(self) -> None:
+        button = self.timeline.header.more_graphs
+        graph_menu(self.charts, button).popup(button.mapToGlobal(button.rect().bottomLeft()))
+
+    def eventFilter(self, _watched: QObject, event: QEvent) -> bool:
+        """Share the room again when the side panel or the history bar appears or disappears."""
+        if event.type() in (QEvent.Type.ShowToParent, QEvent.Type.HideToParent):
+            self._share_height()
+        return False
 
     def _show_node(self) -> None:
         if self._view.node is not None:
@@ -213,6 +239,9 @@ class Panels(QWidget):
         column.addSpacing(14)
         self._graphs.setContentsMargins(MARGIN, 0, MARGIN, 0)
         self._graphs.addWidget(self.charts)
+        self._lists.addWidget(self.timeline, 3)
+        self._lists.addWidget(self.graph_list, 2)
+        self._lists.setSpacing(0)
         self._grid.setSpacing(0)
         column.addLayout(self._grid, 1)
         row = QHBoxLayout(self)
@@ -224,6 +253,8 @@ class Panels(QWidget):
     def _connect_signals(self) -> None:
         view = self._view
         view.node_changed.connect(self._show_node)
+        self.side.installEventFilter(self)
+        self.timeline.header.more_graphs.clicked.connect(self._open_graph_menu)
         self.side.closed.connect(self._side_closed)
         self.faults.clicked.connect(lambda: self.side.toggle("demo"))
         self.header.why_requested.connect(self.show_why)

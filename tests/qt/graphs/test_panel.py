@@ -442,16 +442,17 @@ def test_other_rpc_can_be_selected(panel: GraphsPanel, view: ViewContext, live: 
     assert reading(panel)[0] == "40 ms"
 
 
-def test_menu_of_a_graph_selects_graphs_and_the_scale(
+def test_menu_of_a_graph_selects_the_scale_and_removes_it(
     panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions
 ) -> None:
     run(live, 20)
     view.show(live.monitor)
-    for title in ("Term", "Logarithmic scale"):
-        entries = actions.menu(graph(panel)).actions()
+    shown = graph(panel)
+    for title in ("Logarithmic scale", "Remove graph"):
+        entries = actions.menu(shown).actions()
         next(entry for entry in entries if entry.text() == title).trigger()
-    assert "term" in panel.shown_keys
-    assert graph(panel).is_log
+    assert shown not in panel.graphs
+    assert shown.is_log
 
 
 def test_graph_of_an_open_node_has_a_menu(

@@ -55,7 +55,7 @@ def panel(qtbot: QtBot, tmp_path: Path) -> Iterator[TimelinePanel]:
     made.show()
     view.show(Recorded(ClusterConfig("Demo", (parse_address("gw:80"),), Credentials()), recording.path))
     made.show_source()
-    made.header.choose_tab(Tab.CHANGES)
+    made.header.choose_tab(Tab.ALL)
     qtbot.waitUntil(lambda: made.model.rowCount() == 9 and not made.events.feed.is_searching)
     yield made
     worker = made.events.feed.worker

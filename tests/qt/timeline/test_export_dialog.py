@@ -28,7 +28,7 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.export_dialog import ExportDialog, ExportScope
-from helios_desktop.qt.timeline.incidents import CHANGES
+from helios_desktop.qt.timeline.incidents import INCIDENT_EVENTS
 from helios_desktop.qt.view import ViewContext
 from tests.core.export.story import NS, START_NS, story, write_journal
 from tests.qt.recordings import Until
@@ -53,7 +53,7 @@ def monitor() -> Monitor:
 
 
 def dialog_of(qtbot: QtBot, source: ClusterSource, *chosen: EventFilter) -> ExportDialog:
-    scopes = [ExportScope(f"scope {number}", one) for number, one in enumerate(chosen or (CHANGES, EVERYTHING))]
+    scopes = [ExportScope(f"scope {number}", one) for number, one in enumerate(chosen or (INCIDENT_EVENTS, EVERYTHING))]
     dialog = ExportDialog(source, ViewContext(DARK, TimeStyle.UTC), strict_tasks(), scopes)
     qtbot.addWidget(dialog, before_close_func=ExportDialog.reject)
     dialog.open()
@@ -139,7 +139,7 @@ async def test_export_writes_the_selected_events_and_reports_their_number(
     await settled()
     lines = [json.loads(line) for line in path.read_text().splitlines()]
     assert lines[0]["type"] == "meta"
-    assert lines[0]["filter"]["hidden_types"] == sorted(CHANGES.hidden_types)
+    assert lines[0]["filter"]["hidden_types"] == sorted(INCIDENT_EVENTS.hidden_types)
     assert [line["summary"] for line in lines[1:]] == ["p0 added", "p2 added"]
     assert dialog.message.text() == f"Exported 2 events to {path}"
     assert dialog.isVisible()

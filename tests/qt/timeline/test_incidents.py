@@ -1,4 +1,4 @@
-"""The list of incidents: what happened, how long it lasted, and its events one click below."""
+"""The views Timeline and Incidents: what happened, how long it lasted, and its events one click below."""
 
 import asyncio
 from collections.abc import AsyncIterator, Iterator
@@ -16,19 +16,31 @@ from pytestqt.qtbot import QtBot
 from helios_desktop.core.cluster.event_log import EventLog
 from helios_desktop.core.cluster.state import BlindSpan, ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.event import (
+    Event,
+    Fact,
+    Gap,
+    LeaderChange,
+    LeaderLost,
+    NodeReach,
+    NodeRestarted,
+    TermChange,
+)
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.incident import Incident, Outage
-from helios_desktop.core.model.messages import PeerChange
+from helios_desktop.core.model.messages import PeerChange, ServerError, Snapshot, StateChange
 from helios_desktop.core.model.observation import Kind, Observation
+from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.qt.style.theme import DARK
+from helios_desktop.qt.timeline.changes import MAX_KEPT
 from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.timeline.incident_model import IncidentModel
+from helios_desktop.qt.timeline.incidents import MAX_LINES
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.view import ViewContext
-from tests.qt.recorded import Recorded
+from tests.qt.recorded import Recorded, Recording
 from tests.qt.recordings import Until
 from tests.qt.scene import Story, strict_tasks
 from tests.tools import pictures
@@ -38,7 +50,7 @@ START_NS = 1_700_000_000 * NS
 CONFIG = ClusterConfig("Demo", (), Credentials())
 
 
-def event(at_s: float, event_type: str, body: Incident | PeerChange, node: str = "node1") -> Event:
+def event(at_s: float, event_type: str, body: Fact, node: str = "node1") -> Event:
     at_ns = START_NS + round(at_s * NS)
     return Event(event_type, at_ns, "", "gw1", node, body, Observation("gw1", 1, at_ns, Kind.FRAME, ""))
 
@@ -74,6 +86,7 @@ class Incidents:
         self.source = Recorded(CONFIG, None, self.log)
         self.view.show(self.source)
         self.panel.show_source()
+        self.panel.header.choose_tab(Tab.INCIDENTS)
         self.panel.show()
 
     @property
@@ -87,6 +100,11 @@ class Incidents:
         model = self.model
         indexes = (model.index(row, 0) for row in range(model.rowCount()))
         return [index.data(Qt.ItemDataRole.AccessibleTextRole) for index in indexes]
+
+    def lines(self, row: int) -> list[str]:
+        """Return what is below a row."""
+        parent = self.model.index(row, 0)
+        return [self.model.index(line, 0, parent).data() for line in range(self.model.rowCount(parent))]
 
     def add(self, *events: Event) -> None:
         """Let events arrive."""
@@ -107,16 +125,10 @@ def test_newest_incident_is_first_and_one_that_is_over_has_one_row(incidents: In
     incidents.add(incident(100, "node2", until_s=104))
     assert incidents.rows == [
         "22:15:00, node2 was partitioned. Writes continued., 4\xa0s",
-        "22:13:30, node1 was partitioned. Writes continued., 41\xa0s, 2 events",
+        "22:13:30, node1 was partitioned. Writes continued., 41\xa0s, 1 event",
     ]
     assert incidents.panel.header.tabs[Tab.INCIDENTS].text() == "Incidents"
     assert incidents.model.total == 2
-
-
-def test_replay_without_incidents_is_refreshed_silently(incidents: Incidents, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(ViewContext, "is_replay", True)
-    incidents.model._replace([])  # Qt warns about a change of rows that do not exist
-    assert incidents.rows == []
 
 
 def test_incident_opens_by_key_and_by_a_click_on_its_count(incidents: Incidents) -> None:
@@ -124,33 +136,36 @@ def test_incident_opens_by_key_and_by_a_click_on_its_count(incidents: Incidents)
     view, model = incidents.panel.incident_list, incidents.model
     first = model.index(0, 0)
     view.setCurrentIndex(first)
+    view.collapse(first)
     QTest.keyClick(view, Qt.Key.Key_Right)
-    events = [model.painted(model.index(row, 0, first)) for row in range(model.rowCount(first))]
-    assert [(row.quiet, row.duration) for row in events if row] == [
-        ("node1: a changed", "0\xa0s"),
-        ("node1: b changed ×2", "+1.5\xa0s"),
-    ]
+    assert view.isExpanded(first)
+    assert incidents.lines(0) == ["node1: a changed", "node1: b changed ×2"]
     QTest.keyClick(view, Qt.Key.Key_Left)
     assert not view.isExpanded(first)
+    shown = QSignalSpy(incidents.view.incident_requested)
     count = QPoint(view.viewport().width() - 60, view.visualRect(first).center().y())
     QTest.mouseClick(view.viewport(), Qt.MouseButton.LeftButton, pos=count)
     assert view.isExpanded(first)
+    assert shown.count() == 0
     # It stays open while others begin.
     incidents.add(incident(100, "node2", until_s=101))
     assert view.isExpanded(model.index(1, 0))
     assert model.rowCount(model.index(1, 0)) == 2
 
 
-def test_selecting_an_incident_or_one_of_its_events_reports_it_and_pauses(incidents: Incidents) -> None:
+def test_click_or_enter_shows_an_incident_and_selecting_one_of_its_events_pauses(incidents: Incidents) -> None:
     incidents.add(incident(10), change(12, "a"), incident(10, until_s=51))
     panel, model = incidents.panel, incidents.model
     activated, paused = QSignalSpy(panel.event_activated), QSignalSpy(panel.pause_requested)
     view = panel.incident_list
-    view.expand(model.index(0, 0))
+    shown = QSignalSpy(incidents.view.incident_requested)
     for index in (model.index(0, 0), model.index(0, 0, model.index(0, 0))):
         QTest.mouseClick(view.viewport(), Qt.MouseButton.LeftButton, pos=view.visualRect(index).center())
-    assert [activated.at(call)[0] for call in range(activated.count())] == [0, 1]
-    assert paused.count() == 2
+    assert [activated.at(call)[0] for call in range(activated.count())] == [1]
+    assert paused.count() == 1
+    view.setCurrentIndex(model.index(0, 0))
+    QTest.keyClick(view, Qt.Key.Key_Return)
+    assert [shown.at(call)[0] for call in range(shown.count())] == [incidents.log[2].body] * 2
 
 
 def test_click_selects_what_was_under_the_pointer_although_an_incident_began(incidents: Incidents) -> None:
@@ -189,7 +204,7 @@ def test_next_and_previous_incident(incidents: Incidents) -> None:
     for step in (-1, -1, -1, -1, 1, 1, 1):  # there is none before the first and after the last
         incidents.panel.jump_to_problem(step)
     assert [activated.at(call)[0] for call in range(activated.count())] == [4, 2, 0, 2, 4]
-    assert incidents.panel.header.tab is Tab.INCIDENTS
+    assert incidents.panel.header.tab is Tab.TIMELINE
     incidents.panel.jump_to_problem(-1)
     incidents.panel.jump_to_problem(0)
     assert incidents.panel.incident_list.isExpanded(incidents.model.index(0, 0))
@@ -217,7 +232,7 @@ def test_empty_list_says_why(incidents: Incidents) -> None:
 def test_filter_by_type_leads_to_the_events(incidents: Incidents) -> None:
     incidents.add(change(12, "a"), incident(13))
     incidents.panel.header.choose(EventFilter(types=frozenset({"leader_lost"})))
-    assert incidents.panel.header.tab is Tab.CHANGES
+    assert incidents.panel.header.tab is Tab.ALL
     assert tuple(incidents.panel.model.rows.numbers) == (0,)
 
 
@@ -238,10 +253,113 @@ def test_tab_into_the_incidents_does_not_pause_the_view(incidents: Incidents) ->
     assert (activated.count(), paused.count()) == (1, 1)
 
 
-def test_removed_member_is_a_row(incidents: Incidents) -> None:
-    incidents.add(event(5, "peer_change", PeerChange("node3", "removed")))
-    assert incidents.rows == ["22:13:25, node3 was removed from the cluster."]
-    assert incidents.model.total == 0
+# The view Timeline
+
+
+@pytest.fixture
+def timeline(incidents: Incidents) -> Incidents:
+    incidents.panel.header.choose_tab(Tab.TIMELINE)
+    return incidents
+
+
+def snapshot(at_s: float, node: str) -> Event:
+    return event(at_s, "snapshot", Snapshot(round(at_s), 1, 2_000, 41), node)
+
+
+def sentences(timeline: Incidents) -> list[str]:
+    return [row.partition(", ")[2].replace("\xa0", " ") for row in timeline.rows]
+
+
+def test_timeline_has_changes_with_one_row_per_node_for_repeats_and_its_start(timeline: Incidents) -> None:
+    timeline.add(event(0, "leader_change", LeaderChange(None, "node1", 1)), snapshot(1, "node1"), snapshot(2, "node2"))
+    timeline.add(event(5, "peer_change", PeerChange("node3", "removed"), "node3"), snapshot(6, "node1"))
+    timeline.add(snapshot(7, "node1"))
+    assert sentences(timeline) == [
+        "node1 took a snapshot at index 7: 2 kB in 41 ms, 2 earlier",
+        "node3 was removed from the cluster.",
+        "node2 took a snapshot at index 2: 2 kB in 41 ms",
+        "Monitoring started. node1 was leader, term 1.",
+    ]
+    assert [line.split()[6] for line in timeline.lines(0)] == ["6:", "1:"]
+    assert timeline.model.total == 0
+
+
+def test_row_stays_selected_and_expanded_when_a_repeat_moves_it(timeline: Incidents) -> None:
+    timeline.add(snapshot(1, "node1"), snapshot(2, "node1"), snapshot(3, "node2"))
+    view, model = timeline.panel.incident_list, timeline.model
+    view.expand(model.index(1, 0))
+    view.setCurrentIndex(model.index(0, 0, model.index(1, 0)))
+    timeline.add(snapshot(4, "node1"))
+    assert view.isExpanded(model.index(0, 0))
+    assert view.currentIndex() == model.index(1, 0, model.index(0, 0))
+
+
+def test_events_of_an_incident_are_said_once_and_only_below_it(timeline: Incidents) -> None:
+    over = incident(10, until_s=51)
+    assert isinstance(over.body, Incident)
+    timeline.add(
+        event(10, "error", ServerError("Failed to retrieve cluster status")),
+        event(11, "state_change", StateChange("Follower", "Candidate", 2), "node2"),
+        event(11, "term_change", TermChange(1, 2), ""),
+        event(11, "leader_lost", LeaderLost("node1", 1, "no leader")),
+        event(12, "state_change", StateChange("Candidate", "Leader", 2), "node2"),
+        event(12, "leader_change", LeaderChange("node1", "node2", 2), "node2"),
+        event(13, "status_timeout", NodeReach("node1", "no status")),
+        event(14, "node_unreachable", NodeReach("node1", "it is stopped, as its own gateway reports")),
+        event(40, "error", ServerError("Failed to retrieve cluster status")),
+        event(50, "node_reachable", NodeReach("node1", "")),
+        event(50, "node_restarted", NodeRestarted("node1", 20 * NS, NS)),
+        replace(over, body=replace(over.body, was_leader=True)),
+    )
+    assert sentences(timeline) == ["node1 was partitioned. Writes continued., 41 s, 4 events", "Monitoring started."]
+    assert timeline.lines(0) == [
+        "node1, the leader, stopped",
+        "node2 became candidate, term 2",
+        "node2 became leader, term 2",
+        "node1 restarted",
+    ]
+    timeline.panel.select(5)
+    assert timeline.panel.header.tab is Tab.TIMELINE
+    assert timeline.model.number_at(timeline.panel.incident_list.currentIndex()) == 5
+
+
+def test_newest_incident_is_expanded_until_the_list_is_full(timeline: Incidents) -> None:
+    view, model = timeline.panel.incident_list, timeline.model
+    for at_s in (10, 100):
+        timeline.add(change(at_s + 1, "a"), incident(at_s, until_s=at_s + 5))
+    assert [view.isExpanded(model.index(row, 0)) for row in range(2)] == [True, False]
+    timeline.add(*(snapshot(200, f"node{number}") for number in range(10)))
+    assert not any(view.isExpanded(model.index(row, 0)) for row in range(model.rowCount()))
+
+
+def test_subscriptions_that_are_switched_together_share_a_row(timeline: Incidents) -> None:
+    off = [Gap("", "topic_off", START_NS, topic=topic) for topic in (Topic.LATENCY, Topic.UPTIME)]
+    timeline.add(*(event(0, "subscription", gap, "") for gap in off))
+    timeline.add(event(9, "subscription", replace(off[0], until_ns=START_NS + 9 * NS), ""))
+    assert sentences(timeline)[:2] == ["You turned on Latency.", "You turned off Latency and Uptime."]
+
+
+def test_flood_of_changes_is_counted_but_not_kept(timeline: Incidents) -> None:
+    timeline.add(*(snapshot(number, "node1") for number in range(MAX_KEPT + 500)))
+    assert timeline.model.entries[0].earlier == MAX_KEPT + 499
+    assert len(timeline.lines(0)) == MAX_LINES
+
+
+async def test_repeats_of_earlier_sessions_are_counted(qtbot: QtBot, tmp_path: Path, until: Until) -> None:
+    timeline = Incidents(qtbot)
+    timeline.panel.header.choose_tab(Tab.TIMELINE)
+    recording = Recording(tmp_path / "cluster.journal")
+    frames = [snapshot(at_s, "node1") for at_s in (1, 2, 3)]
+    recording.add(replace(one, evidence=(one.observation,)) for one in frames)
+    recording.close()
+    timeline.log = EventLog(start=4)
+    timeline.view.show(Recorded(CONFIG, recording.path, timeline.log))
+    timeline.panel.show_source()
+    timeline.add(snapshot(4, "node1"))
+    await until(lambda: timeline.rows[0].endswith("3 earlier"))
+    assert sentences(timeline)[1:] == ["Recording started."]
+    assert [line.split()[6] for line in timeline.lines(0)] == ["3:", "2:", "1:"]
+    timeline.panel.close_files()
 
 
 # With the simulated cluster
@@ -268,11 +386,12 @@ async def test_lasting_incident_names_the_new_leader_and_the_recording_has_a_row
 ) -> None:
     _story, panel, _view = stopped
     model = panel.incidents
-    await until(lambda: model.rowCount() == 2)
-    first, last = (model.painted(model.index(row, 0)) for row in range(2))
+    await until(lambda: model.entries[-1].strong == "Demo started.")
+    row = next(row for row, entry in enumerate(model.entries) if entry.incident is not None)
+    first, last = (model.painted(model.index(one, 0)) for one in (row, model.rowCount() - 1))
     assert first is not None
     assert last is not None
     assert first.strong.endswith("is stopped; node3 took over.")
     assert (first.colour, first.quiet.startswith("Writes ")) == (DARK.critical, True)
-    assert (last.strong, last.symbol) == ("Recording started.", "plus")
+    assert (last.strong, last.symbol) == ("Demo started.", "plus")
     await asyncio.sleep(0)

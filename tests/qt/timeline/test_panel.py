@@ -44,7 +44,7 @@ def event(number: int, event_type: str = "peer_change", node: str = "node1") -> 
 
 
 class Timeline:
-    """A panel that shows changes, and the view that it reads."""
+    """A panel that shows all messages, and the view that it reads."""
 
     def __init__(self, qtbot: QtBot, source: ClusterSource | None) -> None:
         self.view = ViewContext(DARK, TimeStyle.UTC)
@@ -54,7 +54,7 @@ class Timeline:
         qtbot.addWidget(self.panel)
         self.panel.resize(1_000, 320)
         self.show(source)
-        self.panel.header.choose_tab(Tab.CHANGES)
+        self.panel.header.choose_tab(Tab.ALL)
         self.panel.show()
 
     def show(self, source: ClusterSource | None) -> None:
@@ -196,10 +196,11 @@ def test_mouse_press_selects_what_was_on_screen_although_rows_were_painted_while
 def test_selected_event_stays_selected_while_the_filter_changes(timeline: Timeline) -> None:
     timeline.add([event(0), event(1, "pong"), event(2), event(3, "pong"), event(4)])
     panel, table = timeline.panel, timeline.panel.events.table
+    panel.header.choose(EventFilter(hidden_types=frozenset({"pong"})))
     panel.select(2)
     activated = QSignalSpy(panel.event_activated)
     assert table.currentIndex().row() == 1
-    panel.header.choose_tab(Tab.ALL)
+    panel.header.choose(EventFilter())
     assert table.currentIndex().row() == 2
     panel.header.choose(EventFilter(types=frozenset({"pong"})))
     assert not table.currentIndex().isValid()
@@ -241,17 +242,6 @@ def test_focus_selects_nothing_and_the_first_arrow_starts_in_view(timeline: Time
     assert activated.count() == 0
     QTest.keyClick(timeline.panel.events.table, Qt.Key.Key_Up)
     assert activated.at(0)[0] >= 98
-
-
-def test_changes_hide_what_repeats_unless_the_filter_names_it(timeline: Timeline) -> None:
-    timeline.add([event(0), event(1, "snapshot"), *(event(n, "latency") for n in range(2, 20))])
-    panel = timeline.panel
-    assert panel.model.rowCount() == 1
-    panel.header.choose_tab(Tab.ALL)
-    assert panel.model.rowCount() == 20
-    panel.header.choose_tab(Tab.CHANGES)
-    panel.header.choose(EventFilter(types=frozenset({"latency"})))
-    assert panel.model.rowCount() == 18
 
 
 def test_typed_filter_applies_after_a_pause_and_escape_clears_it(timeline: Timeline, qtbot: QtBot) -> None:
@@ -328,6 +318,7 @@ def test_empty_timeline_says_why(timeline: Timeline) -> None:
     notice = timeline.panel.events.table.notice
     assert "No events yet" in notice.text()
     timeline.add([event(0, "pong")])
+    timeline.panel.header.choose(EventFilter(text="absent"))
     assert "No events match the filter" in notice.text()
     timeline.show(None)
     assert "not connected" in notice.text()

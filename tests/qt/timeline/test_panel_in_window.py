@@ -36,6 +36,7 @@ async def window(
 
 async def test_keys_lead_to_incidents_and_to_the_filter(window: MainWindow, live: Story) -> None:
     incident_list = window.panels.timeline.incident_list
+    window.panels.timeline.header.choose_tab(Tab.INCIDENTS)
     assert incident_list.accessibleDescription() == "No incidents since 22:13:20."
     first = live.monitor.log.end
     live.monitor.log.extend([incident(10), incident(10, until_s=12), incident(60), incident(60, until_s=61)])

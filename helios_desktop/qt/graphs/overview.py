@@ -1,0 +1,103 @@
+"""A graph in one row of a list: its present value, and the course of its highest line."""
+
+from collections.abc import Collection
+from typing import Final, NamedTuple
+
+import numpy as np
+
+from helios_desktop.core.cluster.series import Sampled, SeriesKey
+from helios_desktop.core.cluster.subscriptions import off_since_ns
+from helios_desktop.core.model.formatting import amount_text, rate_text, short_count_text
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.topics import Topic
+from helios_desktop.qt.graphs.definitions import METRIC, GraphDefinition
+from helios_desktop.qt.graphs.graph import VisibleData
+from helios_desktop.qt.graphs.samples import FRESH_S, Array, growth, joined, part_of
+
+COLUMNS: Final = 60
+_LONGEST_VALUE: Final = 1e6
+_TOPICS: Final = {
+    "rpc": Topic.LATENCY,
+    "peer": Topic.LATENCY,
+    "counter": Topic.CUSTOM_METRICS,
+    "gauge": Topic.CUSTOM_METRICS,
+    "lag": Topic.STATUS,
+    "term": Topic.STATUS,
+    "commit_rate": Topic.STATUS,
+}
+
+
+class GraphOverview(NamedTuple):
+    """What a row shows.
+
+    value:  "" if there is no present one
+    note:   the rate of a counter, or what the value is, such as `highest`
+    course: the highest value in each of `COLUMNS` parts of the visible range; NaN if there is none
+    """
+
+    value: str
+    note: str
+    course: Array
+    is_off: bool
+
+
+def graph_overview(definition: GraphDefinition, data: VisibleData, keys: Collection[SeriesKey]) -> GraphOverview:
+    """Return the overview of a graph in the visible range. `keys` are those of all series in it."""
+    since_s, now_s = data.scale.since_ns / NS, min(data.now_ns, data.scale.until_ns) / NS
+    edges_s = np.linspace(since_s, data.scale.until_ns / NS, COLUMNS + 1)
+    course, is_off = np.full(COLUMNS, np.nan), False
+    latest: list[tuple[float, str]] = []
+    for line in definition.lines(keys, data.state):
+        topic = _TOPICS.get(line.key.kind)
+        is_off = is_off or (topic is not None and off_since_ns(data.state, topic) is not None)
+        samples = joined(
+            [
+                part_of(series, max(since_s - FRESH_S, period.since_ns / NS), min(now_s, period.until_ns / NS) + 1e-3)
+                for period in data.periods
+                if (series := period.series.get(line.key)) is not None
+            ]
+        )
+        drawn = growth(samples) if line.key.kind == "counter" else samples
+        course = np.fmax(course, _highest(drawn, edges_s, now_s))
+        if (value := _present(samples, now_s)) is not None and data.blind_ns is None:
+            rate = _present(drawn, now_s) if line.key.kind == "counter" else None
+            latest.append((value, "" if rate is None else f"+{rate_text(rate)}"))
+    if not latest or is_off:
+        return GraphOverview("", "", course, is_off)
+    value, note = max(latest)
+    is_highest = len(latest) > 1
+    if definition.key.startswith(METRIC):
+        is_highest = value != min(latest)[0]
+        text = amount_text(value) if abs(value) < _LONGEST_VALUE else short_count_text(value)
+        note = "count" if _is_histogram(definition.title, data) else note
+    else:
+        text = definition.quantity.text(value)
+    return GraphOverview(text, note or ("highest" if is_highest else ""), course, is_off)
+
+
+def _is_histogram(name: str, data: VisibleData) -> bool:
+    """Return whether a metric is a histogram, of which gateways only send the number of observations."""
+    reports = (observer.report.metrics for observer in data.state.observers.values())
+    metrics = (report.value.metrics.get(name) for report in reports if report is not None)
+    return any(metric is not None and metric.type == "histogram" for metric in metrics)
+
+
+def _present(samples: Sampled, now_s: float) -> float | None:
+    is_fresh = len(samples.times_s) > 0 and now_s - samples.times_s[-1] <= FRESH_S
+    return float(samples.values[-1]) if is_fresh else None
+
+
+def _highest(samples: Sampled, edges_s: Array, now_s: float) -> Array:
+    """Return the highest value between each two edges. Without one there, the last one counts while it is fresh."""
+    times, values = samples.times_s, samples.values
+    found = np.full(len(edges_s) - 1, np.nan)
+    if not len(times):
+        return found
+    begins = np.searchsorted(times, edges_s)
+    last = begins[:-1] - 1
+    is_held = (last >= 0) & (edges_s[:-1] - times[last] <= FRESH_S) & (edges_s[:-1] <= now_s)
+    found[is_held] = values[last[is_held]]
+    has_samples = np.diff(begins) > 0
+    if has_samples.any():
+        found[has_samples] = np.maximum.reduceat(values[: begins[-1]], begins[:-1][has_samples])
+    return found

@@ -1,0 +1,157 @@
+"""Changes as the timeline words them, and the steps of an incident, in which nothing is said twice."""
+
+from collections.abc import Mapping, Sequence
+from typing import Final, NamedTuple
+
+from helios_desktop.core.model.event import (
+    ConnectionEvent,
+    Event,
+    Gap,
+    LeaderChange,
+    LeaderLost,
+    NodeReach,
+    NodeRestarted,
+    one_line,
+    summary,
+)
+from helios_desktop.core.model.formatting import age_text, count_text, duration_text, latency_text, size_text
+from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.messages import PeerChange, Snapshot, StateChange
+from helios_desktop.core.model.sentences import as_sentence
+from helios_desktop.core.model.timestamps import NS
+
+_SAID_BY: Final = {
+    "connection_lost": ("node_unreachable", "status_timeout", "peer_change"),
+    "status_timeout": ("node_unreachable",),
+    "leader_lost": ("node_unreachable",),
+    "status_resumed": ("node_reachable", "node_restarted", "node_crashed"),
+    "node_reachable": ("node_restarted", "node_crashed"),
+    "node_restarted": ("node_crashed",),
+    "gap": ("status_resumed", "node_reachable", "node_restarted", "node_crashed"),
+    "error": ("node_unreachable",),
+}
+"""An event adds nothing to one of these types about the same node at about the same time."""
+_SAID_BY_ROLE: Final = {"leader": ("leader_change",), "follower": ("node_restarted", "node_crashed")}
+_SAME_TIME_NS: Final = 12 * NS
+"""Two status periods, and a little more."""
+
+
+class ChangeLine(NamedTuple):
+    """A change below a row of the timeline, and how many times it was repeated at once."""
+
+    number: int
+    at_ns: int
+    text: str
+    times: int = 1
+
+
+def change_text(event: Event, subject: str) -> tuple[str, str]:
+    """Return what happened to `subject`, and the rest of the sentence, without a full stop."""
+    what, more = _words(event, subject)
+    return one_line(what), one_line(more)
+
+
+def _words(event: Event, subject: str) -> tuple[str, str]:
+    words = _words_about_cluster(event.body, subject) or _words_about_contact(event, subject)
+    text = summary(event)
+    return words or (text if subject in text else f"{subject}: {text}", "")
+
+
+def _words_about_cluster(body: object, subject: str) -> tuple[str, str] | None:
+    match body:
+        case Snapshot(index=int(index)):
+            size = "" if body.size_bytes is None else f": {size_text(body.size_bytes)}"
+            took = "" if body.duration_ms is None else f" in {latency_text(body.duration_ms)}"
+            return f"{subject} took a snapshot", f"at index {count_text(index)}{size}{took}"
+        case StateChange() if body.new_state:
+            return _in_term(f"{subject} became {body.new_state.lower()}", body.term)
+        case LeaderChange():
+            return _in_term(f"{subject} {'was' if body.old_leader is None else 'became'} leader", body.term)
+        case LeaderLost():
+            return f"{subject} lost leadership:", body.reason
+        case PeerChange(event_type="added" | "removed"):
+            return f"{subject} was {'added to' if body.event_type == 'added' else 'removed from'} the cluster", ""
+        case NodeRestarted():
+            return f"{subject} restarted", f"after an uptime of {age_text(body.old_uptime_ns)}"
+        case _:
+            return None
+
+
+def _words_about_contact(event: Event, subject: str) -> tuple[str, str] | None:
+    match event.type, event.body:
+        case "node_unreachable", NodeReach(reason=reason):
+            is_stopped = reason.startswith("it is stopped")
+            return (f"{subject} stopped", "") if is_stopped else (f"{subject} became unreachable:", reason)
+        case "node_reachable" | "status_resumed", _:
+            return f"{subject} {'was reachable' if event.type == 'node_reachable' else 'reported'} again", ""
+        case "connection_lost", ConnectionEvent(cause=cause):
+            why = f"({cause.value.replace('_', ' ')})" if cause.value else ""
+            return f"Helios Desktop lost its connection to {subject}", why
+        case "gap", Gap(cause="disconnected", until_ns=int(until_ns), since_ns=since_ns):
+            return f"Helios Desktop reconnected to {subject}", f"after {duration_text(until_ns - since_ns)}"
+        case "error", _:
+            return f"{subject} reported an error:", summary(event)
+        case _:
+            return None
+
+
+def _in_term(what: str, term: int | None) -> tuple[str, str]:
+    return (f"{what},", f"term {term}") if term else (what, "")
+
+
+def subject_of(event: Event, titles: Mapping[str, str]) -> str:
+    """Return the node that an event is about, otherwise the title of the server that reported it."""
+    return event.node or titles.get(event.observer, event.observer)
+
+
+def change_line(number: int, event: Event, subject: str) -> ChangeLine:
+    """Return a change as one line."""
+    return ChangeLine(number, event.at_ns, " ".join(change_text(event, subject)).strip())
+
+
+def incident_lines(
+    events: Sequence[tuple[int, Event]], titles: Mapping[str, str], incident: Incident | None
+) -> list[ChangeLine]:
+    """Return the steps of an incident, or of a period without data, from its numbered changes, oldest first."""
+    lines: list[ChangeLine] = []
+    has_loss = False
+    for number, event in without_duplicates(events):
+        subject, at_ns = subject_of(event, titles), event.at_ns
+        if event.type == "node_unreachable" and incident is not None and not has_loss:
+            has_loss = True
+            if at_ns - incident.since_ns <= _SAME_TIME_NS:
+                # It is only concluded after some seconds, often after the election that it caused.
+                at_ns = min(at_ns, incident.since_ns)
+                subject += ", the leader," if incident.was_leader and incident.nodes == (subject,) else ""
+        text = f"{subject} restarted" if event.type == "node_restarted" else change_line(number, event, subject).text
+        lines.append(ChangeLine(number, at_ns, text))
+    merged: list[ChangeLine] = []
+    for line in sorted(lines, key=lambda one: one.at_ns):
+        if merged and merged[-1].text == line.text:
+            merged[-1] = merged[-1]._replace(times=merged[-1].times + 1)
+        else:
+            merged.append(line)
+    return merged
+
+
+def without_duplicates(events: Sequence[tuple[int, Event]]) -> list[tuple[int, Event]]:
+    """Return those of the numbered events that add something to the others."""
+    times_ns: dict[tuple[str, str], list[int]] = {}
+    for _number, event in events:
+        times_ns.setdefault((event.type, event.node), []).append(event.at_ns)
+    return [(number, event) for number, event in events if not _is_said(event, times_ns)]
+
+
+def _is_said(event: Event, times_ns: Mapping[tuple[str, str], Sequence[int]]) -> bool:
+    body = event.body
+    better = _SAID_BY_ROLE.get(body.new_state.lower()) if isinstance(body, StateChange) else _SAID_BY.get(event.type)
+    others_ns = [at_ns for other in better or () for at_ns in times_ns.get((other, event.node), ())]
+    if event.type == "error":  # errors go on for as long as the node is down
+        return bool(others_ns)
+    return any(abs(at_ns - event.at_ns) <= _SAME_TIME_NS for at_ns in others_ns)
+
+
+def change_sentence(event: Event, subject: str) -> tuple[str, str]:
+    """Return `change_text` for a row of its own."""
+    what, more = change_text(event, subject)
+    return (what, more) if more else (as_sentence(what, subject), "")

@@ -1,0 +1,110 @@
+"""Custom metrics and more graphs: their values, and the click that adds or removes a graph."""
+
+from collections.abc import AsyncIterator
+
+import pytest_asyncio
+from PySide6.QtCore import QModelIndex, QPoint, QSettings, Qt
+from PySide6.QtTest import QSignalSpy, QTest
+from PySide6.QtWidgets import QApplication, QMenu
+
+from helios_desktop.core.model.topics import ALL_TOPICS, Topic
+from helios_desktop.qt.style.theme import DARK
+from helios_desktop.qt.window.main_window import MainWindow
+from tests.qt.scene import FakeHost, Story
+
+NODES = ("node1", "node2", "node3")
+
+
+def report(story: Story, steps: int) -> None:
+    """Let a counter grow by 27 per second, and a gauge differ between the nodes."""
+    for _step in range(steps):
+        story.now_s += 5
+        for number, node in enumerate(NODES):
+            story.status(node)
+            requests = {"type": "counter", "value": 27 * round(story.now_s % 1_000)}
+            story.frame(node, "custom_metrics", {"requests": requests, "sessions": {"type": "gauge", "value": number}})
+        story.tick()
+
+
+@pytest_asyncio.fixture
+async def window(qapp: QApplication, host: FakeHost, settings: QSettings, live: Story) -> AsyncIterator[MainWindow]:
+    report(live, 4)
+    made = MainWindow(host, qapp, settings, theme=DARK)
+    made.resize(1_366, 768)
+    made.show_monitor(live.monitor)
+    made.show()
+    qapp.processEvents()
+    yield made
+    made.close()
+    await made.shut_down()
+    made.deleteLater()
+
+
+def row(window: MainWindow, title: str) -> QModelIndex:
+    model = window.panels.graph_list.graphs
+    return model.index([one.title for one in model.rows].index(title), 0)
+
+
+def text(window: MainWindow, title: str) -> str:
+    return str(row(window, title).data(Qt.ItemDataRole.AccessibleTextRole)).replace("\xa0", " ")
+
+
+def click(window: MainWindow, title: str, x: int = 50) -> None:
+    listed = window.panels.graph_list
+    listed.scrollTo(row(window, title))
+    at = QPoint(x, listed.visualRect(row(window, title)).center().y())
+    QTest.mouseClick(listed.viewport(), Qt.MouseButton.LeftButton, pos=at)
+    QApplication.processEvents()
+
+
+def in_view(window: MainWindow) -> list[str]:
+    return [graph.definition.title for graph in window.panels.charts.graphs]
+
+
+async def test_custom_metrics_have_values_and_rates_until_they_are_old(window: MainWindow, live: Story) -> None:
+    assert text(window, "requests") == "requests, 540, +27 /s, add graph"
+    assert text(window, "sessions") == "sessions, 2, highest, add graph"
+    live.now_s += 60
+    window.panels.charts.redraw()
+    assert text(window, "requests") == "requests, no data, add graph"
+
+
+async def test_click_adds_a_graph_and_removes_it_also_if_there_is_no_room(window: MainWindow) -> None:
+    usual = in_view(window)
+    for title in ("requests", "sessions", "Term"):
+        click(window, title)
+        assert title in in_view(window)
+        assert text(window, title).endswith("remove graph")
+    assert window.panels.timeline.incident_list.height() >= 3 * 26
+    for title in ("Term", "sessions", "requests"):
+        click(window, title)
+    assert in_view(window) == usual
+
+
+async def test_metric_that_is_turned_off_leads_to_the_subscriptions(window: MainWindow, live: Story) -> None:
+    live.sent_subscribe("node1", ALL_TOPICS - {Topic.CUSTOM_METRICS})
+    window.panels.charts.redraw()
+    assert text(window, "requests") == "requests, Turned off, add graph"
+    requested = QSignalSpy(window.view.subscriptions_requested)
+    click(window, "requests", window.panels.graph_list.width() - 80)
+    assert requested.count() == 1
+    assert "requests" not in in_view(window)
+
+
+async def test_list_becomes_a_menu_beside_the_side_panel(window: MainWindow) -> None:
+    panels, button = window.panels, window.panels.timeline.header.more_graphs
+    assert (panels.graph_list.isVisible(), button.isVisible()) == (True, False)
+    panels.side.open("inspector")
+    assert (panels.graph_list.isVisible(), button.isVisible()) == (False, True)
+    button.click()
+    (menu,) = button.findChildren(QMenu)
+    next(action for action in menu.actions() if action.text() == "sessions\t2").trigger()
+    menu.close()
+    assert "sessions" in in_view(window)
+    panels.side.close_page()
+    assert panels.graph_list.isVisible()
+
+
+async def test_lists_have_eight_rows_on_a_small_screen(window: MainWindow) -> None:
+    assert window.panels.timeline.incident_list.height() // 26 == 8
+    assert window.panels.graph_list.height() == window.panels.timeline.height()
