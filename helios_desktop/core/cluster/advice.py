@@ -1,29 +1,40 @@
 """What to do about the state of a cluster: the advice of the rules behind its incidents, filled in for its members."""
 
+import re
 import shlex
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping
+from datetime import UTC
 from typing import Final
+
+from msgspec.structs import replace
 
 from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.cluster.replication import HIGH_LAG
-from helios_desktop.core.cluster.rule import Step
+from helios_desktop.core.cluster.rule import ON_HOST, Step
 from helios_desktop.core.cluster.rules import RULES
 from helios_desktop.core.cluster.state import ClusterState, observers_by_node
+from helios_desktop.core.model.formatting import moment
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.sentences import members_text
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.failures import explain
 
 MAX_STEPS: Final = 5
+_MINUTE_NS: Final = 60 * NS
+_PLAIN_WORDS: Final = re.compile(r"[\w ./=,-]+")
 TimeText = Callable[[int], str]
 """Formats a time in nanoseconds since the Unix epoch."""
 
 
-def steps(cause: str, nodes: Sequence[str], since_text: str, state: ClusterState) -> list[Step]:
-    """Return the advice for these members; none for a cause that only another version knows.
+def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns: int | None = None) -> list[Step]:
+    """Return the advice for an incident; none for a cause that only another version knows.
 
     Values in commands are quoted for a POSIX shell. A command that needs an unknown value is left out.
+
+    over_ns: when it ended, or was last seen; None while it lasts
     """
-    rule = RULES.get(cause)
+    rule, nodes = RULES.get(incident.cause), incident.nodes
     if rule is None:
         return []
     hosts = _find_hosts(state)
@@ -37,7 +48,7 @@ def steps(cause: str, nodes: Sequence[str], since_text: str, state: ClusterState
         # Not the address of our connection, which can be that of a tunnel or an SSH server.
         "endpoint": state.members[node].address if node in state.members else "",
         "peers": members_text(peers),
-        "at": since_text,
+        "at": time_text(incident.since_ns),
     }
     words = {
         name: value or ("the other members" if name == "peers" else "the cluster") for name, value in values.items()
@@ -46,9 +57,11 @@ def steps(cause: str, nodes: Sequence[str], since_text: str, state: ClusterState
     arguments = {name: shlex.quote(value) for name, value in values.items() if _is_safe_argument(value)}
     for observer in state.observers.values():
         arguments |= observer.capabilities.programs
+    arguments["period"] = _period(incident.since_ns, over_ns)
+    host = "" if _is_loopback(values["host"]) else arguments.get("host", "")
     return [
-        Step(step.what.format_map(words), step.why.format_map(words), _command(step.command, arguments))
-        for step in rule.advice
+        Step(step.what.format_map(words), step.why.format_map(words), _command(step.command, arguments, host))
+        for step in (rule.advice if over_ns is None or rule.review is None else rule.review)
     ]
 
 
@@ -57,10 +70,10 @@ def cluster_steps(state: ClusterState, time_text: TimeText) -> list[Step]:
     found = list(_connection_steps(state)) if state.health.level is Health.UNKNOWN else []
     if found:
         return found[:MAX_STEPS]  # the causes of incidents are from before the connections were lost
-    found += _quorum_steps(state)
+    found += quorum_steps(state)
     incidents = sorted(state.open_incidents, key=lambda one: RULES[one.cause].rank if one.cause in RULES else 0)
     for incident in incidents:
-        own = steps(incident.cause, incident.nodes, time_text(incident.since_ns), state)
+        own = steps(incident, state, time_text, incident.back_ns)
         found += own[:1] if len(incidents) > 1 else own
     found = found or [step for node in state.nodes for step in _lag_steps(state, node)]
     return list(dict.fromkeys(found))[:MAX_STEPS]
@@ -72,7 +85,9 @@ def node_steps(node: str, state: ClusterState, time_text: TimeText) -> list[Step
         step
         for incident in state.open_incidents
         if node in incident.nodes
-        for step in steps(incident.cause, sorted(incident.nodes, key=node.__ne__), time_text(incident.since_ns), state)
+        for step in steps(
+            replace(incident, nodes=tuple(sorted(incident.nodes, key=node.__ne__))), state, time_text, incident.back_ns
+        )
     ]
     return found or list(_lag_steps(state, node))
 
@@ -82,14 +97,31 @@ def _is_safe_argument(value: str) -> bool:
     return bool(value) and value.isprintable() and not value.startswith("-")
 
 
-def _command(template: str, arguments: Mapping[str, str]) -> str:
+def _command(template: str, arguments: Mapping[str, str], host: str) -> str:
+    """Fill in a command. If it is for the machine of a member and `host` is known, it runs there with ssh."""
     try:
-        return template.format_map(arguments)
+        command = template.removeprefix(ON_HOST).format_map(arguments)
     except KeyError:
         return ""
+    if not (host and template.startswith(ON_HOST)):
+        return command
+    if _PLAIN_WORDS.fullmatch(command):
+        return f"ssh {host} {command}"
+    # Double quotes are easier to read, but the shell expands these characters within them.
+    return f"ssh {host} " + (f'"{command}"' if set(command).isdisjoint('"$`\\!') else shlex.quote(command))
 
 
-def _quorum_steps(state: ClusterState) -> Iterator[Step]:
+def _is_loopback(host: str) -> bool:
+    return host in ("localhost", "::1") or host.startswith("127.")
+
+
+def _period(since_ns: int, over_ns: int | None) -> str:
+    """Return the options of journalctl for whole minutes around an incident. UTC is the same on each machine."""
+    ends = {"-S": since_ns - _MINUTE_NS} | ({} if over_ns is None else {"-U": over_ns + _MINUTE_NS})
+    return " ".join(f"{option} '{moment(at_ns, UTC):%Y-%m-%d %H:%M} UTC'" for option, at_ns in ends.items())
+
+
+def quorum_steps(state: ClusterState) -> Iterator[Step]:
     """Yield how many members must come back, if that is not all of them."""
     votes = state.health.votes
     lost = [

@@ -83,7 +83,7 @@ def fold(state: ClusterState, observation: Observation) -> Step:
     events: list[Event] = []
     missing = ""
     if change is not None:
-        after = _enter_phase(after, change, observation.received_ns)
+        after = replace(_enter_phase(after, change, observation.received_ns), changed=observation)
         events += _connection_events(state, before, change, observation)
     elif reading.frame is not None and not reading.is_repeated:
         event, missing = _message_event(state, before, after, reading.frame, observation)

@@ -11,7 +11,7 @@ from typing import Final
 from msgspec import Struct
 
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.incident import Votes
+from helios_desktop.core.model.incident import Clue, Votes
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.report import Role
 
@@ -91,7 +91,7 @@ class MemberHealth(Struct, frozen=True, gc=False):
 
 
 class Finding(Struct, frozen=True, gc=False, kw_only=True):
-    """What a rule has found. The rule sets the fields up to `severity`; `Rule.find` adds the others.
+    """What a rule has found. The rule sets the fields up to `clues`; `Rule.find` adds the others.
 
     nodes:    the members that it is about; empty for the cluster
     text:     a sentence with the evidence
@@ -99,6 +99,7 @@ class Finding(Struct, frozen=True, gc=False, kw_only=True):
     since_ns: when it began, or the time of the last report before that; None for now
     detail:   what was measured, in a few words; value: the number in it
     severity: of its alert, if that does not follow from `level`
+    clues:    what its incident keeps as evidence; by default `text` and `evidence`
     phrases:  see `Incident`
     label:    see `MemberHealth`
     """
@@ -112,6 +113,7 @@ class Finding(Struct, frozen=True, gc=False, kw_only=True):
     detail: str = ""
     value: float | None = None
     severity: Severity | None = None
+    clues: tuple[Clue, ...] = ()
     cause: str = ""
     headline: str = ""
     phrases: tuple[str, str] = ("", "")

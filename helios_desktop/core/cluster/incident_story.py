@@ -4,20 +4,34 @@ It needs only the incident, which its events carry, so it is the same hours late
 the full ones. A view shortens them in sentences, but never in commands.
 """
 
+from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
 from helios_desktop.core.cluster import advice
-from helios_desktop.core.cluster.rule import Graph, Step
+from helios_desktop.core.cluster.clues import ELECTED_CLUE, KEPT_RUNNING_CLUE, LOST_CLUE
+from helios_desktop.core.cluster.rule import Graph, Rule, Scope, Step, sentence_words
 from helios_desktop.core.cluster.rules import RULES
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.model.formatting import Zone, duration_text, time_text
-from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.model.sentences import as_sentence
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.formatting import Zone, age_text, minute_text, time_text
+from helios_desktop.core.model.incident import Clue, Ending, Incident, Outage
+from helios_desktop.core.model.observation import Kind, Observation
+from helios_desktop.core.model.sentences import as_sentence, in_past_tense, members_text, plural
 from helios_desktop.core.model.timestamps import NS
 
 MIN_RANGE_NS: Final = 60 * NS
+MAX_MARKS: Final = 6
+MAX_EVIDENCE: Final = 4
+_NOTICEABLE_S: Final = 3
+"""A shorter time is within the uncertainty of the reports, and marks that are closer cover each other."""
+_LATER_NS: Final = 8 * NS
+_COMMITS: Final = "commit_rate"
+_GENERAL_CLUES: Final = {LOST_CLUE: 2, ELECTED_CLUE: 3, KEPT_RUNNING_CLUE: 4}
+_LAST_MARKS: Final[Mapping[Ending | None, str]] = {
+    Ending.REMOVED: "{nodes} {was} removed from the cluster",
+    Ending.RESTARTED: "{nodes} {was} back after a restart",
+}
 
 
 class Statement(NamedTuple):
@@ -104,27 +118,222 @@ def incident_story(incident: Incident, state: ClusterState, zone: Zone, last_ns:
     state:    the present one, or any other that knows the addresses of the members
     last_ns:  if its end was not recorded: until when it lasted at least, as in `IncidentRow`
     """
-    incident = next((one for one in state.open_incidents if one.key == incident.key), incident)
-    rule = RULES.get(incident.cause)
-    since_ns = incident.since_ns
-    until_ns = incident.until_ns or (state.now_ns if incident in state.open_incidents else last_ns or since_ns)
+    lasting = next((one for one in state.open_incidents if one.key == incident.key), None)
+    incident = lasting if lasting is not None and incident.until_ns is None else incident
+    since_ns, over_ns = incident.since_ns, incident.until_ns or incident.back_ns
+    is_lasting = incident is lasting and over_ns is None
+    until_ns = max(since_ns, over_ns or (state.now_ns if is_lasting else last_ns or since_ns))
     margin_ns = max(until_ns - since_ns, (MIN_RANGE_NS - (until_ns - since_ns)) // 2)
+    rule = RULES.get(incident.cause)
+    title = incident.phrases[not is_lasting].replace("{duration}", "").removesuffix(f" ({incident.detail})")
+    steps = advice.steps(incident, state, lambda at_ns: time_text(at_ns, zone), None if is_lasting else until_ns)
+    later_ns = None if rule is None else _later_cause_ns(incident)
+    # An outage has one duration, which is that of the impact.
+    is_outage = incident.outage is not None and not incident.nodes and incident.severity is Severity.CRITICAL
+    has_end = rule is None or bool(rule.ends)
+    has_duration = has_end and later_ns is None and not is_outage
     return IncidentStory(
         incident=incident,
-        title=as_sentence(incident.phrases[incident.until_ns is not None].replace("{duration}", ""), incident.node)[
-            :-1
-        ],
-        duration=f"for {duration_text(until_ns - since_ns)}",
-        period=f"{time_text(since_ns, zone)} to {time_text(until_ns, zone, with_zone=True)}.",
+        title=_capitalized(title, incident),
+        duration=_duration(incident, until_ns, is_end_known=is_lasting or bool(over_ns)) if has_duration else "",
+        period=_period(incident, over_ns if has_end else None, zone) + _status(incident, is_open=incident is lasting),
         label=incident.cause_text,
         span_ns=(since_ns, until_ns),
         range_ns=(since_ns - margin_ns, until_ns + margin_ns),
-        why=incident.sentence,
-        impact=Statement(as_sentence(incident.outage.phrase) if incident.outage else "No outage was seen."),
-        marks=(TimelineMark(since_ns, "It began"),),
-        evidence=(),
-        steps=tuple(advice.steps(incident.cause, incident.nodes, time_text(since_ns, zone), state)),
-        graphs=tuple(one.key if isinstance(one, Graph) else one for one in (rule.graphs if rule else ())),
-        is_about_network=incident.cause == "partitioned",
+        why="" if rule is None else _why(incident, rule, is_lasting=is_lasting),
+        impact=_impact(incident, until_ns - since_ns, is_lasting=is_lasting),
+        marks=() if rule is None else _marks(incident, rule, later_ns),
+        evidence=_evidence(incident, state),
+        steps=(*(advice.quorum_steps(state) if is_lasting and incident.outage else ()), *steps),
+        graphs=_graphs(incident, rule),
+        is_about_network=rule is not None and rule.is_about_network,
         zone=zone,
     )
+
+
+def _capitalized(text: str, incident: Incident) -> str:
+    return as_sentence(text, incident.node).removesuffix(".")
+
+
+def _words(incident: Incident) -> dict[str, str]:
+    who = {0: "the cluster", 1: "the leader" if incident.was_leader else "the member"}.get(
+        len(incident.nodes), "the members"
+    )
+    return sentence_words(incident.nodes, incident.detail, is_probable=incident.is_probable) | {"who": who}
+
+
+# --- Header -----------------------------------------------------------------------------------------------------------
+
+
+def _duration(incident: Incident, until_ns: int, *, is_end_known: bool) -> str:
+    if until_ns - incident.since_ns < NS:
+        return ""
+    length = age_text(until_ns - incident.since_ns)
+    if not (is_end_known and incident.is_begin_seen):
+        return f"for at least {length}"
+    if incident.is_planned and "{duration}" not in incident.phrases[1] and (incident.until_ns or incident.back_ns):
+        return f"within {length}"
+    return f"for {length}" if incident.times == 1 else f"on and off for {length}"
+
+
+def _period(incident: Incident, over_ns: int | None, zone: Zone) -> str:
+    def day(at_ns: int) -> str:
+        return minute_text(at_ns, zone, with_day=True).rpartition(" ")[0]
+
+    since_ns = incident.since_ns
+    if over_ns is None or over_ns // NS == since_ns // NS:
+        return f"{day(since_ns)}, {time_text(since_ns, zone, with_zone=True)}."
+    end_day = "" if day(over_ns) == day(since_ns) else f"{day(over_ns)}, "
+    return f"{day(since_ns)}, {time_text(since_ns, zone)} to {end_day}{time_text(over_ns, zone, with_zone=True)}."
+
+
+def _status(incident: Incident, *, is_open: bool) -> str:
+    if incident.until_ns is not None:
+        if incident.ending is Ending.EXPIRED:
+            return " It cannot be undone."
+        return " Resolved." if incident.severity >= Severity.WARNING else ""
+    if incident.back_ns is not None:
+        return " It seems to be over." if is_open else " It seemed to be over when the recording stopped."
+    return " Not resolved." if is_open else " Its end was not recorded."
+
+
+# --- Panel ------------------------------------------------------------------------------------------------------------
+
+
+def _why(incident: Incident, rule: Rule, *, is_lasting: bool) -> str:
+    why = rule.why.format_map(_words(incident))
+    why = _capitalized(why if is_lasting else in_past_tense(why, incident.nodes), incident)
+    votes, outage = incident.votes, incident.outage
+    has_quorum = votes is None or votes.left >= votes.quorum
+    if rule.ends and has_quorum and incident.was_leader and incident.new_leader not in (None, *incident.nodes):
+        if len(incident.nodes) > 1:
+            return f"{why}. The leader was among them, and the others elected a new one."
+        return why + (". The" if "," in why else ", and the") + " other members elected a new leader."
+    # The votes are those of the cluster, so they say something only about an incident whose members are lost.
+    is_loss = not (rule.disturbs or rule.is_planned) and any(one.kind == LOST_CLUE for one in incident.clues)
+    if votes is not None and is_loss and rule.ends:
+        if not has_quorum and (outage is None or outage.is_proved):
+            return (
+                f"{why}. That left {votes.left} of {plural(votes.voters, 'vote')}, and a leader needs {votes.quorum}."
+            )
+        if votes.left == votes.quorum < votes.voters and outage is None:
+            return f"{why}. One more failure would {'stop' if is_lasting else 'have stopped'} writes."
+    return f"{why}."
+
+
+def _impact(incident: Incident, length_ns: int, *, is_lasting: bool) -> Statement:
+    outage, parts = incident.outage, []
+    if incident.slow_s >= _NOTICEABLE_S or (incident.slow_s and incident.cause == "slow_writes"):
+        slow_ns = next((one.at_ns for one in incident.clues if one.cause == "slow_writes"), 0)
+        parts.append((slow_ns, f"slow for about {age_text(min(incident.slow_s * NS, max(NS, length_ns)))}"))
+    if outage is not None:
+        verb = "stopped" if outage.shortest_ns else "perhaps paused"
+        where = "" if outage.is_proved else " on the members that responded"
+        parts.append((outage.began_ns[1], f"{verb} for {outage.text}{where}"))
+    if parts:
+        what = as_sentence(", then ".join(text for _at_ns, text in sorted(parts)))
+        return Statement(what, "" if outage is None else _outage_note(outage, incident.outages, is_lasting=is_lasting))
+    if not incident.wrote:
+        return Statement("Unknown.", f"No write {'has been' if is_lasting else 'was'} seen in this time.")
+    if incident.unknown_s >= _NOTICEABLE_S:
+        return Statement(
+            f"Unknown for about {age_text(incident.unknown_s * NS)}.", "Otherwise no interruption was seen."
+        )
+    more = "A short pause during the election can be missed." * any(one.kind == ELECTED_CLUE for one in incident.clues)
+    return Statement("Writes have continued so far." if is_lasting else "Writes continued.", more)
+
+
+def _outage_note(outage: Outage, count: int, *, is_lasting: bool) -> str:
+    if not outage.is_proved:
+        return "Whether the others could write is unknown."
+    if outage.ended_ns is None:
+        return "They have not recovered yet." if is_lasting else ""
+    if count > 1:
+        return f"That was the longest of {count} interruptions."
+    if not outage.is_leaderless:
+        return ""
+    return (
+        "They stopped until there was a leader again."
+        if outage.shortest_ns
+        else "The election fell between two reports."
+    )
+
+
+def _later_cause_ns(incident: Incident) -> int | None:
+    """Return when the cause began if that was well after the loss of a member, like a split brain after a partition."""
+    own_ns = min((one.at_ns for one in incident.clues if one.cause == incident.cause), default=0)
+    losses = (one for one in incident.clues if one.cause in (LOST_CLUE, "stopped") and one.cause != incident.cause)
+    is_later = any(max(one.at_ns, incident.since_ns) < own_ns - _LATER_NS for one in losses)
+    return own_ns if is_later and RULES[incident.cause].rank < RULES["crash_loop"].rank else None
+
+
+def _marks(incident: Incident, rule: Rule, later_ns: int | None) -> tuple[TimelineMark, ...]:
+    since_ns, outage, over_ns = incident.since_ns, incident.outage, incident.until_ns or incident.back_ns
+
+    def mark(at_ns: int, template: str) -> TimelineMark:
+        return TimelineMark(at_ns, _capitalized(template.format_map(_words(incident)), incident))
+
+    marks = []
+    if not incident.is_begin_seen:
+        marks.append(TimelineMark(since_ns, "First seen;", "it may have begun earlier"))
+    elif later_ns is not None:
+        marks += [TimelineMark(since_ns, "The first member was lost"), mark(later_ns, rule.begins)]
+    elif rule.begins:
+        marks.append(mark(since_ns, rule.begins))
+    last = []
+    if rule.ends and over_ns is not None:
+        is_plain = incident.is_planned or incident.times > 1
+        last.append(mark(over_ns, rule.ends if is_plain else _LAST_MARKS.get(incident.ending, rule.ends)))
+    marks += {one.mark: TimelineMark(max(since_ns, one.at_ns), one.mark) for one in incident.clues if one.mark}.values()
+    if outage is not None and outage.shortest_ns:
+        where = "" if outage.is_proved else "on the members that responded"
+        for at_ns, what in ((outage.began_ns[1], "Writes stopped"), (outage.ended_ns, "Writes were possible again")):
+            if at_ns and at_ns >= since_ns and all(abs(one.at_ns - at_ns) > _NOTICEABLE_S * NS for one in marks + last):
+                marks.append(TimelineMark(at_ns, what, where))
+    return tuple(sorted([*marks[: MAX_MARKS - 1], *last], key=lambda one: one.at_ns))
+
+
+def _evidence(incident: Incident, state: ClusterState) -> tuple[EvidenceLine, ...]:
+    """Return the clues for the cause first. Those of other effects are left out, because the impact has them."""
+
+    def order(clue: Clue) -> int:
+        return 0 if clue.cause == incident.cause else _GENERAL_CLUES.get(clue.kind, 1)
+
+    def is_shown(clue: Clue) -> bool:
+        if clue.cause == incident.cause:
+            # Without a message, a note only repeats the title.
+            return clue.message is not None or not (incident.is_planned or clue.cause == "leader_change")
+        if clue.kind == KEPT_RUNNING_CLUE:
+            return len(incident.nodes) == 1 and not any(one.kind.endswith(":note") for one in incident.clues)
+        is_effect = clue.cause in RULES and RULES[clue.cause].scope is Scope.EFFECT
+        return clue.kind == ELECTED_CLUE or (
+            not is_effect and (not incident.nodes or clue.node in ("", *incident.nodes))
+        )
+
+    alike: dict[str, list[Clue]] = {}
+    for clue in sorted((one for one in incident.clues if one.text and is_shown(one)), key=order):
+        alike.setdefault(clue.text.removeprefix(clue.node), []).append(clue)
+    lines = []
+    for first, *others in alike.values():
+        what, stop, more = in_past_tense(first.text, (*incident.nodes, *state.members)).partition(". ")
+        if names := sorted({one.node for one in others} - {first.node, ""}):
+            more = f"{more} The same goes for {members_text(names)}.".lstrip()
+        lines.append(EvidenceLine(what + stop.strip(), more, _source(first.message, state), first.message))
+    return tuple(lines[:MAX_EVIDENCE])
+
+
+def _source(message: Observation | None, state: ClusterState) -> str:
+    if message is None:
+        return ""
+    observer = state.observers.get(message.observer)
+    what = message.source.rpartition(" ")[2] or ("connection" if message.kind is Kind.CONNECTION else "message")
+    return f"{what} of {(observer and observer.node) or message.observer}"
+
+
+def _graphs(incident: Incident, rule: Rule | None) -> tuple[str, ...]:
+    """Return the graphs that the clues name, or else those of the rule. The last effect is on the commits."""
+    keys = [one.graph for one in incident.clues if one.graph and one.cause == incident.cause]
+    if rule is not None:
+        declared = [one.key if isinstance(one, Graph) else one for one in rule.graphs]
+        keys = [key for key in declared if key in keys] or declared
+    return (*(key for key in keys if key != _COMMITS), _COMMITS)

@@ -10,6 +10,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from helios_desktop.core.cluster.clues import with_clues
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding, Health, Writes
 from helios_desktop.core.cluster.inferred_events import inferred
@@ -30,6 +31,8 @@ _EFFECT_NS: Final = 30 * NS
 """An effect belongs to a cause that began or ended within this time."""
 _RECONNECT_NS: Final = 35 * NS
 """After this time, a member's own server should be connected again, and has shown whether its process restarted."""
+_FOUND_NS: Final = 4 * NS
+"""What seems to begin this soon after the first status can be older."""
 _SETTLE_S: Final = (8, 20, 60)
 """How long all must be well until an incident is resolved: the first time, the second time, and from then on."""
 _CONDITION_SETTLE_S: Final = 3
@@ -53,7 +56,8 @@ def update_incidents(state: ClusterState, facts: Facts, observation: Observation
     ended: list[Incident] = []
     events = []
     for incident in grouping.incidents:
-        updated = _update(grouping.without_split_off(incident), grouping.findings.get(incident.key, []), state, facts)
+        findings = grouping.findings.get(incident.key, [])
+        updated = with_clues(_update(grouping.without_split_off(incident), findings, state, facts), findings, facts)
         old = before.get(incident.key)
         (still_open if updated.until_ns is None else ended).append(updated)
         if updated.until_ns is not None:
@@ -221,8 +225,18 @@ class _Grouping:
         subject = finding.nodes[0] if finding.nodes and _scope(finding.cause) is Scope.CAUSE else finding.cause
         while any(one.subject == subject for one in self.incidents):
             subject += "+"
+        first_ns = min((spans[0].since_ns for spans in state.role_spans.values() if spans), default=since_ns)
+        watched_ns = max([first_ns, *(span.until_ns or 0 for span in state.blind_spans[-1:])])
         return Incident(
-            subject=subject, cause=finding.cause, since_ns=since_ns, phrases=finding.phrases, severity=Severity.NOTICE
+            subject=subject,
+            cause=finding.cause,
+            since_ns=since_ns,
+            phrases=finding.phrases,
+            severity=Severity.NOTICE,
+            is_begin_seen=not watched_ns - NS
+            <= since_ns
+            < watched_ns + (_FOUND_NS if finding.since_ns else TOGETHER_NS)
+            and since_ns > first_ns,
         )
 
 

@@ -3,9 +3,13 @@
 from collections.abc import Iterator
 from typing import Final
 
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.clues import LOST_CLUE
 from helios_desktop.core.cluster.facts import Facts
-from helios_desktop.core.cluster.health import Finding, MemberHealth, Reachability
+from helios_desktop.core.cluster.health import Finding, Health, MemberHealth, Reachability, Reason
 from helios_desktop.core.cluster.state import MemberChange, ObserverState
+from helios_desktop.core.model.incident import Clue
 from helios_desktop.core.model.observation import RECEIVING, Cause, Phase
 from helios_desktop.core.model.timestamps import NS
 
@@ -46,10 +50,18 @@ def lost_members(facts: Facts, reachability: Reachability = Reachability.UNREACH
             yield member
 
 
-def loss(member: MemberHealth, text: str, *, is_probable: bool = False) -> Finding:
-    """Return a finding about a lost member."""
-    evidence = None if member.reason is None else member.reason.evidence
-    return Finding(nodes=(member.id,), text=text, evidence=evidence, since_ns=member.since_ns, is_probable=is_probable)
+def loss(member: MemberHealth, text: str, *, is_probable: bool = False, clue: Clue | None = None) -> Finding:
+    """Return a finding about a lost member. `clue` is what shows the cause, beside what shows that it is lost."""
+    reason = member.reason or Reason(text, Health.DEGRADED)
+    clues = (Clue(kind=LOST_CLUE, node=member.id, text=reason.text, message=reason.evidence),)
+    return Finding(
+        nodes=(member.id,),
+        text=text,
+        evidence=reason.evidence,
+        since_ns=member.since_ns,
+        is_probable=is_probable,
+        clues=clues if clue is None else (replace(clue, node=member.id, text=text), *clues),
+    )
 
 
 def is_closed(observer: ObserverState) -> bool:

@@ -1,21 +1,24 @@
 """How a rule is declared. Each file in `rules/` has one, and nothing else needs to know it.
 
-Health, incidents, alerts, advice, the report, the graphs and `docs/rules.md` all follow from the declaration.
+Health, incidents, alerts, advice, their stories, the graphs and `docs/rules.md` all follow from the declaration.
 """
 
 import math
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from collections.abc import Set as AbstractSet
 from dataclasses import dataclass
 from enum import Enum, auto
-from typing import Literal, NamedTuple
+from typing import Final, Literal, NamedTuple
 
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding, Health, Reachability
+from helios_desktop.core.model.incident import Clue
 from helios_desktop.core.model.report import MemberReport
 from helios_desktop.core.model.sentences import as_sentence, members_text
+
+ON_HOST: Final = "ssh {host} "
 
 
 class Scope(Enum):
@@ -30,7 +33,8 @@ class Step(NamedTuple):
     """One step of advice. It must be safe even if the diagnosis is wrong.
 
     All texts can contain `{nodes}`, `{node}`, `{host}`, `{member_id}`, `{endpoint}`, `{peers}` and `{at}`. A command
-    can also contain the names in `Capabilities.programs`, and is left out if the source lacks one of them.
+    can also contain the names in `Capabilities.programs`, and is left out if the source lacks one of them. `{period}`
+    is the options of journalctl for the time of the incident. After `ON_HOST`, a command runs on the member's machine.
     """
 
     what: str
@@ -73,17 +77,20 @@ class Rule:
     """A rule. Its name, which is the cause of its incidents, is that of its file.
 
     The sentences can contain `{nodes}`, `{detail}`, `{probably}`, `{duration}`, and words that agree with the number of
-    members: `{is}`, `{was}`, `{has}` and `{s}`.
+    members: `{is}`, `{was}`, `{has}`, `{its}`, `{s}` after a verb and `{es}` after a noun.
 
     rank:       of two findings, the one with the lower rank explains more
     label:      a few words for the tile of a member
     active:     the headline, and the sentence of an open incident; resolved: that of one that is over
-    question:   what a report asks about it; the advice is the answer
-    graphs:     the graphs that show it: its own, or the keys of those that each cluster has
+    why:        how it affects the cluster, as a clause in the present tense. `{who}` is the role of its members
+    begins, ends: the first and the last mark of its timeline, in the past tense. `ends` is "" if it has no duration
+    advice:     what to do while it lasts; review: what to do when it is over, None if that is the same
+    graphs:     the graphs that show it, from cause to effect: its own, or the keys of those that each cluster has
     can_see:    whether the present reports of a member would show it. Without that, an incident is not resolved
     is_planned: it looks like maintenance: a calm line, without an alert
     disturbs:   writes that are slow or stopped while it lasts are its effect, however long it has lasted
     is_permanent: it cannot be undone. Its incident only expires
+    is_about_network: the links between the members help to understand it
     """
 
     name: str
@@ -93,13 +100,17 @@ class Rule:
     label: str
     active: str
     resolved: str
-    question: str
+    why: str
+    begins: str
+    ends: str
     advice: Sequence[Step]
+    review: Sequence[Step] | None
     graphs: Sequence[Graph | str] = ()
     can_see: Callable[[Facts, str], bool] = takes_part
     is_planned: bool = False
     disturbs: bool = False
     is_permanent: bool = False
+    is_about_network: bool = False
 
     def find(self, facts: Facts, explained: AbstractSet[str] = frozenset()) -> list[Finding]:
         """Return the findings with their sentences. Those that differ only in their members become one.
@@ -107,7 +118,7 @@ class Rule:
         explained: the members for which a better cause was found
         """
         merged: dict[tuple[object, ...], Finding] = {}
-        for found in self.condition(facts):
+        for found in map(self._with_clues, self.condition(facts)):
             is_cause = self.scope is Scope.CAUSE and found.level is Health.DEGRADED and found.nodes
             if is_cause and explained >= set(found.nodes):
                 continue
@@ -119,23 +130,39 @@ class Rule:
                     nodes=tuple(sorted({*first.nodes, *found.nodes})),
                     since_ns=min(times_ns, default=None),
                     text=first.text if found.text in first.text else f"{first.text} {found.text}",
+                    clues=first.clues + found.clues,
                 )
         return [self.describe(found) for found in merged.values()]
 
+    def _with_clues(self, found: Finding) -> Finding:
+        if found.clues:
+            return found
+        kind = f"{self.name}:note" if found.level is Health.HEALTHY else self.name
+        node = found.nodes[0] if len(found.nodes) == 1 else ""
+        clue = Clue(kind=kind, node=node, text=found.text, message=found.evidence, value=found.value or 0)
+        return replace(found, clues=(clue,))
+
     def describe(self, found: Finding) -> Finding:
         """Return the finding with the sentences for its members."""
-        is_one = len(found.nodes) < 2
-        words: Mapping[str, str] = {
-            "nodes": members_text(found.nodes) or "the cluster",
-            "detail": found.detail,
-            "probably": "probably " * found.is_probable,
-            "duration": "{duration}",
-            "is": "is" if is_one else "are",
-            "was": "was" if is_one else "were",
-            "has": "has" if is_one else "have",
-            "s": "s" * is_one,
-        }
+        words = sentence_words(found.nodes, found.detail, is_probable=found.is_probable)
         active, resolved = self.active.format_map(words), self.resolved.format_map(words)
         headline = as_sentence(active.replace("{duration}", ""), next(iter(found.nodes), "")).removesuffix(".")
         label = f"Probably {self.label[:1].lower()}{self.label[1:]}" if found.is_probable else self.label
         return replace(found, cause=self.name, headline=headline, phrases=(active, resolved), label=label)
+
+
+def sentence_words(nodes: Sequence[str], detail: str, *, is_probable: bool) -> dict[str, str]:
+    """Return the values of the placeholders in the sentences of a rule. `{duration}` stays as it is."""
+    is_one = len(nodes) < 2
+    return {
+        "nodes": members_text(nodes) or "the cluster",
+        "detail": detail,
+        "probably": "probably " * is_probable,
+        "duration": "{duration}",
+        "is": "is" if is_one else "are",
+        "was": "was" if is_one else "were",
+        "has": "has" if is_one else "have",
+        "its": "its" if is_one else "their",
+        "s": "s" * is_one,
+        "es": "" if is_one else "es",
+    }

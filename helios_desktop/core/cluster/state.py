@@ -89,7 +89,7 @@ class ObserverState(Struct, frozen=True, gc=False):
 
     source:          the name of its source in the registry
     memory:          the private state of that source; only its reader knows the type
-    since_ns:        when the phase began
+    since_ns:        when the phase began; changed: the last observation about the connection
     opened_ns:       when the connection became live; None without one
     last_ns:         when the last message of any type arrived; last_status_ns: the last status
     steady_ns:       since when no status has been late; None before the first
@@ -140,6 +140,7 @@ class ObserverState(Struct, frozen=True, gc=False):
     is_simulated: bool = False
     raft_disabled: Sourced[str] | None = None
     other_cluster: Sourced[str] | None = None
+    changed: Observation | None = None
 
     @property
     def node(self) -> str | None:

@@ -295,10 +295,9 @@ def checks(story: Story, clock: Clock) -> list[tuple[str, list[Step]]]:
         rule = RULES.get(incident.cause)
         if rule is None or len(found) == MAX_CHECKS:
             continue
-        question = f"{members_text(incident.nodes)}: {rule.question}" if incident.nodes else rule.question
+        question = f"{members_text(incident.nodes)}: {rule.label}" if incident.nodes else rule.label
         if question not in found:
-            since = clock.time(incident.since_ns, digits=0)
-            found[question] = advice.steps(incident.cause, incident.nodes, since, session.end)
+            found[question] = advice.steps(incident, session.end, lambda at_ns: clock.time(at_ns, 0), incident.until_ns)
     return list(found.items())
 
 

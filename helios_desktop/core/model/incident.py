@@ -6,6 +6,7 @@ from msgspec import Struct
 
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import duration_range_text, duration_text, plain_numbers
+from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.sentences import as_sentence
 from helios_desktop.core.model.timestamps import NS, timestamp_or_none
 
@@ -76,6 +77,33 @@ class Votes(Struct, frozen=True, gc=False):
     quorum: int
 
 
+class Clue(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
+    """Something that was observed during an incident. It keeps one of each `kind` per member.
+
+    kind:    the name of the rule that found it, with a suffix after `:` if that finds several kinds; or one of ours
+    at_ns:   since when it was so. If a rule leaves it out, it is that of the finding
+    text:    sentences in the present tense, of which the first is the gist; "" if it is only a mark
+    message: the raw message that shows it; None if it follows from missing messages
+    value:   a clue with a higher one replaces it
+    mark:    a few words in the past tense, if its time belongs in the timeline
+    graph:   the key of the graph that shows it
+    """
+
+    kind: str
+    node: str = ""
+    at_ns: int = 0
+    text: str = ""
+    message: Observation | None = None
+    value: float = 0
+    mark: str = ""
+    graph: str = ""
+
+    @property
+    def cause(self) -> str:
+        """Its kind without the suffix."""
+        return self.kind.partition(":")[0]
+
+
 class Incident(Struct, frozen=True, gc=False, kw_only=True):
     """`incident`, `outage` and `incident_*`: events that belong together, in one sentence.
 
@@ -96,6 +124,9 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     detail:       what was measured, such as `p99 WAL fsync 480 ms`; value: the number in it, if it has one
     times:        how often it came back soon after it seemed to be over, plus one
     back_ns:      while it is open: since when it has seemed to be over
+    is_begin_seen: False if it was found as soon as the monitor could see the cluster, so that it may be older
+    slow_s, unknown_s: for how many seconds writes were slow, and for how many it is unknown whether they worked
+    clues:        what was observed, oldest first
     """
 
     subject: str
@@ -118,6 +149,10 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     value: float | None = None
     times: int = 1
     back_ns: int | None = None
+    is_begin_seen: bool = True
+    slow_s: int = 0
+    unknown_s: int = 0
+    clues: tuple[Clue, ...] = ()
 
     @property
     def key(self) -> tuple[str, int]:

@@ -6,6 +6,7 @@ from typing import Final
 
 from helios_desktop.core.journal.events import MAX_COPIED_CHARACTERS, PERIODIC_TYPES
 from helios_desktop.core.model.event import RecordedObservation
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import MONITOR
 from helios_desktop.core.model.timestamps import NS
 
@@ -56,7 +57,10 @@ def journal_bytes(applied: Iterable[RecordedObservation]) -> dict[str, int]:
         observation = recorded.observation
         sizes[observation.observer] += _LINE_BYTES + len(observation.text)
         for event in recorded.events:
-            for seen in event.evidence or (() if event.type in PERIODIC_TYPES else (observation,)):
+            copied = [*(event.evidence or (() if event.type in PERIODIC_TYPES else (observation,)))]
+            if isinstance(event.body, Incident):
+                copied += (clue.message for clue in event.body.clues if clue.message is not None)
+            for seen in copied:
                 observer = seen.observer if observation.observer == MONITOR else observation.observer
                 sizes[observer] += _ROW_BYTES + min(len(seen.text), MAX_COPIED_CHARACTERS)
     return sizes

@@ -166,7 +166,7 @@ class EventDetails(DetailsPage):
         latest = next((one for one in view.state.open_incidents if one.key == incident.key), None)
         if latest is None:
             return []
-        return advice.steps(latest.cause, latest.nodes, self.clock_text(latest.since_ns), view.state)
+        return advice.steps(latest, view.state, self.clock_text)
 
     def _changes(self, event: Event) -> str:
         source, context = self._view.source, self._context

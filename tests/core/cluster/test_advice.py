@@ -1,47 +1,59 @@
 """The advice of rules is filled in, and its commands are safe to paste."""
 
+import shlex
+from collections.abc import Sequence
+
 import pytest
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.advice import cluster_steps, node_steps, steps
+from helios_desktop.core.cluster.rule import Step
 from helios_desktop.core.cluster.rules import RULES
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.model.timestamps import NS
 from tests.core.cluster.polled import PolledCluster
 from tests.core.cluster.scene import three_live
+
+
+def steps_for(cause: str, nodes: Sequence[str], state: ClusterState, over_ns: int | None = None) -> list[Step]:
+    incident = Incident(subject="", cause=cause, nodes=tuple(nodes), since_ns=3_690 * NS, phrases=("", ""))
+    return steps(incident, state, str, over_ns)
 
 
 @pytest.mark.parametrize("cause", RULES)
 @pytest.mark.parametrize("nodes", [(), ("b",), ("a", "gone")])
 def test_advice_of_each_rule_is_complete(cause: str, nodes: tuple[str, ...]) -> None:
-    found = steps(cause, nodes, "10:31", PolledCluster(calm_s=1).state)
+    found = steps_for(cause, nodes, PolledCluster(calm_s=1).state)
     assert found
     assert not any("{" in step.what + step.why for step in found)
 
 
 def test_command_has_the_program_and_the_id_of_the_member() -> None:
-    (step,) = steps("caught_up", ["b"], "10:31", PolledCluster(calm_s=1).state)
+    (step,) = steps_for("caught_up", ["b"], PolledCluster(calm_s=1).state)
     assert (step.what, step.command) == ("Promote b.", "etcdctl member promote 2")
 
 
 def test_command_is_left_out_if_the_source_lacks_its_program() -> None:
-    assert [step.command for step in steps("caught_up", ["node2"], "10:31", three_live().state)] == [""]
+    assert [step.command for step in steps_for("caught_up", ["node2"], three_live().state)] == [""]
 
 
 @pytest.mark.parametrize(("host", "command"), [("x;reboot", "tracepath 'x;reboot'"), ("-f", ""), ("x\x1b[2K", "")])
 def test_address_from_a_server_cannot_change_a_command(host: str, command: str) -> None:
     state = PolledCluster(calm_s=1).state
     state = replace(state, members={"b": replace(state.members["b"], address=f"{host}:1")})
-    assert steps("lost_packets", ["b"], "10:31", state)[-1].command == command
+    assert steps_for("lost_packets", ["b"], state)[-1].command == command
 
 
 def test_command_has_the_members_own_address_not_that_of_a_tunnel_or_of_ssh() -> None:
     state = PolledCluster(calm_s=1).state
     state = replace(state, members={"b": replace(state.members["b"], address="10.0.0.2:2379")})
-    assert "--endpoints=10.0.0.2:2379 " in steps("starved", ["b"], "10:31", state)[-1].command
+    assert "--endpoints=10.0.0.2:2379 " in steps_for("starved", ["b"], state)[-1].command
 
 
 def test_cause_of_another_version_has_no_advice() -> None:
-    assert steps("new_rule", ["b"], "10:31", three_live().state) == []
+    assert steps_for("new_rule", ["b"], three_live().state) == []
 
 
 def test_steps_are_those_of_the_open_incidents() -> None:
@@ -61,3 +73,16 @@ def test_lost_quorum_says_how_many_members_must_come_back() -> None:
         cluster.connect(name, Phase.BACKOFF, Cause.REFUSED)
     cluster.run(10)
     assert cluster_steps(cluster.state, str)[0][:2] == ("Bring back b or c.", "A leader needs 2 of 3 votes.")
+
+
+@pytest.mark.parametrize(
+    ("host", "before"),
+    [("b.example.com", ["ssh", "b.example.com"]), ("$(x)", ["ssh", "$(x)"]), ("127.0.0.1", []), ("-f", [])],
+)
+def test_command_for_a_host_has_ssh_and_the_times_of_the_incident(host: str, before: list[str]) -> None:
+    state = PolledCluster(calm_s=1).state
+    state = replace(state, members={"b": replace(state.members["b"], address=f"{host}:1")})
+    command = "journalctl -u etcd -S '1970-01-01 01:00 UTC' -U '1970-01-01 01:04 UTC'"
+    found = steps_for("stopped", ["b"], state, 3_790 * NS)[0].command
+    assert shlex.split(found) == ([*before, command] if before else shlex.split(command))
+    assert not found.startswith("ssh $")

@@ -9,7 +9,6 @@ from typing import Any, Final
 import msgspec
 import pytest
 
-from helios_desktop.core.cluster.advice import steps
 from helios_desktop.core.cluster.fold import MAX_OBSERVERS, fold
 from helios_desktop.core.cluster.report_limits import MAX_ALARMS, limit_reading
 from helios_desktop.core.cluster.rules import RULES
@@ -26,6 +25,7 @@ from helios_desktop.core.model.observation import (
 from helios_desktop.core.model.report import ListedMember, MemberReport, Sourced
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.reader import Reading
+from tests.core.cluster.test_advice import steps_for
 from tests.core.sources.etcd.polled import PolledCluster
 
 FORGED: Final = "x\nHealthy\r\x1b[2J\x9b\u202e\u2028"
@@ -86,7 +86,7 @@ def test_names_from_etcd_stay_one_word_in_the_commands_of_advice(hostile: str) -
     cluster.members[1] |= {"ID": hostile, "clientURLs": [f"http://{hostile}:1"]}
     cluster.responding.pop()
     cluster.run(2)
-    commands = [step.command for cause in RULES for step in steps(cause, ["b"], "now", cluster.state)]
+    commands = [step.command for cause in RULES for step in steps_for(cause, ["b"], cluster.state)]
     assert f"etcdctl member remove {shlex.quote(hostile)}" in commands
     unquoted = (re.sub("\"'\"|'[^']*'", "", command) for command in commands)
     assert [rest for rest in unquoted if "reboot" in rest] == []

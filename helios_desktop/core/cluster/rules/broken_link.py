@@ -6,7 +6,7 @@ from typing import Final
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import LOST, Finding
 from helios_desktop.core.cluster.measured import measured_members
-from helios_desktop.core.cluster.rule import Graph, Rule, Step, is_measured
+from helios_desktop.core.cluster.rule import ON_HOST, Graph, Rule, Step, is_measured
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS
 
@@ -65,7 +65,9 @@ RULE = Rule(
     label="Links fail",
     active="links of {nodes} fail",
     resolved="links of {nodes} failed{duration}",
-    question="What interrupted the network between these members?",
+    why="{who} cannot reach some of the members that run",
+    begins="Links began to fail",
+    ends="All links worked again",
     advice=(
         Step(
             "Check the peer connections of {nodes} for packet loss and firewall rules,",
@@ -73,9 +75,21 @@ RULE = Rule(
             "ping -c 50 -i 0.2 {host}",
         ),
         Step(
-            "Look for rejected connections in the log of {node}.", command="journalctl -u {unit} | grep -i peer | tail"
+            "Look for rejected connections in the log of {node}.",
+            command=ON_HOST + "journalctl -u {unit} {period} | grep -i peer | tail",
         ),
         Step("Do not restart the leader meanwhile.", "The others may be unable to elect a new one."),
+    ),
+    review=(
+        Step(
+            "Check what changed in the network at {at},",
+            "such as a firewall rule, a route or a switch.",
+            ON_HOST + "journalctl {period}",
+        ),
+        Step(
+            "Look for rejected peer connections in the log of {node}.",
+            command=ON_HOST + "journalctl -u {unit} {period} -g peer",
+        ),
     ),
     graphs=(
         Graph(
@@ -88,4 +102,5 @@ RULE = Rule(
     ),
     can_see=_counts_links,
     disturbs=True,
+    is_about_network=True,
 )

@@ -36,7 +36,9 @@ RULE = Rule(
     label="Can be promoted",
     active="{nodes} {has} caught up, and can be promoted",
     resolved="{nodes} {was} ready to be promoted",
-    question="Should the learner get a vote?",
+    why="a learner has the data, but no vote",
+    begins="The learner joined",
+    ends="It was no longer waiting",
     advice=(
         Step(
             "Promote {node}.",
@@ -44,6 +46,7 @@ RULE = Rule(
             "{etcdctl} member promote {member_id}",
         ),
     ),
+    review=(),
     graphs=("lag",),
     is_planned=True,
 )

@@ -55,13 +55,18 @@ RULE = Rule(
     label="Certificate expires",
     active="{nodes} need{s} a new certificate ({detail})",
     resolved="{nodes} needed a new certificate",
-    question="Who renews the certificates?",
+    why="an expired certificate locks out all new clients",
+    begins="The certificate was close to its end",
+    ends="A new certificate was in use",
     advice=(
         Step(
             "Renew the certificate of {nodes}.",
             "When it expires, clients can no longer connect. The certificates for peers may be as old.",
             "openssl s_client -connect {endpoint} </dev/null | openssl x509 -noout -enddate",
         ),
+    ),
+    review=(
+        Step("Check that the certificates for peers were renewed too.", "The monitor sees only those for clients."),
     ),
     can_see=_has_certificate,
 )

@@ -38,9 +38,12 @@ RULE = Rule(
     label="Commit index fell",
     active="the commit index of {nodes} fell below {detail}",
     resolved="the commit index of {nodes} was below {detail}{duration}",
-    question="Did another process respond under that name, or was its data replaced while it ran?",
+    why="a running process never lowers its commit index, so another one may have responded under its name",
+    begins="The commit index fell",
+    ends="It was as high as before",
     advice=(
         Step("Back up the data of all members", "before you change anything.", "{etcdctl} snapshot save backup.db"),
         Step("Find out which process responds for {node},", "and save its log from {at} on."),
     ),
+    review=None,
 )

@@ -6,7 +6,7 @@ from typing import Final
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding
 from helios_desktop.core.cluster.losses import CRASH_LOOP_NS, CRASH_LOOP_RESTARTS, changes
-from helios_desktop.core.cluster.rule import Rule, Step
+from helios_desktop.core.cluster.rule import ON_HOST, Rule, Step
 from helios_desktop.core.model.timestamps import NS
 
 _STEADY_NS: Final = 20 * NS
@@ -34,14 +34,30 @@ RULE = Rule(
     label="Crash loop",
     active="{nodes} {is} in a crash loop ({detail})",
     resolved="{nodes} {was} in a crash loop{duration} ({detail})",
-    question="Why did the process end again and again?",
+    why="the process{es} of {who} ended again and again",
+    begins="The process ended for the first time",
+    ends="It kept running",
     advice=(
         Step(
             "Read the log of {nodes} before each restart, from {at} on.",
             "Look for `panic` and `fatal`.",
-            "journalctl -u {unit} -n 500",
+            ON_HOST + "journalctl -u {unit} {period}",
         ),
-        Step("Check the system log of {host} for out-of-memory kills.", command="journalctl -k -g 'Out of memory'"),
-        Step("Check whether its disk is full, or a liveness probe restarts it.", command="df -h"),
+        Step(
+            "Check the system log of {host} for out-of-memory kills.",
+            command=ON_HOST + "journalctl -k {period} -g 'Out of memory'",
+        ),
+        Step("Check whether its disk is full, or a liveness probe restarts it.", command=ON_HOST + "df -h"),
+    ),
+    review=(
+        Step(
+            "Read the log of {node} before each restart.",
+            "Look for `panic` and `fatal`.",
+            ON_HOST + "journalctl -u {unit} {period}",
+        ),
+        Step(
+            "Check the system log for out-of-memory kills.",
+            command=ON_HOST + "journalctl -k {period} -g 'Out of memory'",
+        ),
     ),
 )

@@ -9,7 +9,7 @@ from helios_desktop.core.cluster.data_comparison import confirmed_difference
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding, Health
 from helios_desktop.core.cluster.measured import find_alarm
-from helios_desktop.core.cluster.rule import Rule, Scope, Step
+from helios_desktop.core.cluster.rule import ON_HOST, Rule, Scope, Step
 from helios_desktop.core.model.report import MemberReport
 from helios_desktop.core.model.sentences import plural
 
@@ -107,7 +107,9 @@ RULE = Rule(
     label="Different data",
     active="data differs between members",
     resolved="data differed between members ({detail})",
-    question="Which member has the wrong data?",
+    why="the same request can get different results from different members",
+    begins="The difference appeared",
+    ends="No difference was left",
     advice=(
         Step(
             "Back up the data of all members",
@@ -124,6 +126,10 @@ RULE = Rule(
             "It does if a second comparison confirms that the member differs from the majority.",
         ),
         Step("Finally, disarm the alarm, if there is one.", command="{etcdctl} alarm disarm"),
+    ),
+    review=(
+        Step("Compare the data of all members once more.", command="{etcdctl} endpoint hashkv --cluster"),
+        Step("Check the disks and the memory of the members for errors.", command=ON_HOST + "journalctl -k {period}"),
     ),
     can_see=_is_compared,
     disturbs=True,

@@ -29,11 +29,14 @@ RULE = Rule(
     label="Data lost",
     active="{nodes} lost data",
     resolved="{nodes} lost data ({detail})",
-    question="Was a disk replaced, a folder deleted, or an older copy restored?",
+    why="{who} came back with less than was on disk before",
+    begins="Older data was reported",
+    ends="",
     advice=(
         Step("Back up the data of all members", "before you change anything.", "{etcdctl} snapshot save backup.db"),
         Step("If it is the whole cluster, stop writes and look for the old disks.", "New writes cannot be merged."),
         Step("If it is one member, remove it from the cluster and add it again.", "It may have forgotten a vote."),
     ),
+    review=None,
     is_permanent=True,
 )

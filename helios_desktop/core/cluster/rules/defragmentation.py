@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding
 from helios_desktop.core.cluster.measured import measured_members, start_ns, streak
-from helios_desktop.core.cluster.rule import Rule, Step, is_measured
+from helios_desktop.core.cluster.rule import ON_HOST, Rule, Step, is_measured
 from helios_desktop.core.model.formatting import size_text
 
 
@@ -28,8 +28,11 @@ RULE = Rule(
     label="Defragmentation",
     active="{nodes} {is} being defragmented",
     resolved="{nodes} {was} defragmented",
-    question="Was the defragmentation planned?",
+    why="{who} {has} to rewrite {its} database, and cannot serve clients meanwhile",
+    begins="The defragmentation began",
+    ends="It was finished",
     advice=(Step("Wait until it is finished.", "Do not defragment another member meanwhile."),),
+    review=(Step("If it was not planned, check which job started it.", command=ON_HOST + "journalctl {period}"),),
     graphs=("quota",),
     can_see=is_measured,
     is_planned=True,

@@ -13,7 +13,8 @@ from helios_desktop.core.cluster.measured import (
     start_ns,
     unchanged,
 )
-from helios_desktop.core.cluster.rule import Graph, Rule, Step, takes_part
+from helios_desktop.core.cluster.rule import ON_HOST, Graph, Rule, Step, takes_part
+from helios_desktop.core.model.incident import Clue
 from helios_desktop.core.model.report import Measurement, MemberReport, Role
 
 
@@ -29,6 +30,14 @@ def _find(facts: Facts) -> Iterator[Finding]:
                 evidence=report.measured,
                 since_ns=start_ns(still),
                 is_probable=True,
+                clues=(
+                    Clue(
+                        kind="disk_hangs",
+                        node=node,
+                        text=f"{node} completes no log sync and sends nothing. It still responds to the monitor.",
+                        message=report.measured,
+                    ),
+                ),
             )
 
 
@@ -56,15 +65,21 @@ RULE = Rule(
     label="Disk hangs",
     active="the disk of {nodes} {probably}hangs",
     resolved="the disk of {nodes} {probably}hung{duration}",
-    question="Why did the disk not complete any write?",
+    why="{who} {probably}cannot sync {its} log, and a write counts only after that",
+    begins="Log syncs stopped",
+    ends="Log syncs completed again",
     advice=(
         Step(
             "Check whether the disk of {nodes} completes writes.",
             "A disk that hangs is busy without any.",
-            "iostat -x 1 5",
+            ON_HOST + "iostat -x 1 5",
         ),
-        Step("Look for errors of the disk or its storage since {at}.", command="dmesg -T | tail -n 50"),
+        Step("Look for errors of the disk or its storage since {at}.", command=ON_HOST + "dmesg -T | tail -n 50"),
         Step("Do not delete the data of {nodes}.", "A member continues by itself when its disk works again."),
+    ),
+    review=(
+        Step("Look for errors of the disk or its storage.", command=ON_HOST + "journalctl -k {period}"),
+        Step("Check what else ran on that host,", "such as a snapshot or a backup.", ON_HOST + "journalctl {period}"),
     ),
     graphs=(
         Graph(

@@ -28,9 +28,12 @@ RULE = Rule(
     label="Duplicate id",
     active="two members claim the id {nodes}",
     resolved="two members claimed the id {nodes}{duration}",
-    question="Why did two processes have the same id?",
+    why="two processes are configured with one id, so what is known about that member is uncertain",
+    begins="A second process claimed the id",
+    ends="Only one was left",
     advice=(
         Step("Find out which processes use the id {node}.", command="{etcdctl} member list -w table"),
         Step("Give one of them another id.", "Until then, reports about {node} are uncertain."),
     ),
+    review=(Step("Check that each member has an id of its own.", command="{etcdctl} member list -w table"),),
 )

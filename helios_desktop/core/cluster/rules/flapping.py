@@ -8,7 +8,7 @@ from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding
 from helios_desktop.core.cluster.leadership import find_elections
 from helios_desktop.core.cluster.losses import SETTLED_NS, changes, is_closed
-from helios_desktop.core.cluster.rule import Rule, Scope, Step
+from helios_desktop.core.cluster.rule import ON_HOST, Rule, Scope, Step
 from helios_desktop.core.cluster.state import LeadershipSpan
 from helios_desktop.core.model.timestamps import NS
 
@@ -61,10 +61,18 @@ RULE = Rule(
     label="Unstable leadership",
     active="leadership is unstable ({detail})",
     resolved="leadership was unstable{duration} ({detail})",
-    question="Why did the leaders lose their followers?",
+    why="followers miss the heartbeats of leaders that run, and each election interrupts writes",
+    begins="The first of the elections took place",
+    ends="Leadership was stable again",
     advice=(
         Step("Compare the round trips with the election timeout.", "Heartbeats must be much faster."),
-        Step("Check the load and the disk of each member that was leader.", command="vmstat 1 5; iostat -x 1 5"),
+        Step(
+            "Check the load and the disk of each member that was leader.", command=ON_HOST + "vmstat 1 5; iostat -x 1 5"
+        ),
+    ),
+    review=(
+        Step("Compare the round trips with the election timeout.", "Heartbeats must be much faster."),
+        Step("Check what else ran on the members that were leader.", command=ON_HOST + "journalctl {period}"),
     ),
     graphs=("term",),
     disturbs=True,

@@ -22,11 +22,14 @@ RULE = Rule(
     label="Dropped",
     active="a new cluster was forced, without {nodes}",
     resolved="a new cluster was forced, without {nodes}",
-    question="Who forced a new cluster, and which writes did the dropped members have?",
+    why="a member was started with the option that forces a new cluster",
+    begins="The member list shrank",
+    ends="",
     advice=(
         Step("Do not start the dropped members with their old data.", "They could form a second cluster."),
         Step("Back up the data of all members, also of the dropped ones.", command="{etcdctl} snapshot save backup.db"),
         Step("Remove the option that forced the cluster,", "or the next restart drops all members again."),
         Step("Then add the other members again, one after the other."),
     ),
+    review=None,
 )

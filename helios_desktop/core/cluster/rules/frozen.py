@@ -6,7 +6,8 @@ from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding
 from helios_desktop.core.cluster.hindsight import in_hindsight
 from helios_desktop.core.cluster.losses import is_silent, loss, lost_members
-from helios_desktop.core.cluster.rule import Rule, Step
+from helios_desktop.core.cluster.rule import ON_HOST, Rule, Step
+from helios_desktop.core.model.incident import Clue
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
@@ -14,7 +15,12 @@ def _find(facts: Facts) -> Iterator[Finding]:
         observer = facts.evidence.observers.get(member.id)
         # A process that is starting does not respond either.
         if observer is not None and is_silent(observer, facts.now_ns) and not _was_refused(facts, member.id):
-            yield loss(member, f"{member.id} does not refuse connections, but does not respond.", is_probable=True)
+            yield loss(
+                member,
+                f"{member.id} does not refuse connections, but does not respond.",
+                is_probable=True,
+                clue=Clue(kind="frozen", message=observer.changed if observer.cause else None),
+            )
     yield from in_hindsight(facts, "frozen")
 
 
@@ -30,14 +36,23 @@ RULE = Rule(
     label="Frozen",
     active="{nodes} {is} {probably}frozen",
     resolved="{nodes} {was} {probably}frozen{duration}",
-    question="Why did the process not respond?",
+    why="the process{es} of {who} {probably}stand{s} still without having ended",
+    begins="{nodes} stopped responding",
+    ends="{nodes} responded again",
     advice=(
-        Step("Check whether {host} responds,", "and whether it swaps or its disk hangs.", "vmstat 1 5"),
+        Step("Check whether {host} responds,", "and whether it swaps or its disk hangs.", ON_HOST + "vmstat 1 5"),
         Step(
             "Check whether the process of {nodes} is paused.",
             "Its state is T if it is, and D while it waits for a disk.",
-            "ps -eo pid,stat,comm | awk '$2 ~ /^[TD]/'",
+            ON_HOST + "ps -eo pid,stat,comm | awk '$2 ~ /^[TD]/'",
         ),
         Step("If only the process hangs, restart it.", "Its data is on disk."),
+    ),
+    review=(
+        Step(
+            "Check what paused the process,",
+            "such as swapping, a snapshot or a migration of the machine.",
+            ON_HOST + "journalctl {period}",
+        ),
     ),
 )

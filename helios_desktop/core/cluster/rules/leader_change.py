@@ -30,7 +30,10 @@ RULE = Rule(
     label="New leader",
     active="{detail}",
     resolved="{detail}",
-    question="Was the change of the leader planned?",
+    why="a planned transfer looks the same as an election after a short pause, so the cause remains unknown",
+    begins="",
+    ends="",
     advice=(Step("If it was not planned, check the log of the old leader before {at}", "for pauses and timeouts."),),
+    review=None,
     graphs=("term",),
 )

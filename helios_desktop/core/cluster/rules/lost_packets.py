@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding
 from helios_desktop.core.cluster.measured import covers, measured_members, start_ns, streak
-from helios_desktop.core.cluster.rule import Rule, Step, takes_part
+from helios_desktop.core.cluster.rule import ON_HOST, Rule, Step, takes_part
 from helios_desktop.core.model.timestamps import NS
 
 
@@ -48,7 +48,9 @@ RULE = Rule(
     label="Losing packets",
     active="packets to {nodes} are {probably}lost",
     resolved="packets to {nodes} were {probably}lost{duration}",
-    question="Where on the way are large packets dropped?",
+    why="heartbeats reach {who}, but the larger packets with entries {probably}do not",
+    begins="Entries stopped arriving",
+    ends="Entries arrived again",
     advice=(
         Step(
             "Send a large packet from the leader's machine to {host}.",
@@ -57,7 +59,20 @@ RULE = Rule(
         ),
         Step("Compare the MTU of the members with that of the path,", "and let ICMP through.", "tracepath {host}"),
     ),
+    review=(
+        Step(
+            "Check what changed in the network at {at},",
+            "such as a firewall rule, a route or a switch.",
+            ON_HOST + "journalctl {period}",
+        ),
+        Step(
+            "Check that large packets arrive now.",
+            "Run this on the leader's machine.",
+            "ping -c 3 -M do -s 1472 {host}",
+        ),
+    ),
     graphs=("syncs",),
     can_see=_gets_entries,
     disturbs=True,
+    is_about_network=True,
 )

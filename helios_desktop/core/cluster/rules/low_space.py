@@ -82,10 +82,19 @@ RULE = Rule(
     label="Nearly full",
     active="the database is nearly full",
     resolved="the database was nearly full{duration} ({detail})",
-    question="How does the database get space again?",
+    why="a database that hits its quota rejects all writes",
+    begins="The database passed 80 % of its quota",
+    ends="It no longer counted as nearly full",
     advice=(
         *FREE_SPACE,
         Step("If the data needs that much space, raise the quota.", "It is the same for all members."),
+    ),
+    review=(
+        Step(
+            "Check that the history is compacted regularly,",
+            "and how large the databases are now.",
+            "{etcdctl} endpoint status --cluster -w table",
+        ),
     ),
     graphs=(
         Graph(

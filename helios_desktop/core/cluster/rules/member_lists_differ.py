@@ -37,9 +37,12 @@ RULE = Rule(
     label="Member lists differ",
     active="the member lists differ",
     resolved="the member lists differed{duration}",
-    question="Which member did not receive the change of the members?",
+    why="a change of the members has not reached all of them",
+    begins="The lists began to differ",
+    ends="They were the same again",
     advice=(
         Step("Compare the member lists.", command="{etcdctl} member list -w table"),
         Step("Check the lag of the member that differs,", "and whether it was removed without being stopped."),
     ),
+    review=(Step("Check that the member list is the intended one.", command="{etcdctl} member list -w table"),),
 )

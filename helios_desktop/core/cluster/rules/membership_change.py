@@ -41,7 +41,9 @@ RULE = Rule(
     label="Membership change",
     active="the members are being changed ({detail})",
     resolved="the members were changed ({detail})",
-    question="Was the change of the members planned?",
+    why="the cluster agreed on a new member list: {detail}",
+    begins="The first change was made",
+    ends="",
     advice=(
         Step(
             "Start each new member before the next change.",
@@ -49,5 +51,6 @@ RULE = Rule(
             "{etcdctl} member list -w table",
         ),
     ),
+    review=(Step("Check that the member list is the intended one.", command="{etcdctl} member list -w table"),),
     is_planned=True,
 )

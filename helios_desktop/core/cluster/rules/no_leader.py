@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding, Health, Writes
-from helios_desktop.core.cluster.rule import Rule, Scope, Step
+from helios_desktop.core.cluster.rule import ON_HOST, Rule, Scope, Step
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
@@ -25,11 +25,18 @@ RULE = Rule(
     label="No leader",
     active="no leader, writes are stopped",
     resolved="there was no leader",
-    question="Why was no leader elected?",
+    why="no candidate gets the votes of a majority, and no cause was found",
+    begins="",
+    ends="",
     advice=(
         Step("Check that the members run and reach each other.", "A leader needs the votes of a majority."),
         Step("Compare the status of all members.", "", "{etcdctl} endpoint status --cluster -w table"),
         Step("Look for election timeouts in the log of each member from {at} on."),
+    ),
+    review=(
+        Step(
+            "Look for election timeouts in the log of each member.", command=ON_HOST + "journalctl -u {unit} {period}"
+        ),
     ),
     graphs=("term",),
 )

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding, Health
-from helios_desktop.core.cluster.rule import Rule, Scope, Step
+from helios_desktop.core.cluster.rule import ON_HOST, Rule, Scope, Step
 from helios_desktop.core.model.sentences import members_text
 
 
@@ -33,11 +33,21 @@ RULE = Rule(
     label="No leader",
     active="the members that respond have {detail}",
     resolved="the members that responded had {detail}",
-    question="Were the other members down, or cut off?",
+    why="the other members are either down, or cut off from these and from the monitor",
+    begins="",
+    ends="",
     advice=(
         Step("Check from another machine whether the other members run.", "They may still have a leader."),
         Step("If they are down, bring them back.", "A leader needs the votes of a majority."),
         Step("Do not force a new cluster while the others may run.", "That would be a split brain."),
     ),
+    review=(
+        Step(
+            "Check in the logs of the other members whether they ran,",
+            "and whether they had a leader.",
+            ON_HOST + "journalctl -u {unit} {period}",
+        ),
+    ),
     graphs=("term",),
+    is_about_network=True,
 )

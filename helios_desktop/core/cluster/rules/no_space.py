@@ -7,6 +7,7 @@ from helios_desktop.core.cluster.health import Finding, Health
 from helios_desktop.core.cluster.measured import FREE_SPACE, NEARLY_FULL, find_alarm, measured_members, quota_share
 from helios_desktop.core.cluster.rule import Rule, Step
 from helios_desktop.core.model.formatting import with_unit
+from helios_desktop.core.model.incident import Clue
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
@@ -18,7 +19,8 @@ def _find(facts: Facts) -> Iterator[Finding]:
     detail, text = "space alarm", f"{alarm.value.node or 'A member'} has raised an alarm for lack of space."
     if fullest is not None and shares[fullest] >= NEARLY_FULL:
         detail, text = "full database", f"The database of {fullest} is full: it has reached its quota."
-    elif alarm.value.node in shares:
+    clue = Clue(kind="no_space", text=text, message=alarm.observation)
+    if detail == "space alarm" and alarm.value.node in shares:
         text += f" Its database uses only {with_unit(round(100 * shares[alarm.value.node]), '%')} of its quota now."
     yield Finding(
         text=f"{text} Reading and deleting still work. Writes are refused until the alarm is disarmed.",
@@ -26,6 +28,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
         evidence=alarm.observation,
         since_ns=alarm.at_ns,
         detail=detail,
+        clues=(clue,),
     )
 
 
@@ -36,7 +39,9 @@ RULE = Rule(
     label="No space",
     active="writes are refused ({detail})",
     resolved="writes were refused ({detail})",
-    question="How does the database get space again?",
+    why="an alarm blocks all requests but reading and deleting, until someone disarms it",
+    begins="The alarm was raised",
+    ends="The alarm was disarmed",
     advice=(
         Step(
             "Compare the size of each database with its quota.",
@@ -49,6 +54,14 @@ RULE = Rule(
             "Writes are refused until then, even if there is space again.",
             "{etcdctl} alarm disarm",
         ),
+    ),
+    review=(
+        Step(
+            "Check how much space is left.",
+            "Otherwise the alarm comes back.",
+            "{etcdctl} endpoint status --cluster -w table",
+        ),
+        Step("Find out what filled the database,", "and whether its history is compacted regularly."),
     ),
     graphs=("quota",),
     disturbs=True,

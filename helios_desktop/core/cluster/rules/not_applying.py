@@ -6,7 +6,7 @@ from typing import Final
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding
 from helios_desktop.core.cluster.measured import covers, standstill, unchanged
-from helios_desktop.core.cluster.rule import Rule, Step, takes_part
+from helios_desktop.core.cluster.rule import ON_HOST, Rule, Step, takes_part
 from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.model.timestamps import NS
 
@@ -44,15 +44,24 @@ RULE = Rule(
     label="Applies nothing",
     active="{nodes} {is} not applying entries",
     resolved="{nodes} {was} not applying entries{duration}",
-    question="Which request, or which disk, kept the member from applying entries?",
+    why="{who} receive{s} entries, but {its} data gets older and older",
+    begins="The applied index stopped rising",
+    ends="Entries were applied again",
     advice=(
         Step(
             "Read the log of {node} since {at}.",
             "A very expensive request or a compaction can block all later ones.",
-            "journalctl -u {unit} -n 100",
+            ON_HOST + "journalctl -u {unit} {period}",
         ),
-        Step("Check the disk that has its database.", command="iostat -x 1 5"),
+        Step("Check the disk that has its database.", command=ON_HOST + "iostat -x 1 5"),
         Step("Send clients to {peers} meanwhile.", "A member that applies nothing has old data."),
+    ),
+    review=(
+        Step(
+            "Look for an expensive request or a compaction in the log of {node}.",
+            "One can block all later ones.",
+            ON_HOST + "journalctl -u {unit} {period}",
+        ),
     ),
     graphs=("lag",),
     can_see=_reports_status,

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding
 from helios_desktop.core.cluster.losses import loss, lost_members
-from helios_desktop.core.cluster.rule import Rule, Step
+from helios_desktop.core.cluster.rule import ON_HOST, Rule, Step
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
@@ -25,9 +25,21 @@ RULE = Rule(
     label="Takes no part",
     active="{nodes} run{s}, but take{s} no part",
     resolved="{nodes} ran, but took no part{duration}",
-    question="What kept the member from responding?",
+    why="the monitor gets responses from {who}, but the leader does not, and no cause was found",
+    begins="Responses to the leader stopped",
+    ends="Responses came again",
     advice=(
-        Step("Check the disk of {nodes}.", "A member that waits for it responds to no peer.", "iostat -x 1 5"),
+        Step(
+            "Check the disk of {nodes}.", "A member that waits for it responds to no peer.", ON_HOST + "iostat -x 1 5"
+        ),
         Step("Check its network to {peers},", "in both directions, and also with large packets."),
     ),
+    review=(
+        Step(
+            "Read the log of {node} for that time.",
+            "Look for a slow disk and for lost connections.",
+            ON_HOST + "journalctl -u {unit} {period}",
+        ),
+    ),
+    is_about_network=True,
 )

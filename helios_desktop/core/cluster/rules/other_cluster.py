@@ -28,7 +28,9 @@ RULE = Rule(
     label="Another cluster",
     active="another cluster responds at {detail}",
     resolved="another cluster responded at {detail}",
-    question="Which cluster does each address belong to?",
+    why="the addresses of this connection belong to more than one cluster",
+    begins="Another cluster id was reported",
+    ends="It was no longer reported",
     advice=(
         Step("Remove the address from this connection.", "Each cluster needs a connection of its own."),
         Step(
@@ -37,4 +39,5 @@ RULE = Rule(
             "{etcdctl} endpoint status -w json",
         ),
     ),
+    review=(Step("Check that each address of this connection belongs to the intended cluster."),),
 )

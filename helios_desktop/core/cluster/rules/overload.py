@@ -6,7 +6,7 @@ from typing import Final
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding
 from helios_desktop.core.cluster.measured import measured_members, unchanged
-from helios_desktop.core.cluster.rule import Graph, Rule, Step, is_measured
+from helios_desktop.core.cluster.rule import ON_HOST, Graph, Rule, Step, is_measured
 from helios_desktop.core.cluster.writes import is_behind
 from helios_desktop.core.model.formatting import count_text
 
@@ -39,14 +39,23 @@ RULE = Rule(
     label="Overloaded",
     active="{nodes} {is} overloaded",
     resolved="{nodes} {was} overloaded{duration}",
-    question="Which client sent too many or too expensive requests?",
+    why="requests arrive faster than {who} can apply them",
+    begins="Entries began to queue up",
+    ends="The queue was gone",
     advice=(
         Step(
             "Look for slow requests in the log of {node} since {at}.",
             "It names their keys and clients.",
-            "journalctl -u {unit} | grep -E 'took too long|request stats' | tail",
+            ON_HOST + "journalctl -u {unit} {period} | grep -E 'took too long|request stats' | tail",
         ),
         Step("Slow down or stop the client that sends them.", "More members do not help: each applies every write."),
+    ),
+    review=(
+        Step(
+            "Find the client that sent too many or too expensive requests.",
+            "The log names their keys and clients.",
+            ON_HOST + "journalctl -u {unit} {period} -g 'took too long|request stats'",
+        ),
     ),
     graphs=(
         Graph(

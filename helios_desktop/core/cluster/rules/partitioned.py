@@ -6,7 +6,7 @@ from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding, Reachability
 from helios_desktop.core.cluster.hindsight import in_hindsight
 from helios_desktop.core.cluster.losses import loss, lost_members
-from helios_desktop.core.cluster.rule import Rule, Step
+from helios_desktop.core.cluster.rule import ON_HOST, Rule, Step
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
@@ -22,13 +22,24 @@ RULE = Rule(
     label="Partitioned",
     active="{nodes} {is} {probably}partitioned",
     resolved="{nodes} {was} {probably}partitioned{duration}",
-    question="What interrupted the network between the members?",
+    why="{who} run{s}, but {is} {probably}cut off from at least one other member",
+    begins="{nodes} lost contact",
+    ends="{nodes} took part again",
     advice=(
         Step(
             "Check the network from {host} to {peers},",
             "in both directions: firewall rules, routes, a switch.",
-            "nft list ruleset; ip route",
+            ON_HOST + "nft list ruleset; ip route",
         ),
         Step("Do not restart {nodes}.", "A member that runs catches up by itself."),
     ),
+    review=(
+        Step(
+            "Check what changed in the network at {at},",
+            "such as a firewall rule, a route or a switch.",
+            ON_HOST + "journalctl {period}",
+        ),
+    ),
+    graphs=("lag",),
+    is_about_network=True,
 )

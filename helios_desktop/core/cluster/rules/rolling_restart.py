@@ -57,12 +57,19 @@ RULE = Rule(
     label="Rolling restart",
     active="rolling restart of {nodes}",
     resolved="{nodes} {was} restarted one after the other",
-    question="Were the restarts planned?",
+    why="only one member at a time is down, as in an upgrade",
+    begins="The first member went down",
+    ends="The last one was back",
     advice=(
         Step(
             "Restart the next member only when all are back.",
             "Each member that is down costs a vote.",
             "{etcdctl} endpoint status --cluster -w table",
+        ),
+    ),
+    review=(
+        Step(
+            "Check that all members run the intended version.", command="{etcdctl} endpoint status --cluster -w table"
         ),
     ),
     is_planned=True,

@@ -3,12 +3,15 @@
 from collections.abc import Iterator
 from typing import Final
 
+from msgspec.structs import replace
+
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding
-from helios_desktop.core.cluster.measured import measured_members, per_second
-from helios_desktop.core.cluster.rule import Graph, Rule, Step, takes_part
+from helios_desktop.core.cluster.measured import measured_members, per_second, start_ns
+from helios_desktop.core.cluster.rule import ON_HOST, Graph, Rule, Step, takes_part
 from helios_desktop.core.cluster.writes import STARVED_MS, has_slow_syncs, is_starved
-from helios_desktop.core.model.formatting import latency_text, two_digits
+from helios_desktop.core.model.formatting import age_text, count_text, latency_text, two_digits
+from helios_desktop.core.model.incident import Clue
 from helios_desktop.core.model.report import DiskWrites, MemberReport
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS
@@ -33,16 +36,35 @@ def _slow_writes(facts: Facts, node: str, report: MemberReport, name: str) -> Fi
     count = sum(writes.slow for _one, writes in slow)
     # If each sync takes seconds, the third one would come too late.
     needed = 2 if len(slow) > 1 and has_slow_syncs(facts.evidence, node) else MIN_SLOW_WRITES
+    total = sum(writes.stats.count for _one, writes in found)
     # At least 1 % must be slow, because etcd's documentation recommends watching the 99th percentile.
-    if count < needed or 100 * count < sum(writes.stats.count for _one, writes in found):
+    if count < needed or 100 * count < total:
         return None
     if found[-1][0].at_ns - slow[-1][0].at_ns > (_LASTS_NS if facts.incident(node, "slow_disk") else 0):
         return None
     p99_ms = max(_p99_ms(writes) for _one, writes in slow)
     p99, recommended = latency_text(two_digits(p99_ms)), latency_text(slow[0][1].recommended_ms)
     text = f"The disk of {node} is slow: p99 {name} {p99}, recommended is less than {recommended}."
+    within = age_text(found[-1][0].at_ns - start_ns([found[0][0]]))
+    clue = Clue(
+        kind=f"slow_disk:{name}",
+        node=node,
+        text=f"The p99 {name} of {node} reaches {p99}. Recommended: less than {recommended}.",
+        message=report.measured,
+        value=p99_ms if slow[-1][0] is report.measurements[-1] else 0,
+        graph=name.lower().replace(" ", "_"),
+    )
+    shown = f"{count_text(count)} of its {count_text(total)} {name}s within {within} are slow."
+    clues = [clue, replace(clue, kind=f"{clue.kind}:count", text=shown, value=count)]
     if late := sum(one.late_heartbeats for one in report.measurements):
         text += f" It sent {plural(late, 'heartbeat')} late."
+        shown, mark = f"It sent {plural(late, 'heartbeat')} late within {within}.", "First late heartbeats"
+        first_ns = next(one.at_ns for one in report.measurements if one.late_heartbeats)
+        clues.append(
+            replace(
+                clue, kind="slow_disk:late", at_ns=first_ns, text=shown, value=late, mark=mark, graph="late_heartbeats"
+            )
+        )
     return Finding(
         nodes=(node,),
         text=text,
@@ -52,6 +74,7 @@ def _slow_writes(facts: Facts, node: str, report: MemberReport, name: str) -> Fi
         is_probable=2 * sum(one.delay_ms >= STARVED_MS for one, _writes in slow) > len(slow),
         detail=f"p99 {name} {p99}",
         value=p99_ms,
+        clues=tuple(clues),
     )
 
 
@@ -78,18 +101,31 @@ RULE = Rule(
     label="Slow disk",
     active="{nodes} {probably}{has} a slow disk",
     resolved="{nodes} {probably}had a slow disk{duration} ({detail})",
-    question="Why was the disk slow?",
+    why="{who} {probably}wait{s} for {its} disk",
+    begins="Disk writes became slow",
+    ends="Disk writes were back to normal",
     advice=(
         Step(
             "Find out what else writes to the disk of {nodes}.",
             "It needs a fast disk that it does not share, if possible an SSD.",
-            "pidstat -d 1 5",
+            ON_HOST + "pidstat -d 1 5",
         ),
-        Step("If it has to share the disk, give its process a higher disk priority.", command="ionice -c2 -n0 -p PID"),
+        Step(
+            "If it has to share the disk, give its process a higher disk priority.",
+            command=ON_HOST + "ionice -c2 -n0 -p PID",
+        ),
         Step(
             "If {node} is leader, transfer leadership until its disk is fast again.",
             "Each write waits for the disk of the leader, and so do its heartbeats.",
             "{etcdctl} --endpoints={endpoint} move-leader OTHER_MEMBER_ID",
+        ),
+    ),
+    review=(
+        Step("Check what else ran on that host,", "such as a backup.", ON_HOST + "journalctl {period}"),
+        Step(
+            "Check the load on its disk.",
+            "It needs a fast disk of its own, if possible an SSD.",
+            ON_HOST + "iostat -dx 5 3",
         ),
     ),
     graphs=(

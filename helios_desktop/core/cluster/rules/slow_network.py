@@ -6,7 +6,7 @@ from typing import Final
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding
 from helios_desktop.core.cluster.hindsight import in_hindsight
-from helios_desktop.core.cluster.rule import Rule, Step
+from helios_desktop.core.cluster.rule import ON_HOST, Rule, Step
 from helios_desktop.core.cluster.writes import SLOW_WAIT_S, is_behind, is_starved, waiting_s
 from helios_desktop.core.model.formatting import latency_text, two_digits
 
@@ -25,7 +25,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
     ):
         wait = latency_text(two_digits(1000 * wait_s))
         text = f"Writes wait for about {wait}, although the disks are fast and nothing waits to be applied."
-        yield Finding(nodes=nodes, text=text, is_probable=True)
+        yield Finding(nodes=nodes, text=text, evidence=evidence.observers[nodes[0]].report.measured, is_probable=True)
 
 
 RULE = Rule(
@@ -35,10 +35,20 @@ RULE = Rule(
     label="Slow",
     active="{nodes} {is} {probably}slow to respond",
     resolved="{nodes} {was} {probably}slow to respond{duration}",
-    question="Why did the heartbeats come too late?",
+    why="messages to and from {who} {probably}arrive late",
+    begins="Responses became late",
+    ends="Responses were on time again",
     advice=(
         Step("Check the network between {host} and {peers}.", "Heartbeats came too late.", "ping -c 20 {host}"),
-        Step("Check the disk of {nodes}.", "A slow disk delays responses as well.", "iostat -x 1 5"),
+        Step("Check the disk of {nodes}.", "A slow disk delays responses as well.", ON_HOST + "iostat -x 1 5"),
     ),
+    review=(
+        Step(
+            "Check what loaded the network between {host} and {peers} at {at}.", command=ON_HOST + "journalctl {period}"
+        ),
+        Step("Compare the round trip now with the heartbeat interval.", command="ping -c 20 {host}"),
+    ),
+    graphs=("latency",),
     disturbs=True,
+    is_about_network=True,
 )

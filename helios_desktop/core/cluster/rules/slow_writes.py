@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding, Writes
-from helios_desktop.core.cluster.rule import Rule, Scope, Step
+from helios_desktop.core.cluster.rule import ON_HOST, Rule, Scope, Step
 from helios_desktop.core.model.sentences import members_text
 
 
@@ -22,10 +22,13 @@ RULE = Rule(
     label="Writes wait",
     active="writes are slow{duration}",
     resolved="writes were slow{duration}",
-    question="What slowed the writes down?",
+    why="clients have to wait, and no cause was found",
+    begins="Writes became slow",
+    ends="They were fast again",
     advice=(
-        Step("Check the load and the disk of {nodes}.", "", "iostat -x 1"),
+        Step("Check the load and the disk of {nodes}.", "", ON_HOST + "iostat -x 1"),
         Step("Look for slow requests in the log from {at} on."),
     ),
+    review=(Step("Look for slow requests in the log of {node}.", command=ON_HOST + "journalctl -u {unit} {period}"),),
     graphs=("commit_rate",),
 )

@@ -5,7 +5,7 @@ from itertools import combinations
 
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding, Health
-from helios_desktop.core.cluster.rule import Rule, Step
+from helios_desktop.core.cluster.rule import ON_HOST, Rule, Step
 from helios_desktop.core.model.report import MemberReport, Role
 
 
@@ -62,7 +62,9 @@ RULE = Rule(
     label="Split brain",
     active="split brain: {nodes} each claim leadership",
     resolved="split brain: {nodes} each claimed leadership{duration}",
-    question="How could two members be leader, and which writes did each accept?",
+    why="there are two leaders, so clients can get different data",
+    begins="A second leader appeared",
+    ends="Only one was left",
     advice=(
         Step("Stop all writes by clients.", "They may be lost."),
         Step(
@@ -76,6 +78,19 @@ RULE = Rule(
             "{etcdctl} --endpoints={endpoint} member list -w table",
         ),
     ),
+    review=(
+        Step(
+            "Back up the data of all members,",
+            "also of those that were stopped. Writes may exist only there.",
+            "{etcdctl} --endpoints=MEMBER snapshot save MEMBER.db",
+        ),
+        Step(
+            "Find out which writes each side accepted from {at} on,",
+            "and whether a new cluster was forced.",
+            ON_HOST + "journalctl -u {unit} {period}",
+        ),
+    ),
     graphs=("term",),
     disturbs=True,
+    is_about_network=True,
 )

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding
 from helios_desktop.core.cluster.measured import measured_members, start_ns
-from helios_desktop.core.cluster.rule import Graph, Rule, Step, is_measured
+from helios_desktop.core.cluster.rule import ON_HOST, Graph, Rule, Step, is_measured
 from helios_desktop.core.cluster.writes import is_starved
 from helios_desktop.core.model.formatting import latency_text, two_digits
 
@@ -34,18 +34,32 @@ RULE = Rule(
     label="Starved",
     active="{nodes} {is} {probably}starved of CPU",
     resolved="{nodes} {was} {probably}starved of CPU{duration}",
-    question="What took the processor away from the member?",
+    why="{who} {probably}get{s} too little processor time, and {is} late even without using the disk",
+    begins="Responses became late",
+    ends="Responses were on time again",
     advice=(
-        Step("Check the load of {host},", "and whether it swaps, or its hypervisor takes time away.", "vmstat 1 5"),
+        Step(
+            "Check the load of {host},",
+            "and whether it swaps, or its hypervisor takes time away.",
+            ON_HOST + "vmstat 1 5",
+        ),
         Step(
             "Check whether a CPU limit throttles {nodes}.",
             "In a container, look at nr_throttled.",
-            "cat /sys/fs/cgroup/cpu.stat",
+            ON_HOST + "cat /sys/fs/cgroup/cpu.stat",
         ),
         Step(
             "If {node} is leader, transfer leadership meanwhile.",
             "Each write waits for the leader.",
             "{etcdctl} --endpoints={endpoint} move-leader OTHER_MEMBER_ID",
+        ),
+    ),
+    review=(
+        Step("Check what else ran on that host.", command=ON_HOST + "journalctl {period}"),
+        Step(
+            "Check whether a CPU limit throttled {nodes}.",
+            "In a container, look at nr_throttled.",
+            ON_HOST + "cat /sys/fs/cgroup/cpu.stat",
         ),
     ),
     graphs=(

@@ -13,8 +13,9 @@ from helios_desktop.core.cluster.losses import (
     loss,
     lost_members,
 )
-from helios_desktop.core.cluster.rule import Rule, Step
+from helios_desktop.core.cluster.rule import ON_HOST, Rule, Step
 from helios_desktop.core.cluster.state import ObserverState
+from helios_desktop.core.model.incident import Clue
 from helios_desktop.core.model.observation import RECEIVING, Phase
 
 
@@ -35,16 +36,35 @@ def _find(facts: Facts) -> Iterator[Finding]:
         if observer is None:
             continue
         if observer.report.stopped is not None:
-            yield loss(member, f"The {observer.server} of {node} reports that it is stopped.")
+            yield loss(
+                member,
+                f"The {observer.server} of {node} reports that it is stopped.",
+                clue=Clue(kind="stopped:reported", message=observer.report.stopped),
+            )
         elif is_closed(observer) or _is_retrying(facts, node, observer):
-            yield loss(member, f"{node} refuses connections.", is_probable=True)
+            yield loss(
+                member,
+                f"{node} refuses connections.",
+                is_probable=True,
+                clue=Clue(kind="stopped", message=observer.changed),
+            )
         elif _has_no_status(observer):
-            yield loss(member, f"The {observer.server} of {node} responds, but has no status of it.", is_probable=True)
+            yield loss(
+                member,
+                f"The {observer.server} of {node} responds, but has no status of it.",
+                is_probable=True,
+                clue=Clue(kind="stopped"),
+            )
     for change in changes(facts, "restarted", JUST_NOW_NS):
         # A member that was removed and added again is a new process, too.
         if change.node in facts.members and not facts.evidence.has_joined(change.node, facts.now_ns - change.after_ns):
             text = f"{change.node} was restarted."
-            yield Finding(nodes=(change.node,), text=text, level=Health.HEALTHY, since_ns=change.after_ns)
+            restart = observers[change.node].report.restart if change.node in observers else None
+            shown = f"{change.node} has a new process. Its uptime began again."
+            clue = Clue(kind="stopped:restarted", node=change.node, text=shown, message=restart and restart.observation)
+            yield Finding(
+                nodes=(change.node,), text=text, level=Health.HEALTHY, since_ns=change.after_ns, clues=(clue,)
+            )
 
 
 def _is_retrying(facts: Facts, node: str, observer: ObserverState) -> bool:
@@ -65,14 +85,34 @@ RULE = Rule(
     label="Stopped",
     active="{nodes} {is} {probably}stopped",
     resolved="{nodes} {was} {probably}stopped{duration}",
-    question="Why did the process end?",
+    why="the process{es} of {who} {probably}ended",
+    begins="{nodes} stopped responding",
+    ends="{nodes} responded again",
     advice=(
-        Step("Start {nodes}.", "If the process runs, a firewall rejects its connections.", "systemctl start {unit}"),
+        Step(
+            "Start {nodes}.",
+            "If the process runs, a firewall rejects its connections.",
+            ON_HOST + "systemctl start {unit}",
+        ),
         Step(
             "Check the last lines of its log before {at},",
             "which show whether it was stopped or has crashed.",
-            "journalctl -u {unit} -n 100",
+            ON_HOST + "journalctl -u {unit} {period}",
         ),
-        Step("Check the system log of {host} for an out-of-memory kill.", command="journalctl -k -g 'Out of memory'"),
+        Step(
+            "Check the system log of {host} for an out-of-memory kill.",
+            command=ON_HOST + "journalctl -k {period} -g 'Out of memory'",
+        ),
+    ),
+    review=(
+        Step(
+            "Read the last lines of its log before {at},",
+            "which show whether it was stopped or crashed.",
+            ON_HOST + "journalctl -u {unit} {period}",
+        ),
+        Step(
+            "Check the system log for an out-of-memory kill.",
+            command=ON_HOST + "journalctl -k {period} -g 'Out of memory'",
+        ),
     ),
 )

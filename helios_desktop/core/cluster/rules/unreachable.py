@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding
 from helios_desktop.core.cluster.losses import loss, lost_members
-from helios_desktop.core.cluster.rule import Rule, Step
+from helios_desktop.core.cluster.rule import ON_HOST, Rule, Step
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
@@ -21,9 +21,18 @@ RULE = Rule(
     label="Unreachable",
     active="{nodes} {is} unreachable",
     resolved="{nodes} {was} unreachable{duration}",
-    question="Was the member down, or cut off?",
+    why="{who} {is} either down or cut off, which looks the same from here",
+    begins="{nodes} stopped responding",
+    ends="{nodes} responded again",
     advice=(
         Step("Check that {nodes} and the machine run.", command="ping -c 3 {host}"),
         Step("If they do, check the network to {peers},", "in both directions."),
+    ),
+    review=(
+        Step(
+            "Check whether the machine ran at {at},",
+            "and whether it lost its network.",
+            ON_HOST + "journalctl {period}",
+        ),
     ),
 )

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding, Health, Writes
-from helios_desktop.core.cluster.rule import Rule, Scope, Step
+from helios_desktop.core.cluster.rule import ON_HOST, Rule, Scope, Step
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
@@ -25,11 +25,23 @@ RULE = Rule(
     label="Blocked",
     active="writes are stopped",
     resolved="the leader committed nothing",
-    question="Why was nothing committed?",
+    why="no entry gets applied although there was a leader, and no cause was found",
+    begins="",
+    ends="",
     advice=(
-        Step("Check the disks of all members.", "An entry counts only once a majority has written it.", "iostat -x 1"),
+        Step(
+            "Check the disks of all members.",
+            "An entry counts only once a majority has written it.",
+            ON_HOST + "iostat -x 1",
+        ),
         Step("Check the network between the members,", "also with large packets."),
         Step("Compare the status of all members.", "", "{etcdctl} endpoint status --cluster -w table"),
+    ),
+    review=(
+        Step(
+            "Look for a slow disk and for lost connections in the log of each member.",
+            command=ON_HOST + "journalctl -u {unit} {period}",
+        ),
     ),
     graphs=("commit_rate", "lag"),
 )
