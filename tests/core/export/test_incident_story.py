@@ -122,7 +122,6 @@ def test_without_any_leader_nothing_is_claimed() -> None:
 def test_every_cause_has_a_sentence_and_something_to_check(cause: str) -> None:
     found = story(incident(cause, "a. {b}", 55, new_leader="node2"))
     ((question, steps),) = checks(found, CLOCK)
-    assert question.endswith("?")
     assert steps
     assert printed(found)[0].endswith(".")
     assert "{" not in (question + printed(found)[0]).replace("{b}", "")

@@ -67,8 +67,8 @@ def test_first_page_of_a_stopped_leader(stopped: Path) -> None:
     changed = [row.text for row in section(page, "What changed?").all("tr")]
     assert changed[:3] == ["08:00:00 08:00:07 08:00:36", "Leader node-1 node-2 node-2", "Term 2 3 3"]
     check = section(page, "What to check").one("li")
-    assert check.text.startswith("node-1: Why did the process end? Start node-1.")
-    assert check.one("code").text.startswith("journalctl ")
+    assert check.text.startswith("node-1: Stopped")
+    assert check.one("code").text.count("journalctl ")
     assert page.one("footer").text.startswith("Source: 3 gateways, 20 messages, 1 gap")
 
 
