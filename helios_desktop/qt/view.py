@@ -6,6 +6,7 @@ from typing import Final
 from PySide6.QtCore import QObject, Signal
 
 from helios_desktop.core.cluster.health import ClusterHealth, Health
+from helios_desktop.core.cluster.incident_story import IncidentStory
 from helios_desktop.core.cluster.state import ClusterState, assess
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.incident import Incident
@@ -44,6 +45,8 @@ class ViewContext(QObject):
     """Any part emits this with an `Incident` of the shown cluster, open or over, and the window shows it."""
     incident_changed = Signal()
     """The window shows another incident, or none."""
+    story_changed = Signal()
+    """`story` has changed, as it does each second while the incident lasts."""
 
     def __init__(self, theme: Theme, times: TimeStyle) -> None:
         super().__init__()
@@ -53,7 +56,8 @@ class ViewContext(QObject):
         self._source: ClusterSource | None = None
         self._frozen: tuple[ClusterState, int] | None = None
         self._node: str | None = None
-        self._incident: Incident | None = None
+        self._story: IncidentStory | None = None
+        self._is_past_incident = False
 
     @property
     def source(self) -> ClusterSource | None:
@@ -103,13 +107,26 @@ class ViewContext(QObject):
     @property
     def incident(self) -> Incident | None:
         """The incident that the window shows. Compare incidents by their `key`."""
-        return self._incident
+        return None if self._story is None else self._story.incident
 
-    def set_incident(self, incident: Incident | None) -> None:
+    @property
+    def story(self) -> IncidentStory | None:
+        """The story of that incident."""
+        return self._story
+
+    @property
+    def is_past_incident(self) -> bool:
+        """Whether the window shows the period of an incident that is over, and not the cluster at one time."""
+        return self._is_past_incident
+
+    def show_story(self, story: IncidentStory | None, *, is_past: bool) -> None:
         """Say which incident the window shows. To open one, emit `incident_requested`."""
-        if incident != self._incident:
-            self._incident = incident
+        before, was_past = self._story, self._is_past_incident
+        self._story, self._is_past_incident = story, is_past
+        if (story and story.incident.key, is_past) != (before and before.incident.key, was_past):
             self.incident_changed.emit()
+        if (story, is_past) != (before, was_past):
+            self.story_changed.emit()
 
     @property
     def state(self) -> ClusterState:

@@ -205,9 +205,6 @@ async def incident(window: MainWindow) -> QPixmap:
 async def explained(window: MainWindow) -> QPixmap:
     """The whole window with what *Why?* opens."""
     window.panels.show_why()
-    if window.view.source is not None and window.view.source.history is not None:
-        # The state before the incident is read from the disk.
-        await until(lambda: "What changed" in window.panels.why.text.toPlainText())
     await settle(window)
     return window.grab()
 

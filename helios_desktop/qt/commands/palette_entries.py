@@ -12,7 +12,9 @@ from helios_desktop.core.cluster.state import assess
 from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.model.formatting import TimeStyle, date_time_text
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.sentences import as_sentence
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.qt.commands.actions import plain_title
@@ -20,9 +22,11 @@ from helios_desktop.qt.commands.commands import MENUS, SUBMENUS, Commands
 from helios_desktop.qt.style.icons import ROLE_SYMBOLS
 from helios_desktop.qt.style.theme import role_word
 from helios_desktop.qt.wording.connection_text import gateways_text
+from helios_desktop.qt.wording.event_text import incident_symbol
 
 _MAX_LETTERS: Final = 100
 """The maximum length of a query. The rest is ignored."""
+_MAX_INCIDENTS: Final = 50
 PALETTE: Final = "palette.open"
 """The id of the action that opens the palette."""
 
@@ -196,6 +200,22 @@ def cluster_entries(
                 symbol="dot_outline",
                 label=saved_cluster.environment,
             )
+
+
+def incident_entries(
+    incidents: Iterable[Incident], show: Callable[[Incident], None], shorten: Callable[[str], str], style: TimeStyle
+) -> Iterator[PaletteEntry]:
+    """Yield an entry for each of the latest incidents, newest first."""
+    for incident in sorted(incidents, key=lambda one: -one.since_ns)[:_MAX_INCIDENTS]:
+        yield PaletteEntry(
+            f"incident.{incident.subject}.{incident.since_ns}",
+            # In the past tense, because its end may be missing from the recording. The panel says whether it lasts.
+            shorten(as_sentence(incident.phrases[1].replace("{duration}", ""), incident.node).removesuffix(".")),
+            "Incidents",
+            partial(show, incident),
+            date_time_text(incident.since_ns, style, with_zone=True),
+            symbol=incident_symbol(incident),
+        )
 
 
 def note_entries(notes: Iterable[Note], go_to: Callable[[Note], None], style: TimeStyle) -> Iterator[PaletteEntry]:

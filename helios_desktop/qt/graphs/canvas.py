@@ -175,12 +175,13 @@ class GraphCanvas(QWidget):
 
         It lasts until the next call, also through the jumps of a replay.
         """
-        self.focus = focus
-        self._select_focus()
+        had_range, self.focus = self.focus and self.focus.range_ns, focus
+        if had_range or (focus and focus.range_ns):
+            self._select_focus()
         self.heights_changed.emit()
 
     def _select_focus(self) -> None:
-        if self.focus is None:
+        if self.focus is None or self.focus.range_ns is None:
             self.range.reset()
         else:
             self.range.select(*(at_ns / NS for at_ns in self.focus.range_ns))

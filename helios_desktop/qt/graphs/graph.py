@@ -48,13 +48,13 @@ class IncidentFocus(NamedTuple):
     """What the graphs show of one incident. Times are in epoch nanoseconds.
 
     incident: its cause is written into the lanes of its members, and the gutter has the extreme value of its time
-    range_ns: the time range to show
+    range_ns: the time range to show; None for that of the user, which follows the present
     keys:     the graphs from cause to effect. Those that the source does not have are left out
     marks_ns: the times that get the numbers 1, 2, …
     """
 
     incident: Incident
-    range_ns: tuple[int, int]
+    range_ns: tuple[int, int] | None
     keys: Sequence[str]
     marks_ns: Sequence[int] = ()
 

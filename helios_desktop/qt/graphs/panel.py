@@ -156,7 +156,8 @@ class GraphsPanel(GraphCanvas):
         """Arrows move the range, with Shift the pointer; plus and minus zoom, 0 and Escape show the present."""
         view, key = (self.scale.since_ns / NS, self.scale.until_ns / NS), event.key()
         is_shifted = event.modifiers() & Qt.KeyboardModifier.ShiftModifier
-        if key in (Qt.Key.Key_0, Qt.Key.Key_Home) or (key == Qt.Key.Key_Escape and self.range.selected):
+        is_own_range = self.range.selected is not None and not self.view.is_past_incident
+        if key in (Qt.Key.Key_0, Qt.Key.Key_Home) or (key == Qt.Key.Key_Escape and is_own_range):
             self.range.reset()
         elif key in (Qt.Key.Key_Left, Qt.Key.Key_Right) and is_shifted:
             step_ns = self.scale.span_ns // _POINTER_STEPS * (1 if key == Qt.Key.Key_Right else -1)

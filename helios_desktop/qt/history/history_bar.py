@@ -19,6 +19,7 @@ from PySide6.QtWidgets import QMenu, QToolTip, QWidget
 
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.model.formatting import age_text
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.recordings.overview import RecordingOverview
@@ -75,6 +76,9 @@ class HistoryBar(QWidget):
         self._shown: Range = (0, MIN_VIEW_NS)
         self._graphs: Range = (0, 0)
         self._loaded_range: Range = (0, 0)
+        self._mark_x: float | None = None  # where the mouse was pressed on an incident
+        self.incidents: Callable[[], Sequence[Incident]] = tuple
+        """Returns the incidents, each of which gets a mark that can be clicked."""
         self.table = HistoryTable(self)
         self.controls = ReplayControls(view)
         self._build()
@@ -248,21 +252,35 @@ class HistoryBar(QWidget):
         self.update()
 
     def mousePressEvent(self, event: QMouseEvent) -> None:
-        """Go to that time, or begin a range."""
+        """Show the incident of a mark, go to that time, or begin a range."""
         if self.overview is None or event.button() is not Qt.MouseButton.LeftButton:
             return
         at_ns = self.scale.at(event.position().x() - self._left)
+        self._mark_x = None
         if event.modifiers() & Qt.KeyboardModifier.ShiftModifier:
             self._range_from = at_ns
             self._set_range(None)
+        elif (incident := self._incident_at(event.position().x())) is not None:
+            self._range_from, self._mark_x = None, event.position().x()
+            self._view.incident_requested.emit(incident)
         else:
             self._range_from = None
             self._seek(at_ns)
+
+    def _incident_at(self, x: float) -> Incident | None:
+        def distance_px(incident: Incident) -> float:
+            return abs(self._left + self.scale.x_of(incident.since_ns) - x)
+
+        nearest = min(self.incidents(), key=distance_px, default=None)
+        return nearest if nearest is not None and distance_px(nearest) <= _REACH_PX else None
 
     def mouseMoveEvent(self, event: QMouseEvent) -> None:
         """Follow the drag."""
         if self.overview is None or not event.buttons() & Qt.MouseButton.LeftButton:
             return
+        if self._mark_x is not None and abs(event.position().x() - self._mark_x) <= _REACH_PX:
+            return  # a click, and no drag
+        self._mark_x = None
         at_ns = self.scale.at(event.position().x() - self._left)
         if self._range_from is None:
             self._seek(at_ns)
@@ -367,7 +385,7 @@ class HistoryBar(QWidget):
             reason = "" if self._loaded is None else self._loaded.reason
             painter.drawText(QRectF(0, 0, scale.width_px, HISTORY), Qt.AlignmentFlag.AlignVCenter, reason)
             return
-        scene = HistoryScene(view, scale, overview, self.notes, self._graphs, self._range)
+        scene = HistoryScene(view, scale, overview, self.notes, self._graphs, self._range, self.incidents())
         paint_history(painter, scene)
         if self.hasFocus() and self.window().testAttribute(Qt.WidgetAttribute.WA_KeyboardFocusChange):
             painter.setPen(QPen(theme.accent, 2))
@@ -383,5 +401,6 @@ class HistoryBar(QWidget):
         self._loader.loaded.connect(self._show_overview)
         self.table.seek_requested.connect(self.seek_requested)
         self._view.appearance_changed.connect(self.update)
+        self._view.incident_changed.connect(self.update)
         self._view.appearance_changed.connect(lambda: self.table.set_time_style(self._view.times))
         self.hide()

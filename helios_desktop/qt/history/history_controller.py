@@ -171,7 +171,10 @@ class HistoryController:
         await self.replay_controller.close()
 
     def _bookmark(self) -> None:
-        self.notes_controller.bookmark(self._selected(), self.history.selected_range)
+        if (story := self._view.story) is not None:
+            self.notes_controller.bookmark(None, story.span_ns)
+        else:
+            self.notes_controller.bookmark(self._selected(), self.history.selected_range)
 
     def _save(self) -> None:
         self.saving.save_recording(self.history.selected_range, self.history.shown_range)

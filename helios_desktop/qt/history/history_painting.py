@@ -8,6 +8,7 @@ from PySide6.QtCore import QLineF, QPointF, QRectF, Qt
 from PySide6.QtGui import QBrush, QColor, QFontMetricsF, QPainter, QPen
 
 from helios_desktop.core.journal.notes import Note
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.overview import RecordingOverview
@@ -16,6 +17,7 @@ from helios_desktop.qt.history.history_table import critical_in_view
 from helios_desktop.qt.style.measures import measures_for
 from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.wording.event_text import incident_symbol, lasting_colour
 
 _TOP: Final = 10.0
 _BASELINE: Final = 30.0
@@ -39,6 +41,7 @@ class HistoryScene(NamedTuple):
     notes: Sequence[Note]
     graphs: Range
     chosen: Range | None
+    incidents: Sequence[Incident]
 
 
 def paint_history(painter: QPainter, scene: HistoryScene) -> None:
@@ -52,7 +55,8 @@ def paint_history(painter: QPainter, scene: HistoryScene) -> None:
         QLineF(x + 0.5, _BASELINE - height, x + 0.5, _BASELINE)
         for x, height in zip(columns.tolist(), np.maximum(2.0, heights[columns]).tolist(), strict=True)
     ]
-    later = scale.x_of(scene.view.now_ns) if scene.view.is_replay else float(scale.width_px)
+    has_position = scene.view.is_replay and not scene.view.is_past_incident
+    later = scale.x_of(scene.view.now_ns) if has_position else float(scale.width_px)
     for colour, begin, end in (
         (theme.mark, 0.0, later),
         (theme.hairline, later, scale.width_px + 1.0),
@@ -67,14 +71,9 @@ def paint_history(painter: QPainter, scene: HistoryScene) -> None:
             box = QRectF(since, _TOP, max(2.0, until - since), _BASELINE - _TOP)
             painter.fillRect(box, theme.background)
             painter.fillRect(box, QBrush(theme.mark, Qt.BrushStyle.BDiagPattern))
-    lasting = min((one.since_ns for one in scene.view.state.open_incidents), default=None)
-    for at_ns in critical_in_view(overview, scale):
-        # An incident can begin a little after the first event that belongs to it.
-        is_lasting = scene.view.is_replay or (lasting is not None and at_ns >= lasting - STATUS_PERIOD_NS)
-        colour = theme.critical if is_lasting else theme.text_secondary
-        painter.fillRect(QRectF(round(scale.x_of(at_ns)) - 1, _TOP + 1, 3, _BASELINE - _TOP - 1), colour)
+    _paint_marks(painter, scene, has_position=has_position)
     painter.fillRect(QRectF(0, _BASELINE, scale.width_px, 1), theme.hairline)
-    if not scene.view.is_replay:
+    if not has_position:
         painter.fillRect(QRectF(visible[0], _BASELINE, max(2.0, visible[1] - visible[0]), 2), theme.accent)
     for note in scene.notes:
         x = round(scale.x_of(note.at_ns))
@@ -87,13 +86,29 @@ def paint_history(painter: QPainter, scene: HistoryScene) -> None:
         fill = QColor(theme.accent)
         fill.setAlpha(60)
         painter.fillRect(QRectF(since, 0, max(1.0, until - since), _BASELINE), fill)
-    if scene.view.is_replay and scale.since_ns <= scene.view.now_ns <= scale.until_ns:
+    if has_position and scale.since_ns <= scene.view.now_ns <= scale.until_ns:
         x = round(scale.x_of(scene.view.now_ns))
         painter.fillRect(QRectF(x - 0.5, 0, 1, _BASELINE), theme.accent)
         painter.setRenderHint(QPainter.RenderHint.Antialiasing)
         painter.setPen(Qt.PenStyle.NoPen)
         painter.setBrush(theme.accent)
         painter.drawEllipse(QPointF(x, _BASELINE), _KNOB_PX, _KNOB_PX)
+
+
+def _paint_marks(painter: QPainter, scene: HistoryScene, *, has_position: bool) -> None:
+    """Draw where incidents began, and critical events. The incident that the window shows has its colour."""
+    view, theme, scale = scene.view, scene.view.theme, scene.scale
+    lasting = min((one.since_ns for one in view.state.open_incidents), default=None)
+    marks = [(one.since_ns, theme.text_secondary) for one in scene.incidents]
+    for at_ns in critical_in_view(scene.overview, scale):
+        # An incident can begin a little after the first event that belongs to it.
+        is_lasting = has_position or (lasting is not None and at_ns >= lasting - STATUS_PERIOD_NS)
+        marks.append((at_ns, theme.critical if is_lasting else theme.text_secondary))
+    if view.incident is not None:
+        marks.append((view.incident.since_ns, lasting_colour(incident_symbol(view.incident), theme)))
+    for at_ns, colour in marks:
+        if scale.since_ns <= at_ns <= scale.until_ns:
+            painter.fillRect(QRectF(round(scale.x_of(at_ns)) - 1, _TOP + 1, 3, _BASELINE - _TOP - 1), colour)
 
 
 def _heights(overview: RecordingOverview, scale: TimeScale) -> np.ndarray[tuple[int], np.dtype[np.float64]]:

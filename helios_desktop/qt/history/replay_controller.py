@@ -56,6 +56,9 @@ class ReplayController:
         self._is_moving = False
         self._is_opening = False
         self._closing = Tasks()
+        self._visit_ns: int | None = None
+        self.leaves_visit: Callable[[], None] = lambda: None
+        """Called before the user moves the replay."""
 
     @property
     def replay(self) -> Replay | None:
@@ -66,6 +69,8 @@ class ReplayController:
         """Control this replay, and close the previous one. `live` is the source whose recording can be opened."""
         before, self._replay, self._live = self._replay, replay, live
         self.forget()
+        if replay is None or (before is not None and before is not replay):
+            self._visit_ns = None
         if before is not None and before is not replay:
             # Not among the window's tasks, which are cancelled at its end.
             self._closing.start(before.close())
@@ -82,11 +87,22 @@ class ReplayController:
 
     def seek(self, at_ns: int) -> None:
         """Go to this time, in the replay or in the recording of the live cluster."""
+        self._end_visit()
         live = self._live
         if self._replay is None and (live is None or at_ns >= live.now_ns() - _AT_END_NS):
             self.forget()
             return
         self._move(partial(self._seek, at_ns))
+
+    def visit(self, since_ns: int, until_ns: int) -> None:
+        """Go to the end of a time range, so that all of it is known. If the user plays next, it begins at its start."""
+        self.pause()
+        self._visit_ns = since_ns
+        self._move(partial(self._seek, until_ns))
+
+    def _end_visit(self) -> None:
+        self._visit_ns = None
+        self.leaves_visit()
 
     def forget(self) -> None:
         """Drop the waiting move, and do not show a replay that is still being opened."""
@@ -96,12 +112,14 @@ class ReplayController:
     def seek_event(self, number: int) -> None:
         """Go to the time of this event in the replay."""
         if self._replay is not None:
+            self._end_visit()
             self._replay.pause()
             self._move(partial(self._seek_event, number))
 
     def step(self, forwards: bool) -> None:
         """Go to the next event, or to the previous one."""
         if self._replay is not None:
+            self._end_visit()
             self._replay.pause()
             self._move(partial(self._step, forwards))
 
@@ -112,6 +130,9 @@ class ReplayController:
             return
         if replay.is_playing:
             replay.pause()
+        elif (start_ns := self._visit_ns) is not None:
+            self._end_visit()
+            self._move(partial(self._play_from, start_ns))
         else:
             replay.play()
         replay.moved()
@@ -158,6 +179,12 @@ class ReplayController:
         except (*FAILURES, EmptyError) as error:
             if generation == self._generation:
                 self._show_error(error, replay or live)
+
+    async def _play_from(self, at_ns: int) -> None:
+        replay = self._replay
+        await self._seek(at_ns)
+        if replay is self._replay and self._visit_ns is None:
+            self.toggle_play()
 
     async def _seek_event(self, number: int) -> None:
         replay = self._replay

@@ -8,9 +8,10 @@ from itertools import accumulate
 from typing import Final, NamedTuple
 
 import msgspec
-from PySide6.QtCore import Qt, QUrl, Signal
+from PySide6.QtCore import QRectF, Qt, QUrl, Signal
 from PySide6.QtGui import (
     QAction,
+    QCursor,
     QFont,
     QGuiApplication,
     QImage,
@@ -22,14 +23,15 @@ from PySide6.QtGui import (
     QTextCursor,
     QTextDocument,
 )
-from PySide6.QtWidgets import QFrame, QHBoxLayout, QTextBrowser, QVBoxLayout, QWidget
+from PySide6.QtWidgets import QFrame, QHBoxLayout, QTextBrowser, QToolTip, QVBoxLayout, QWidget
 
 from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.cluster.rule import Step
 from helios_desktop.core.model.formatting import TimeStyle, age_text, clock_style, plain_numbers, row_time_text
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.qt.style.icons import draw_symbol
 from helios_desktop.qt.style.measures import MARGIN, measures_for
-from helios_desktop.qt.style.style_sheet import BODY
+from helios_desktop.qt.style.style_sheet import BODY, SMALL
 from helios_desktop.qt.style.theme import Theme, page_style, ui_font
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import FlatButton
@@ -41,6 +43,11 @@ _MAX_DEPTH: Final = 200
 _JSON_KEY: Final = re.compile(r"(&quot;(?:(?!&quot;).)*&quot;)(?=\s*:)")
 _RAW: Final = "raw:"
 _COPY: Final = "copy:"
+_COMMAND: Final = "command:"
+_ICON: Final = "icon/"
+_ICON_PX: Final = 18
+_ROOMY_PX: Final = 850
+"""In a lower window, the headings are closer together."""
 
 
 class DetailLine(NamedTuple):
@@ -166,6 +173,9 @@ class DetailsPage(QWidget):
             self.redraw()
         elif link.startswith(_COPY):
             QGuiApplication.clipboard().setText(self._messages[link.removeprefix(_COPY)])
+        elif link.startswith(_COMMAND):
+            QGuiApplication.clipboard().setText(bytes.fromhex(link.removeprefix(_COMMAND)).decode())
+            QToolTip.showText(QCursor.pos(), "Copied", self)
         else:
             self.followed.emit(link)
 
@@ -192,7 +202,11 @@ class DetailsText(QTextBrowser):
 
     def show_body(self, body: str, subject: str) -> None:
         """Show this HTML. The text scrolls to its beginning only if it has another subject."""
-        body = f"<style>{page_style(self._view.theme, measures_for(self.window().width()).body)}</style>{body}"
+        theme, window = self._view.theme, self.window()
+        style = page_style(theme, measures_for(window.width()).body, 28 if window.height() >= _ROOMY_PX else 18)
+        # The document keeps each picture by its name, also if the theme changes.
+        body = body.replace(f'<img src="{_ICON}', f'<img src="{_ICON}{theme.surface.rgb()}/')
+        body = f"<style>{style}</style>{body}"
         is_same_page = subject == self._shown[1]
         if (body, subject) == self._shown or (is_same_page and self.textCursor().hasSelection()):
             return
@@ -209,7 +223,8 @@ class DetailsText(QTextBrowser):
         bar_px = self.verticalScrollBar().sizeHint().width() if self.document().size().height() > self.height() else 0
         frame = self.document().rootFrame().frameFormat()
         frame.setMargin(MARGIN)
-        frame.setTopMargin(4)
+        # Qt ignores the top margin of the first block, which a heading needs.
+        frame.setTopMargin(max(4.0, self.document().begin().blockFormat().topMargin()))
         frame.setBottomMargin(4)
         frame.setRightMargin(MARGIN - bar_px)
         if frame != self.document().rootFrame().frameFormat():
@@ -228,7 +243,29 @@ class DetailsText(QTextBrowser):
     def loadResource(self, kind: int, name: QUrl | str) -> object:
         """Return a picture. Nothing is loaded from files or the network."""
         name = name if isinstance(name, str) else name.toString()
-        return self.images.get(name) if kind == QTextDocument.ResourceType.ImageResource.value else None
+        if kind != QTextDocument.ResourceType.ImageResource.value:
+            return None
+        return self._draw_icon(name.rpartition("/")[2]) if name.startswith(_ICON) else self.images.get(name)
+
+    def _draw_icon(self, name: str) -> QImage:
+        """Return a symbol, or a number in a circle."""
+        theme, ratio, box = self._view.theme, self.devicePixelRatioF(), QRectF(0, 0, _ICON_PX, _ICON_PX)
+        image = QImage(box.size().toSize() * ratio, QImage.Format.Format_ARGB32_Premultiplied)
+        image.setDevicePixelRatio(ratio)
+        image.fill(Qt.GlobalColor.transparent)
+        painter = QPainter(image)
+        if name.isdigit():
+            painter.setRenderHint(QPainter.RenderHint.Antialiasing)
+            painter.setPen(Qt.PenStyle.NoPen)
+            painter.setBrush(theme.mark)
+            painter.drawEllipse(box.adjusted(1, 1, -1, -1))
+            painter.setPen(theme.text)
+            painter.setFont(ui_font(SMALL, QFont.Weight.Medium))
+            painter.drawText(box, Qt.AlignmentFlag.AlignCenter, name)
+        else:
+            draw_symbol(painter, name, box.center(), theme.text_secondary)
+        painter.end()
+        return image
 
     def paintEvent(self, event: QPaintEvent) -> None:
         """Show the focus only if the keyboard is used."""
@@ -253,13 +290,38 @@ def section(title: str, *body: str) -> str:
     return f'<p class="heading">{html.escape(title)}</p>{content}' if content else ""
 
 
-def steps(items: Iterable[Step]) -> str:
-    """Return a numbered list of advice. A command is in a paragraph of its own, so that a triple click selects it."""
-    rows = []
-    for number, step in enumerate(items, 1):
-        command = f"<pre>{html.escape(step.command)}</pre>" if step.command else ""
-        rows.append(f'<tr><td width="20">{number}</td><td>{_emphasized(step.what, step.why)}{command}</td></tr>')
-    return _table("".join(rows)) if rows else ""
+def steps(items: Iterable[Step], shorten: Callable[[str], str] = str) -> str:
+    """Return advice, with a link that copies each command. `shorten` is applied to the sentences only."""
+    found = []
+    for step in items:
+        found.append(cited(shorten(step.what), shorten(step.why)))
+        if step.command:
+            link = f'<a href="{_COMMAND}{step.command.encode().hex()}" title="Copy the command">{_icon("copy")}</a>'
+            found.append(
+                f'<table class="command" width="100%" cellspacing="0"><tr><td class="code"><pre>'
+                f'{html.escape(step.command)}</pre></td><td class="tool" width="{_ICON_PX}">{link}</td></tr></table>'
+            )
+    return "".join(found)
+
+
+def cited(strong: str, text: str = "", source: str = "", link: str = "") -> str:
+    """Return a statement, and below it the name of its source, which is a link; "" if there is no statement."""
+    below = f'<p><a class="source" href="{link}">{html.escape(source or "Message")} ›</a></p>' if link else ""
+    return f'<p class="item">{_emphasized(strong, text)}</p>{below}' if strong or text else ""
+
+
+def numbered(items: Sequence[DetailLine]) -> str:
+    """Return a list whose lines have numbers in circles, like the marks above the graphs."""
+    rows = "".join(
+        f'<tr><td width="25">{_icon(str(number))}</td><td width="68" class="faint">{html.escape(item.label)}</td>'
+        f"<td>{_emphasized(item.strong, item.text)}</td></tr>"
+        for number, item in enumerate(items, 1)
+    )
+    return _table(rows) if rows else ""
+
+
+def _icon(name: str) -> str:
+    return f'<img src="{_ICON}{name}" width="{_ICON_PX}" height="{_ICON_PX}" style="vertical-align: top">'
 
 
 def lines(items: Sequence[DetailLine], label_px: int = 96) -> str:

@@ -328,8 +328,8 @@ def palette(theme: Theme) -> QPalette:
     return result
 
 
-def page_style(theme: Theme, px: int) -> str:
-    """Return the style sheet of a page of rich text whose letters have this size."""
+def page_style(theme: Theme, px: int, gap_px: int) -> str:
+    """Return the style sheet of a page of rich text whose letters have this size, with a gap above each heading."""
     height = px + 5
     text, quiet, faint = theme.text.name(), theme.text_secondary.name(), theme.text_tertiary.name()
     return f"""
@@ -338,7 +338,12 @@ def page_style(theme: Theme, px: int) -> str:
         b, .value {{ color: {text}; font-weight: 500; }}
         a {{ color: {quiet}; text-decoration: none; }}
         table {{ margin-top: 6px; }}
-        .heading {{ color: {text}; font-weight: 600; margin-top: 20px; margin-bottom: 6px; }}
+        .heading {{ color: {text}; font-weight: 600; margin-top: {gap_px - 4}px; margin-bottom: 6px; }}
+        .item {{ margin-top: 8px; margin-bottom: 1px; }}
+        a.source {{ color: {faint}; font-family: '{MONO_FAMILY}'; font-size: {px - 2}px; }}
+        table.command {{ background-color: {theme.background.name()}; margin-bottom: 4px; }}
+        td.code {{ padding: 7px 0 7px 10px; }}
+        td.tool {{ padding: 7px 7px 0 4px; }}
         .faint {{ color: {faint}; }}
         .picture {{ margin-top: 4px; }}
         .copy {{ margin-top: 6px; }}

@@ -9,6 +9,7 @@ from PySide6.QtCore import QAbstractItemModel, QModelIndex, QObject, Qt
 from PySide6.QtGui import QColor
 
 from helios_desktop.core.cluster.event_log import EventLog
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter, TextMatcher
 from helios_desktop.core.model.formatting import count_text, row_time_text
@@ -104,6 +105,10 @@ class IncidentModel(QAbstractItemModel):
         self._filter, self._has_changes = event_filter, has_changes
         self._show_entries()
 
+    def known(self) -> list[Incident]:
+        """Return the incidents, also those that the filter hides."""
+        return [one.incident for one in self._periods if one.incident is not None]
+
     def close(self) -> None:
         """Close the journal."""
         for opened in (self._worker, self._file):
@@ -121,7 +126,7 @@ class IncidentModel(QAbstractItemModel):
         if not self._reads_all and (source.log is not log or (end < log.first and self._worker is not None)):
             self.show_source(source)  # the log was replaced, or events were dropped before they were read here
             return
-        spans = (state.blind_spans, bool(state.members), log.end > log.start)
+        spans = (state.blind_spans, bool(state.members), log.end > log.start, self._view.is_past_incident)
         is_stale = revision < 0 or spans != self._seen_spans
         has_changes = False
         if not self._reads_all and seen[:2] != (end, revision):
@@ -167,11 +172,16 @@ class IncidentModel(QAbstractItemModel):
 
     def _find_periods(self) -> None:
         listed, view = [*self._past.events, *self._listed], self._view
-        lasting = {incident.key: incident for incident in view.state.open_incidents}
-        writes = view.health.writes_text
+        state, health, is_replay = view.state, view.health, self._reads_all
+        if view.is_past_incident:
+            # No time is shown, so only what the live cluster still has is said to last.
+            live = None if opened_recording(view.source, view.live) else view.live
+            state, is_replay = ClusterState() if live is None else live.state, False
+            health = state.health
+        lasting = {incident.key: incident for incident in state.open_incidents}
         incidents = list(
             incident_entries(
-                listed, self._past.ends_ns, lasting, view.now_ns, is_replay=self._reads_all, writes_text=writes
+                listed, self._past.ends_ns, lasting, view.now_ns, is_replay=is_replay, writes_text=health.writes_text
             )
         )
         blind = [(span.since_ns, span.until_ns) for span in view.state.blind_spans]
@@ -292,7 +302,7 @@ class IncidentModel(QAbstractItemModel):
         if entry is None or index.internalId():
             line = self._line_at(index)
             return line and self._painted_line(line)
-        is_later = view.is_replay and view.incident is None and entry.since_ns > view.now_ns
+        is_later = view.is_replay and not view.is_past_incident and entry.since_ns > view.now_ns
         after = self.entries[index.row() + 1] if index.row() + 1 < len(self.entries) else None
         is_shown = view.incident is not None and entry.key == ("incident", view.incident.key)
         if not entry.earlier:
@@ -304,7 +314,7 @@ class IncidentModel(QAbstractItemModel):
             lasting_colour(entry.symbol, view.theme) if entry.is_lasting or is_shown else view.theme.text_tertiary,
             entry.strong,
             entry.quiet,
-            entry_duration_text(entry, view.now_ns),
+            entry_duration_text(entry, self._today_ns if view.is_past_incident else view.now_ns),
             count,
             is_bold=entry.incident is not None,
             is_faint=is_later,
@@ -322,7 +332,7 @@ class IncidentModel(QAbstractItemModel):
         view = self._view
         text = line.text + (f" ×{count_text(line.times)}" if line.times > 1 else "")
         time = row_time_text(line.at_ns, self._today_ns, view.times, digits=1)
-        is_later = view.is_replay and view.incident is None and line.at_ns > view.now_ns
+        is_later = view.is_replay and not view.is_past_incident and line.at_ns > view.now_ns
         return PaintedRow(time, "", QColor(), "", text, is_inside=True, is_faint=is_later)
 
     def data(self, index: Index, role: int = Qt.ItemDataRole.DisplayRole) -> Any:

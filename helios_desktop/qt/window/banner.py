@@ -114,7 +114,7 @@ class Banner(QWidget):
     def _find_problem(self) -> ConnectionProblem | None:
         """Return the most severe problem of a connection, unless the header shows it."""
         view = self._view
-        if view.source is None:
+        if view.source is None or view.is_past_incident:
             return None
         problem = self._problems.update(active_observers(view.source.state), view.source.now_ns())
         if problem is None or (view.health.level is Health.UNKNOWN and not view.is_replay):

@@ -8,14 +8,16 @@ from PySide6.QtGui import QColor, QFont, QFontMetricsF, QPainter, QPaintEvent, Q
 from PySide6.QtWidgets import QHBoxLayout, QWidget
 
 from helios_desktop.core.cluster.health import ClusterHealth, Health
+from helios_desktop.core.cluster.incident_story import IncidentStory
 from helios_desktop.core.cluster.state import ClusterState, assess
 from helios_desktop.core.cluster.subscriptions import off_since_ns
 from helios_desktop.core.model.formatting import age_text, date_text, time_text
 from helios_desktop.core.model.observation import Phase
+from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.short_names import short_names
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
-from helios_desktop.core.monitor.cluster_source import environment_of
+from helios_desktop.core.monitor.cluster_source import environment_of, opened_recording
 from helios_desktop.core.sources.tls import NOT_VERIFIED, NOT_VERIFIED_ADVICE
 from helios_desktop.qt.alerts.bell import AlertBell
 from helios_desktop.qt.style.icons import LEVEL_SYMBOLS, draw_symbol
@@ -58,7 +60,6 @@ class Header(QWidget):
     """Filled with the colour of the health. Its height does not depend on the health."""
 
     why_requested = Signal()
-    show_requested = Signal()
     reconnect_requested = Signal()
     sign_in_requested = Signal()
 
@@ -86,16 +87,16 @@ class Header(QWidget):
         self.turn_on = FlatButton("Turn on")
         self.wait = FlatButton()
         self.why = FlatButton("Why?")
-        self.show_ = FlatButton("Show")
         self.reconnect = FlatButton("Reconnect now")
         self.sign_in = FlatButton("Sign in")
         self.is_explained: Callable[[], bool] = lambda: False
         """Returns whether the page that *Why?* opens is already shown."""
-        self._actions = (self.turn_on, self.wait, self.why, self.show_, self.reconnect, self.sign_in)
+        self._actions = (self.turn_on, self.wait, self.why, self.reconnect, self.sign_in)
         self._build()
         view.source_changed.connect(self._on_source_changed)
         view.appearance_changed.connect(self.refresh)
         view.paused.connect(self.refresh)
+        view.incident_changed.connect(self._on_incident_changed)
 
     def add_demo_buttons(self, other: FlatButton, main: FlatButton) -> None:
         """Put the buttons of the demo at the right end of the band. They keep their place, whatever they say."""
@@ -115,6 +116,25 @@ class Header(QWidget):
         self._problems = ProblemTracker()
         self.refresh()
 
+    def _on_incident_changed(self) -> None:
+        self._fit_height()
+        # The way back from a past incident comes last, beside the health of the present.
+        first = self._row.indexOf(self.time) + 2
+        is_last = self._view.is_past_incident
+        if is_last is not (self._row.indexOf(self.pause) == self._row.count() - 1):
+            for control, place in ((self.live, first), (self.pause, self._row.indexOf(self.range) + 2)):
+                self._row.removeWidget(control)
+                self._row.insertWidget(-1 if is_last else place, control)
+        self.refresh()
+
+    def _fit_height(self) -> None:
+        measures = measures_for(self.window().width())
+        self.setFixedHeight(measures.top_bar if self._view.is_past_incident else measures.header)
+
+    @property
+    def _is_past(self) -> bool:
+        return self._view.is_replay or self._view.is_past_incident
+
     def refresh(self) -> None:
         """Update what has changed."""
         view, source = self._view, self._view.source
@@ -124,9 +144,9 @@ class Header(QWidget):
             return
         health, now_ns = view.health, view.now_ns
         problem = self._problems.update(active_observers(view.state), now_ns)
-        headline = headline_of(view.state, health, problem, now_ns)
-        if (health.level, view.is_replay) != (self._level, self._has_replay_bar):
-            self._level, self._has_replay_bar = health.level, view.is_replay
+        headline = Headline("", "", "") if view.is_past_incident else headline_of(view.state, health, problem, now_ns)
+        if (health.level, self._is_past) != (self._level, self._has_replay_bar):
+            self._level, self._has_replay_bar = health.level, self._is_past
             self.update()
         if headline != self.headline:
             self.headline = headline
@@ -151,8 +171,11 @@ class Header(QWidget):
         self.insecure.show_text(
             warning if source.config.skips_verify else "", view.theme.warning, view.theme.background
         )
-        self.time.setVisible(view.is_replay)
-        if view.is_replay:
+        self.time.setVisible(self._is_past)
+        self.pause.setAccessibleName("" if self._is_past or view.is_paused else "Pause the view")
+        if view.story is not None and view.is_past_incident:
+            self._show_past_incident(view.story, environment, is_wide=is_wide)
+        elif view.is_replay:
             at = time_text(view.now_ns, view.times, digits=3, with_zone=True)
             # In a small window, the health of the live cluster needs the room of the date.
             has_date = self.width() >= _DATE_FROM_PX
@@ -172,8 +195,8 @@ class Header(QWidget):
             text = connections.live_text or connections.text
             self.live.show_parts(text, "dot" if is_live else "dot_outline")
             self.pause.show_parts("Pause", "pause")
-        show_tip(self.live, "" if view.is_replay else recording_text(source))
-        if not view.is_replay:
+        show_tip(self.live, "" if self._is_past else recording_text(source))
+        if not self._is_past:
             band = self._band
             if source.config.colour:
                 self.badge.show_text(environment, *environment_colours(view.theme, environment, source.config.colour))
@@ -186,6 +209,16 @@ class Header(QWidget):
                 self.badge.show_text(environment, None, band.quiet)
         self.subscriptions.refresh()
         self.search.show_parts("Search" if is_wide else "", "search", "Ctrl K" if is_wide else "")
+
+    def _show_past_incident(self, story: IncidentStory, environment: str, *, is_wide: bool) -> None:
+        view = self._view
+        # An opened recording can be of another cluster than the live one.
+        live = None if opened_recording(view.source, view.live) else view.live
+        when = "in a recording" if live is None else _ago_text(live.now_ns() - story.span_ns[1])
+        self.time.show_parts(f"Past incident{'' if live is None else ','} {when}" if is_wide else when, "")
+        self.live.show_parts("" if live is None else f"Now: {assess(live.state, live.now_ns()).level.value}", "")
+        self.pause.show_parts("Close recording" if view.live is None else "Go live", "", "" if live is None else "Esc")
+        self.badge.show_text(environment, view.theme.on_accent, view.theme.accent_fill)
 
     def _show_actions(self, health: ClusterHealth, problem: ConnectionProblem | None) -> None:
         is_live = not self._view.is_replay
@@ -200,13 +233,12 @@ class Header(QWidget):
             (self.turn_on, is_off),
             (self.wait, bool(wait)),
             (self.why, (is_wrong or is_unexplained) and not self.is_explained()),
-            (self.show_, is_wrong),
             (self.reconnect, is_lost and not needs_login),
             (self.sign_in, needs_login),
             *((button, self._is_demo) for button in self._demo_buttons),
         ):
-            if button.isHidden() is is_offered:
-                button.setVisible(is_offered)
+            if button.isHidden() is (is_offered and not self._view.is_past_incident):
+                button.setHidden(not button.isHidden())
                 self._place()
 
     def _apply_colours(self) -> None:
@@ -214,17 +246,17 @@ class Header(QWidget):
         is_plain = band.fill == theme.background
         ink = theme.text_secondary if is_plain else band.quiet
         self.wait.set_colours(ink, band.quiet, band.strong)
-        bar = (theme.on_accent,) * 3 if self._view.is_replay else (ink, band.quiet, band.strong)
+        bar = (theme.on_accent,) * 3 if self._is_past else (ink, band.quiet, band.strong)
         for button in self._bar.findChildren(FlatButton):
-            if button is self.pause and self._view.is_replay:
+            if button is self.pause and self._is_past:
                 button.set_colours(theme.accent_fill, theme.accent_fill, theme.accent, theme.on_accent)
             elif button is self.subscriptions and button.text():
                 button.set_colours(theme.text if is_plain else band.text, ink, theme.accent, band.button)
             elif button is not self.cluster:
                 button.set_colours(*bar)
-        name = theme.on_accent if self._view.is_replay else theme.text if is_plain else band.text
+        name = theme.on_accent if self._is_past else theme.text if is_plain else band.text
         self.cluster.set_colours(name, band.quiet, theme.accent)
-        for button in (self.turn_on, self.why, self.show_, self.reconnect, self.sign_in):
+        for button in (self.turn_on, self.why, self.reconnect, self.sign_in):
             button.set_colours(theme.text if is_plain else band.text, band.quiet, theme.accent, band.button)
         if self._demo_buttons:
             other, main = self._demo_buttons
@@ -239,7 +271,7 @@ class Header(QWidget):
         """Follow the size of the window."""
         super().resizeEvent(event)
         measures = measures_for(self.window().width())
-        self.setFixedHeight(measures.header)
+        self._fit_height()
         self._bar.setFixedHeight(measures.top_bar)
         self._bar.setFixedWidth(self.width())
         self._show_bar()
@@ -262,8 +294,10 @@ class Header(QWidget):
         painter = QPainter(self)
         theme, band, measures = self._view.theme, self._band, measures_for(self.window().width())
         painter.fillRect(self.rect(), band.fill)
-        if self._view.is_replay:
+        if self._is_past:
             painter.fillRect(QRectF(0, 0, self.width(), measures.top_bar), theme.accent_fill)
+        if self._view.is_past_incident:
+            return
         headline = self.headline
         size = measures.headline
         font = ui_font(size, QFont.Weight.Medium)
@@ -304,7 +338,7 @@ class Header(QWidget):
     def _build(self) -> None:
         self._room = 0
         self._bar = QWidget(self)
-        row = QHBoxLayout(self._bar)
+        row = self._row = QHBoxLayout(self._bar)
         row.setContentsMargins(MARGIN - PADDING, 0, MARGIN - PADDING, 0)
         self.cluster.set_font_size(BODY, QFont.Weight.DemiBold)
         row.addWidget(self.cluster)
@@ -322,11 +356,9 @@ class Header(QWidget):
             button.set_font_size(BODY, QFont.Weight.Medium)
         for text in (self.wait, self.time):
             text.setEnabled(False)
-        self.pause.setAccessibleName("Pause the view")
         self.search.setAccessibleName("Search")
         self.turn_on.clicked.connect(lambda: self._view.subscribe({Topic.STATUS}))
         self.why.clicked.connect(self.why_requested)
-        self.show_.clicked.connect(self.show_requested)
         self.reconnect.clicked.connect(self.reconnect_requested)
         self.sign_in.clicked.connect(self.sign_in_requested)
         self.setFixedHeight(measures_for(0).header)
@@ -377,6 +409,14 @@ def headline_of(state: ClusterState, health: ClusterHealth, problem: ConnectionP
         sentence += " Latency is not monitored."
     names = short_names(state.members)
     return Headline(names.shorten(health.headline), duration, names.shorten(sentence))
+
+
+def _ago_text(age_ns: int) -> str:
+    """Return `6 hours ago`, in the largest whole unit."""
+    for unit, minutes in (("day", 24 * 60), ("hour", 60), ("minute", 1)):
+        if (count := age_ns // (minutes * _MINUTE_NS)) > 0:
+            return f"{plural(count, unit)} ago"
+    return "just now"
 
 
 def _wait_text(problem: ConnectionProblem, now_ns: int) -> str:

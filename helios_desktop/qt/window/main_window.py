@@ -3,7 +3,6 @@
 import asyncio
 from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
-from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -24,7 +23,7 @@ from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.saved_clusters import SavedClusterError
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.monitor.cluster_source import ClusterSource
+from helios_desktop.core.monitor.cluster_source import ClusterSource, opened_recording
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.replay import Replay
@@ -34,7 +33,13 @@ from helios_desktop.qt.alerts.alerting import ClusterAlert
 from helios_desktop.qt.clusters.open_clusters import ClusterMenu, Rail
 from helios_desktop.qt.commands.actions import Action, ActionContext
 from helios_desktop.qt.commands.command_controller import CommandController
-from helios_desktop.qt.commands.palette_entries import Source, cluster_entries, node_entries, note_entries
+from helios_desktop.qt.commands.palette_entries import (
+    Source,
+    cluster_entries,
+    incident_entries,
+    node_entries,
+    note_entries,
+)
 from helios_desktop.qt.connect.connect_controller import ConnectController, ConnectionActions
 from helios_desktop.qt.history.history_controller import HistoryController
 from helios_desktop.qt.history.replay_controller import dropped_recording
@@ -47,6 +52,7 @@ from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.actions import window_actions
 from helios_desktop.qt.window.all_clusters import AllClusters
 from helios_desktop.qt.window.appearance import Appearance
+from helios_desktop.qt.window.incident_controller import IncidentController
 from helios_desktop.qt.window.layout import MINIMUM, restore_geometry, save_geometry, tab_stops, window_title
 from helios_desktop.qt.window.panels import Panels
 from helios_desktop.qt.window.start_controller import StartController
@@ -127,6 +133,9 @@ class MainWindow(QMainWindow):
             say=self.say,
             saved=self._start_controller.add_recording,
         )
+        self.incidents = IncidentController(
+            self.view, self.panels, self.history_controller.replay_controller, self._tasks, self.go_live
+        )
         self.command_controller = CommandController(
             self,
             settings,
@@ -191,7 +200,7 @@ class MainWindow(QMainWindow):
         self._show_title()
 
     def go_to_alert(self, alert: ClusterAlert) -> None:
-        """Show the cluster of an alert, and its event."""
+        """Show the cluster of an alert, and its incident or event."""
         if alert.event is None:
             self.show_cluster(alert.opened)
         else:
@@ -199,10 +208,7 @@ class MainWindow(QMainWindow):
 
     def show_incident(self, incident: Incident) -> None:
         """Show an incident of the shown cluster or recording. Parts of the window emit `view.incident_requested`."""
-        if incident.until_ns is not None:
-            self.history_controller.replay_controller.seek(incident.until_ns)
-        self.view.set_incident(incident)
-        self.panels.show_why()
+        self.incidents.show(incident)
 
     def show_cluster(self, opened: OpenCluster) -> None:
         """Show one of the open clusters."""
@@ -211,8 +217,14 @@ class MainWindow(QMainWindow):
 
     def _go_to_event(self, opened: OpenCluster, number: int) -> None:
         self.show_cluster(opened)
-        if self._live is opened.monitor:
-            self.go_live()
+        live = self._live
+        if live is None or live is not opened.monitor:
+            return
+        self.go_live()
+        body = live.log[number].body if live.log.first <= number < live.log.end else None
+        if isinstance(body, Incident):
+            self.show_incident(body)
+        else:
             self.pause()
             self.panels.seek(number)
 
@@ -327,6 +339,7 @@ class MainWindow(QMainWindow):
 
     def go_live(self) -> None:
         """Return to the present from a pause or a replay, also from one that is being opened."""
+        self.incidents.leave_past()
         self.history_controller.replay_controller.forget()
         if self.history_controller.replay is not None:
             self._show(self._live)
@@ -379,10 +392,15 @@ class MainWindow(QMainWindow):
         self.hide()
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
-        """Enter presses the button with the focus, and Escape closes the side panel, if nothing else used the key."""
+        """Enter presses the button with the focus, and Escape goes back one step, if nothing else used the key."""
         focused = QApplication.focusWidget()
         if event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter) and isinstance(focused, QAbstractButton):
             focused.click()
+        elif event.key() == Qt.Key.Key_Escape and self.view.is_past_incident:
+            if opened_recording(self._shown, self._live) is None:
+                self.go_live()
+            else:
+                self.incidents.leave_past()  # a key that is pressed so often must not close a file
         elif event.key() == Qt.Key.Key_Escape and not self.panels.side.isHidden():
             self.panels.side.close_page()
         else:
@@ -474,6 +492,7 @@ class MainWindow(QMainWindow):
         self.settings_controller.names_for = self._names_for
         self._host.settings.saved_clusters_changed.connect(self._list_saved_clusters)
         self.view.incident_requested.connect(self.show_incident)
+        self.history_controller.history.incidents = self.panels.timeline.incidents.known
         header = self.panels.header
         header.pause.clicked.connect(
             lambda: self.go_live() if self.view.is_paused or self.view.is_replay else self.pause()
@@ -483,7 +502,6 @@ class MainWindow(QMainWindow):
         header.search.clicked.connect(self.command_controller.palette.open)
         header.reconnect_requested.connect(self._connection_actions.reconnect)
         header.sign_in_requested.connect(self._connection_actions.sign_in)
-        header.show_requested.connect(partial(self.panels.timeline.jump_to_problem, 0))
         header.cluster.clicked.connect(self._open_menu)
         self.commands.explain(self.panels.timeline.header.search, "timeline.find")
         self.panels.banner.reconnect_requested.connect(self._connection_actions.reconnect)
@@ -508,6 +526,7 @@ class MainWindow(QMainWindow):
         self.panels.timeline.pause_requested.connect(self.pause)
         self.panels.timeline.live_requested.connect(self.go_live)
         self.panels.add_actions(self.commands)
+        self.pacer.add(self.panels, self.incidents.refresh)
         self.panels.add_to_pacer(self.pacer)
         # The history bar decides whether it is shown, and reads the bookmarks also while it is hidden.
         self.pacer.add(self.panels, self.history_controller.history.refresh)
@@ -544,6 +563,9 @@ class MainWindow(QMainWindow):
                 self._connect_controller.open_saved,
             ),
             lambda: node_entries(self._shown, self.view.open_node, self.panels.timeline.show_only_node),
+            lambda: incident_entries(
+                self.panels.timeline.incidents.known(), self.show_incident, self.view.names.shorten, self.view.times
+            ),
             lambda: note_entries(
                 self.history_controller.history.notes, self.history_controller.go_to_note, self.appearance.times
             ),

@@ -15,7 +15,7 @@ from helios_desktop.qt.graphs.graph_list import GraphList, graph_menu
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.time_range import RangeMenu
 from helios_desktop.qt.inspector.event_details import EventDetails
-from helios_desktop.qt.inspector.health_details import HealthDetails
+from helios_desktop.qt.inspector.incident_details import IncidentDetails
 from helios_desktop.qt.inspector.node_details import NodeDetails
 from helios_desktop.qt.pacer import Pacer
 from helios_desktop.qt.style.measures import MARGIN, WIDE_PX, measures_for
@@ -25,6 +25,7 @@ from helios_desktop.qt.widgets.flat_button import FlatButton
 from helios_desktop.qt.window.banner import Banner
 from helios_desktop.qt.window.demo_panel import DemoPanel
 from helios_desktop.qt.window.header import Header
+from helios_desktop.qt.window.incident_title import IncidentTitle
 from helios_desktop.qt.window.layout import graph_list_width, share_height
 from helios_desktop.qt.window.node_tiles import NodeTiles
 from helios_desktop.qt.window.side_panel import SidePanel
@@ -36,6 +37,8 @@ class Panels(QWidget):
 
     seek_requested = Signal(object)
     """The user selected the event with this number. A replay jumps to its time."""
+    why_requested = Signal()
+    """The user asked why the cluster is as it is, or for the panel of the past incident."""
 
     def __init__(self, view: ViewContext, settings: QSettings, tasks: Tasks) -> None:
         super().__init__()
@@ -44,7 +47,8 @@ class Panels(QWidget):
         self.header = Header(view)
         self.banner = Banner(view)
         self.nodes = NodeTiles(view)
-        self.why = HealthDetails(view, tasks)
+        self.title = IncidentTitle(view)
+        self.why = IncidentDetails(view, tasks)
         self.node = NodeDetails(view, tasks)
         self.charts = GraphsPanel(view, settings)
         self.graph_actions = GraphActions(self.charts)
@@ -94,12 +98,16 @@ class Panels(QWidget):
     def seek(self, number: int) -> None:
         """Select this event everywhere, and go to its time in a replay."""
         self.choose(number)
-        self.seek_requested.emit(number)
+        self._request_seek(number)
 
     def _seek_listed(self, number: int) -> None:
         # The timeline has it selected already, possibly below its incident.
         self.choose(number, also_in_timeline=False)
-        self.seek_requested.emit(number)
+        self._request_seek(number)
+
+    def _request_seek(self, number: int) -> None:
+        if not self._view.is_past_incident:  # it is a period, and stays while the user reads its events
+            self.seek_requested.emit(number)
 
     def _inspect(self, number: int) -> None:
         self._seek_listed(number)
@@ -110,7 +118,7 @@ class Panels(QWidget):
         """Add the buttons below the explanation of the health and below the details of an event."""
         for page in (self.why, self.inspector):
             page.add_action("Create report…", commands["recording.report"])
-            page.add_button("Copy", page.copy_text)
+            page.add_button("Copy as text", page.copy_text)
             page.add_action("Bookmark", commands["notes.bookmark"])
 
     def show_jump(self) -> None:
@@ -121,6 +129,8 @@ class Panels(QWidget):
     def _show_connection(self) -> None:
         """Open the node with the worst connection; the leader if all are good."""
         view = self._view
+        if view.is_past_incident:
+            return  # the button is about the present, and the nodes of the view are not
         connections = connection_summary(view.state, view.now_ns)
         worst = None if connections.level is Health.HEALTHY else connections.worst
         node = (worst and worst.node) or view.health.leader or next(iter(view.state.nodes), None)
@@ -129,8 +139,14 @@ class Panels(QWidget):
 
     def show_why(self) -> None:
         """Open the explanation of the health in the side panel."""
-        self.side.open("why")
+        self.why_requested.emit()
         self.header.refresh()
+
+    def _show_incident(self) -> None:
+        self.timeline.refresh()
+        if self.nodes.isHidden() is not self._view.is_past_incident:
+            self.nodes.setHidden(self._view.is_past_incident)
+            self._share_height()
 
     def close_files(self) -> None:
         """Close the files from which events are read."""
@@ -182,8 +198,9 @@ class Panels(QWidget):
         self.side.fit_to_window(width)
         is_wide = width >= WIDE_PX
         self._arrange(is_wide=is_wide)
+        top = self.title if self._view.is_past_incident else self.nodes
         self._place_graph_list(width)
-        room = self.height() - 10 - self.nodes.height() - 14 - self.charts.lanes_px - 10
+        room = self.height() - 10 - top.height() - 14 - self.charts.lanes_px - 10
         has_history = self._history is not None and not self._history.isHidden()
         heights = share_height(room, self.charts.wanted_graphs, measures, is_beside=is_wide, has_history=has_history)
         self.charts.set_heights(heights.graphs, heights.graph)
@@ -235,6 +252,7 @@ class Panels(QWidget):
         column = QVBoxLayout(self._main)
         column.setContentsMargins(0, 10, 0, 0)
         column.setSpacing(0)
+        column.addWidget(self.title)
         column.addWidget(self.nodes)
         column.addSpacing(14)
         self._graphs.setContentsMargins(MARGIN, 0, MARGIN, 0)
@@ -255,6 +273,7 @@ class Panels(QWidget):
         view.node_changed.connect(self._show_node)
         self.side.installEventFilter(self)
         self.timeline.header.more_graphs.clicked.connect(self._open_graph_menu)
+        view.incident_changed.connect(self._show_incident)
         self.side.closed.connect(self._side_closed)
         self.faults.clicked.connect(lambda: self.side.toggle("demo"))
         self.header.why_requested.connect(self.show_why)

@@ -83,7 +83,8 @@ class SidePanel(QWidget):
         if not self.isHidden() and isinstance(page, Page):
             page.refresh()
             show_text(self.title, page.title)
-            self.title.setFont(ui_font(measures_for(self.window().width()).title, QFont.Weight.DemiBold))
+            weight = QFont.Weight.Normal if self.is_open("why") else QFont.Weight.DemiBold  # a whole sentence
+            self.title.setFont(ui_font(measures_for(self.window().width()).title, weight))
             theme = self._view.theme
             tint(self.title, theme.text)
             self.close_.set_colours(theme.text_secondary, theme.text_tertiary, theme.accent)
@@ -107,8 +108,8 @@ class SidePanel(QWidget):
         self.fit_to_window(self.window().width())
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
-        """Escape closes the panel."""
-        if event.key() == Qt.Key.Key_Escape:
+        """Escape closes the panel. On the story of a past incident, the window takes it, to leave that."""
+        if event.key() == Qt.Key.Key_Escape and not (self._view.is_past_incident and self.is_open("why")):
             self.close_page()
         else:
             super().keyPressEvent(event)

@@ -70,7 +70,7 @@ async def desk(
     await program.fleet.end()
 
 
-async def test_a_click_on_a_notification_brings_a_window_to_the_event(desk: Desk, live: Story, until: Until) -> None:
+async def test_a_click_on_a_notification_brings_a_window_to_the_incident(desk: Desk, live: Story, until: Until) -> None:
     window, host = desk.host.window, desk.host
     opened = desk.open(live)
     other = desk.open(Story(name="Staging"))
@@ -81,8 +81,8 @@ async def test_a_click_on_a_notification_brings_a_window_to_the_event(desk: Desk
     assert window.panels.header.bell.accessibleName() == "1 open alert"
     desk.telling.tray.message_clicked.emit((opened, "incident", "node1"))
     assert window.live is live.monitor
-    assert window.panels.inspector.shown is not None
-    assert window.panels.inspector.shown.type == "incident"
+    assert window.view.incident == live.monitor.state.open_incidents[0]
+    assert window.panels.side.is_open("why")
     recover(live)
     assert window.windowTitle() == "Demo [DEMO] · Helios"
 

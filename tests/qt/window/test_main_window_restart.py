@@ -28,7 +28,7 @@ async def test_window_is_as_it_was_after_any_sequence_of_steps(
         lambda window: window.commands["window.full"].trigger(),
         lambda window: window.panels.charts.toggle(rng.choice(["latency", "commit_rate", "term"])),
         lambda window: window.panels.charts.range.follow(rng.choice([300, 3_600])),
-        lambda window: window.panels.side.open("why"),
+        lambda window: window.panels.show_why(),
     ]
     for _start in range(5):
         window = MainWindow(host, qapp, settings, theme=DARK)

@@ -60,7 +60,7 @@ async def test_next_incident_has_the_focus_so_that_enter_opens_it(window: MainWi
 async def test_focus_returns_to_the_timeline_when_the_panel_closes(window: MainWindow, until: Until) -> None:
     side, incidents = window.panels.side, window.panels.timeline.incident_list
     window.activateWindow()
-    side.open("why")
+    side.open("inspector")
     side.close_.setFocus()
     await until(side.close_.hasFocus)
     QTest.keyClick(side.close_, Qt.Key.Key_Escape)
@@ -69,7 +69,7 @@ async def test_focus_returns_to_the_timeline_when_the_panel_closes(window: MainW
 
 async def test_why_opens_by_its_key_and_closes_by_the_same(window: MainWindow) -> None:
     window.commands["verdict.why"].trigger()
-    assert window.panels.side.title.text() == "Healthy"
+    assert window.panels.side.title.text() == "Why the cluster is healthy"
     window.commands["verdict.why"].trigger()
     assert window.panels.side.isHidden()
 
@@ -82,7 +82,7 @@ async def test_why_is_not_offered_while_it_is_open(window: MainWindow, live: Sto
     window.pacer.refresh()
     header, side = window.panels.header, window.panels.side
     header.why.click()
-    assert (side.title.text(), header.why.isHidden()) == ("node3 is stopped", True)
+    assert (side.is_open("why"), header.why.isHidden()) == (True, True)
     # The text can have the focus, and leaves letters to the window.
     side.setFocus()
     assert not is_taken("W", window.panels.why.text)
@@ -102,7 +102,7 @@ async def test_other_faults_open_the_drawer(window: MainWindow) -> None:
 
 async def test_width_is_dragged_and_kept(window: MainWindow, settings: QSettings) -> None:
     side = window.panels.side
-    side.open("why")
+    side.open("inspector")
     before = side.width()
     edge = side.childAt(QPoint(1, 300))
     assert isinstance(edge, QWidget)
@@ -111,7 +111,7 @@ async def test_width_is_dragged_and_kept(window: MainWindow, settings: QSettings
     assert side.width() < before
     width = side.width()
     side.open("demo")
-    side.open("why")
+    side.open("inspector")
     assert (side.width(), settings.value("inspector/width", 0, int)) == (width, width)
 
 
@@ -125,13 +125,13 @@ async def test_escape_closes_the_panel_wherever_the_focus_is(window: MainWindow)
 async def test_panel_takes_the_place_of_the_graphs_in_a_narrow_window(window: MainWindow, until: Until) -> None:
     panels = window.panels
     window.resize(640, 480)
-    for page in ("why", "demo"):
+    for page in ("inspector", "demo"):
         panels.side.open(page)
         await until(lambda: panels.side.width() == panels.width())
         assert not panels.timeline.isVisible()
     panels.side.close_page()
     assert panels.timeline.isVisible()
-    panels.side.open("why")
+    panels.side.open("inspector")
     window.resize(1024, 600)
     await until(lambda: panels.side.geometry().right() == panels.width() - 1)
     assert panels.timeline.isVisible()

@@ -11,6 +11,7 @@ from PySide6.QtWidgets import QWidget
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.alert import Alert, AlertKind
 from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address import Address
@@ -41,6 +42,7 @@ from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.window.all_clusters import AllClusters
 from helios_desktop.qt.window.banner import Banner
 from helios_desktop.qt.window.header import Header
+from helios_desktop.qt.window.incident_title import IncidentTitle
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.window.node_tiles import NodeTiles
 from helios_desktop.qt.window.side_panel import SidePanel
@@ -126,6 +128,27 @@ def _sized(width: int, height: int) -> Find:
         stage.window.resize(width, height)
         await stage.settle()
         return stage.window
+
+    return find
+
+
+async def _why(stage: Stage) -> QWidget:
+    stage.window.panels.show_why()
+    return stage.window.panels.side
+
+
+def _past_incident(part: Callable[[Stage], QWidget]) -> Find:
+    """A part of the window, while it shows the first incident that is over."""
+
+    async def find(stage: Stage) -> QWidget:
+        view = stage.window.view
+        assert view.source is not None
+        log = view.source.log
+        bodies = (log[number].body for number in range(log.first, log.end))
+        stage.window.show_incident(next(one for one in bodies if isinstance(one, Incident) and one.until_ns))
+        await until(lambda: view.is_replay)
+        await stage.settle()
+        return part(stage)
 
     return find
 
@@ -273,7 +296,15 @@ SHOWN: Final = (
     Panel(PANELS, "Nodes", NodeTiles, _of(lambda stage: stage.window.panels.nodes)),
     Panel(PANELS, "Graphs", GraphsPanel, _of(lambda stage: stage.window.panels.charts)),
     Panel(PANELS, "Timeline", TimelinePanel, _of(lambda stage: stage.window.panels.timeline)),
-    Panel(PANELS, "Why?", SidePanel, _side("why"), ALL - {"empty"}),
+    Panel(PANELS, "Why?", SidePanel, _why, ALL - {"empty"}),
+    Panel(FRAME, "Past incident", MainWindow, _past_incident(lambda stage: stage.window), frozenset({"live"})),
+    Panel(
+        PANELS,
+        "Title of a past incident",
+        IncidentTitle,
+        _past_incident(lambda stage: stage.window.panels.title),
+        frozenset({"live", "long", "scripts"}),
+    ),
     Panel(PANELS, "Node", SidePanel, _node, ALL - {"empty", "loading"}),
     Panel(PANELS, "Event", SidePanel, _side("inspector"), ALL - {"empty"}),
     Panel(PANELS, "Faults", SidePanel, _side("demo"), frozenset({"demo"})),

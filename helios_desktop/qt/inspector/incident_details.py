@@ -1,0 +1,203 @@
+"""Explains an incident, open or over: why, what it meant for writes, its timeline, the evidence, and what to do."""
+
+import asyncio
+import re
+from collections.abc import Iterator, Sequence
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+from PySide6.QtGui import QGuiApplication, QImage
+
+from helios_desktop.core.cluster.advice import cluster_steps
+from helios_desktop.core.cluster.connectivity import peer_links
+from helios_desktop.core.cluster.health import Health
+from helios_desktop.core.cluster.incident_story import EvidenceLine, IncidentStory
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.journal.errors import FAILURES
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.model.formatting import clock_style, plain_numbers, time_text
+from helios_desktop.core.recordings.state_at import EmptyError, state_then
+from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.core.system.threads import in_thread
+from helios_desktop.qt.inspector.connectivity_drawing import draw_connectivity
+from helios_desktop.qt.inspector.details_page import (
+    DetailLine,
+    DetailsPage,
+    cited,
+    lines,
+    numbered,
+    paragraph,
+    section,
+    short_time,
+    steps,
+)
+from helios_desktop.qt.style.measures import MARGIN
+from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.wording.connection_text import node_name_of
+
+MAX_REASONS: Final = 16
+"""The most severe reasons come first, so a large cluster loses only the least important ones."""
+_SHARES: Final = (0.5, 0.75, 0.9, 0.25)
+"""Where in a past incident to look for links that failed. Near its ends, the reports may not show them."""
+
+
+class IncidentDetails(DetailsPage):
+    """Prints the story of the view. Without one, it lists the reports from which the health follows.
+
+    It does not repeat what the headline or the title of a past incident says.
+    """
+
+    def __init__(self, view: ViewContext, tasks: Tasks) -> None:
+        super().__init__(view)
+        self._tasks = tasks
+        self._picture = QImage()
+        self._picture_number = 0
+        self._during: ClusterState | None = None
+        self._loaded: tuple[Path, tuple[int, int]] | None = None
+        self._loading: asyncio.Task[None] | None = None
+        self.followed.connect(self._open_other)
+        view.story_changed.connect(self.redraw)
+
+    def make_body(self) -> str:
+        """Return the sections."""
+        view, story = self._view, self._view.story
+        self.text.setAccessibleDescription("")
+        subject = "" if story is None else str(story.incident.key)
+        if subject != self.subject:
+            self.subject, self.opened = subject, ""
+        if story is None:
+            return self._present()
+        short = view.names.shorten
+        is_open = not view.is_past_incident and story.incident.until_ns is None
+        self.title = short(_without_repeats(story.why, view.health.detail if is_open else "") or story.title)
+        # The headline is about the present, and only about what matters most.
+        is_named = view.is_past_incident or (is_open and story.title == view.health.headline)
+        marks = [
+            DetailLine(time_text(mark.at_ns, story.zone), short(mark.what), short(mark.more)) for mark in story.marks
+        ]
+        # The band says whether writes work now. The panel adds for how long they did not.
+        is_said = is_open and story.incident.outage is None and not story.incident.slow_s
+        return "".join(
+            (
+                "" if is_named else section(short(f"{story.title} {story.duration}"), paragraph("", story.period)),
+                section("Impact on writes", "" if is_said else cited(*map(short, story.impact))),
+                self._connectivity(story, is_open=is_open),
+                section("Timeline", numbered(marks)),
+                section("Evidence", *self._evidence(story.evidence)),
+                section("What to do", steps(story.steps, short)),
+                "" if view.is_past_incident else self._others(story) + self._blind_spot(),
+            )
+        )
+
+    def copy_text(self) -> None:
+        """Copy the story with full names, or the health with its reports."""
+        view = self._view
+        text = f"{view.health.text}\n{self.text.plain_text}" if view.story is None else view.story.text
+        QGuiApplication.clipboard().setText(plain_numbers(text))
+
+    def _present(self) -> str:
+        view = self._view
+        level = view.health.level
+        self.title = f"Why the {'health' if level is Health.UNKNOWN else 'cluster'} is {level.value}"
+        advice = [] if level is Health.HEALTHY or view.is_replay else cluster_steps(view.state, self.clock_text)
+        return "".join(
+            (
+                section("What to do", steps(advice, view.names.shorten)),
+                self._others(None),
+                self._blind_spot(),
+                section("Evidence", *self._evidence(list(self._reports()))),
+            )
+        )
+
+    def _reports(self) -> Iterator[EvidenceLine]:
+        view = self._view
+        for reason in view.health.reasons[:MAX_REASONS]:
+            texts = ("", reason.text) if reason.level is Health.HEALTHY else (reason.text, "")
+            if (message := reason.evidence) is None:
+                yield EvidenceLine(*texts)
+            else:
+                at = short_time(message.received_ns, view.now_ns, view.times)
+                yield EvidenceLine(*texts, f"{node_name_of(message.observer, view.state)}, {at}", message)
+
+    def _evidence(self, evidence: Sequence[EvidenceLine]) -> Iterator[str]:
+        short = self._view.names.shorten
+        for number, line in enumerate(evidence):
+            link, below = ("", "") if line.message is None else self.message(f"{number}", line.message.text)
+            yield cited(short(line.what), short(line.more), short(line.source), link) + below
+
+    def _blind_spot(self) -> str:
+        text = self._view.names.shorten(self._view.health.blind_spot)
+        return section("What cannot be seen", paragraph("", text) if text else "")
+
+    def _others(self, story: IncidentStory | None) -> str:
+        view = self._view
+        found = [
+            DetailLine(self.clock_text(one.since_ns), view.names.shorten(one.sentence), link=f"incident:{place}")
+            for place, one in enumerate(view.state.open_incidents)
+            if story is None or one.key != story.incident.key
+        ]
+        return section("Open incidents" if story is None else "Other open incidents", lines(found))
+
+    def _open_other(self, link: str) -> None:
+        place, incidents = int(link.removeprefix("incident:")), self._view.state.open_incidents
+        if place < len(incidents):
+            self._view.incident_requested.emit(incidents[place])
+
+    # Connectivity
+
+    def _connectivity(self, story: IncidentStory, *, is_open: bool) -> str:
+        if not story.is_about_network:
+            return ""
+        view = self._view
+        state = view.state if is_open else self._state_during(story)
+        if state is None or not _has_failed_link(state):
+            return ""  # the links that work would say that all is well
+        width, links = max(200, self.text.viewport().width() - 2 * MARGIN), peer_links(state)
+        image = draw_connectivity(links, state.health, view.theme, width, self.devicePixelRatioF())
+        if image is None:
+            return ""
+        self.text.setAccessibleDescription(" ".join(link.text for link in links))
+        if image != self._picture:
+            # Under another name, so that the text is laid out again.
+            self._picture, self._picture_number = image, self._picture_number + 1
+        name, size = f"connectivity{self._picture_number}", image.deviceIndependentSize().toSize()
+        self.text.images = {name: image}
+        return section(
+            "Connectivity" if is_open else f"Connectivity at {time_text(state.now_ns, clock_style(view.times))}",
+            f'<div class="picture"><img src="{name}" width="{size.width()}" height="{size.height()}"></div>',
+        )
+
+    def _state_during(self, story: IncidentStory) -> ClusterState | None:
+        """Return a state in which links failed, once it has been read from the recording."""
+        source = self._view.source
+        wanted = None if source is None or source.history is None else (source.history, story.span_ns)
+        if wanted != self._loaded:
+            self._loaded, self._during = wanted, None
+            if self._loading is not None:
+                self._loading.cancel()
+            self._loading = None if wanted is None else self._tasks.start(self._load(*wanted))
+        return self._during
+
+    async def _load(self, path: Path, span_ns: tuple[int, int]) -> None:
+        self._during = await in_thread(partial(_read_state, path, *span_ns))
+        self.redraw()
+
+
+def _without_repeats(text: str, said: str) -> str:
+    """Return the first sentence of a text, and the others unless `said` has their first words."""
+    first, *others = re.split(r"(?<=\.) ", text)
+    return " ".join([first, *(one for one in others if " ".join(one.split()[:3]) not in said)])
+
+
+def _has_failed_link(state: ClusterState) -> bool:
+    return not all(link.works for link in peer_links(state))
+
+
+def _read_state(path: Path, since_ns: int, until_ns: int) -> ClusterState | None:
+    try:
+        with JournalReader(path) as reader:
+            states = (state_then(reader, since_ns + round(share * (until_ns - since_ns))) for share in _SHARES)
+            return next((one for one in states if since_ns <= one.now_ns <= until_ns and _has_failed_link(one)), None)
+    except (*FAILURES, EmptyError):
+        return None

@@ -1,0 +1,206 @@
+"""Shows one incident: an open one in the live view, and one that is over in a replay of its time."""
+
+import asyncio
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.health import Health
+from helios_desktop.core.cluster.incident_story import IncidentStory, incident_story
+from helios_desktop.core.journal.errors import FAILURES
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.journal.search import Search
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.formatting import clock_style
+from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.incident_list import INCIDENT_TYPES, incident_rows
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.monitor.cluster_source import opened_recording
+from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.core.system.threads import in_thread
+from helios_desktop.qt.graphs.graph import IncidentFocus
+from helios_desktop.qt.history.replay_controller import ReplayController
+from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.window.panels import Panels
+
+_MAX_EVENTS: Final = 2_000
+"""So many events about incidents are searched for the end of one."""
+
+
+class IncidentController:
+    """Decides which story the view has. Call `refresh` whenever the state may have changed.
+
+    go_live: makes the window show the present of the live cluster
+    """
+
+    def __init__(
+        self, view: ViewContext, panels: Panels, replays: ReplayController, tasks: Tasks, go_live: Callable[[], None]
+    ) -> None:
+        self._view, self._panels, self._replays, self._tasks, self._go_live = view, panels, replays, tasks, go_live
+        self._incident: Incident | None = None
+        self._last_ns: int | None = None
+        self._is_past = False
+        self._follows_health = False
+        self._path: Path | None = None
+        self._focus: IncidentFocus | None = None
+        self._finding: asyncio.Task[None] | None = None
+        self._refreshed: tuple[object, ...] = ()
+        replays.leaves_visit = self.leave_past
+        view.source_changed.connect(self._source_changed)
+        view.appearance_changed.connect(self._update)
+        panels.side.closed.connect(self._panel_closed)
+        panels.why_requested.connect(self.explain)
+
+    def show(self, incident: Incident) -> None:
+        """Show an incident of the shown cluster or recording. It can be from any of its events."""
+        view, source = self._view, self._view.source
+        if source is None:
+            return
+        self._stop_finding()
+        live = None if opened_recording(source, view.live) else view.live
+        if live is not None and any(one.key == incident.key for one in live.state.open_incidents):
+            self._go_live()
+            self._open(incident)
+        elif (latest := self._latest(incident)).until_ns is not None or source.history is None:
+            self._show_past(latest, None)
+        else:
+            self._finding = self._tasks.start(self._find_end(source.history, latest))
+
+    def explain(self) -> None:
+        """Open the panel. Unless a past incident is shown, it follows whatever the headline is about."""
+        if self._is_past:
+            self._panels.side.open("why")
+        else:
+            self._open(None)
+
+    def leave_past(self) -> None:
+        """Stop showing an incident that is over. The user's own graphs come back."""
+        self._stop_finding()
+        if self._is_past:
+            self._leave()
+
+    def _leave(self) -> None:
+        if self._incident is None and not self._follows_health:
+            return
+        self._incident, self._is_past, self._follows_health = None, False, False
+        if self._panels.side.is_open("why"):
+            self._panels.side.close_page()
+        self._update()
+
+    def refresh(self) -> None:
+        """Follow an incident that is open."""
+        view = self._view
+        if self._is_past or (self._incident is None and not self._follows_health):
+            return
+        seen = view.now_ns // NS, view.health.headline
+        if not self._panels.side.is_open("why"):
+            self._leave()
+        elif seen != self._refreshed:
+            self._refreshed = seen
+            self._update()
+
+    def _open(self, incident: Incident | None, last_ns: int | None = None, *, is_past: bool = False) -> None:
+        source = self._view.source
+        self._incident, self._last_ns, self._is_past = incident, last_ns, is_past
+        self._follows_health = incident is None
+        self._path = None if source is None else source.history
+        self._view.open_node(None)
+        self._update()
+        self._panels.side.open("why")
+
+    def _show_past(self, incident: Incident, last_ns: int | None) -> None:
+        self._open(incident, last_ns, is_past=True)
+        if (story := self._view.story) is not None:
+            # After an end that was not recorded, there is nothing to replay.
+            self._replays.visit(story.range_ns[0], story.span_ns[1] if incident.until_ns is None else story.range_ns[1])
+
+    async def _find_end(self, path: Path, incident: Incident) -> None:
+        found = await in_thread(partial(_read_end, path, incident))
+        self._finding = None
+        self._show_past(*found)
+
+    def _stop_finding(self) -> None:
+        if self._finding is not None:
+            self._finding.cancel()
+            self._finding = None
+
+    def _source_changed(self) -> None:
+        source = self._view.source
+        self._stop_finding()
+        if self._is_past and self._view.is_replay and source is not None and source.history == self._path:
+            self._update()  # the replay of its time has opened
+        elif self._follows_health and source is not None:
+            self._update()
+        else:
+            self._leave()
+
+    def _panel_closed(self, _key: str) -> None:
+        if not self._is_past:
+            self._leave()
+
+    def _update(self) -> None:
+        view = self._view
+        if self._follows_health:
+            self._incident = self._behind_headline()
+        elif self._incident is not None and not self._is_past:
+            self._incident = self._latest(self._incident)
+        story = None
+        if self._incident is not None:
+            # A recording can stop while an incident is open, which says nothing about the present.
+            state = replace(view.state, open_incidents=()) if self._is_past else view.state
+            story = incident_story(self._incident, state, clock_style(view.times), self._last_ns)
+        view.show_story(story, is_past=self._is_past)
+        focus = None if story is None else self._focus_of(story)
+        if focus != self._focus:
+            before, self._focus, charts = self._focus, focus, self._panels.charts
+            if focus and before and charts.focus and focus.keys == before.keys and not self._is_past:
+                focus = focus._replace(keys=charts.focus.keys)  # the user may have added some
+            charts.show_incident(focus)
+        self._panels.side.refresh()
+
+    def _focus_of(self, story: IncidentStory) -> IncidentFocus:
+        range_ns = story.range_ns if self._is_past else None
+        return IncidentFocus(story.incident, range_ns, story.graphs, tuple(mark.at_ns for mark in story.marks))
+
+    def _behind_headline(self) -> Incident | None:
+        """Return the open incident of the most important problem, or of its cause."""
+        health = self._view.health
+        lasting = [one for one in self._view.state.open_incidents if one.back_ns is None]
+        for finding in health.findings:
+            if finding.level is not Health.HEALTHY and (same := [one for one in lasting if one.cause == finding.cause]):
+                return max(same, key=lambda one: len({*one.nodes} & {*finding.nodes}))
+        is_wrong = health.level in (Health.DEGRADED, Health.CRITICAL)
+        return max(lasting, key=lambda one: (one.severity, one.since_ns), default=None) if is_wrong else None
+
+    def _latest(self, incident: Incident) -> Incident:
+        """Return the last version of an incident that is in memory."""
+        source = self._view.source
+        if source is None:
+            return incident
+        if self._view.is_replay and incident.until_ns is not None:
+            return incident  # the replay may not have reached its end
+        numbers = source.log.select(_since(incident), source.log.first)
+        known = (*self._view.state.open_incidents, *(source.log[number].body for number in reversed(numbers)))
+        return next((one for one in known if isinstance(one, Incident) and one.key == incident.key), incident)
+
+
+def _since(incident: Incident) -> EventFilter:
+    return EventFilter(types=INCIDENT_TYPES, since_ns=incident.since_ns)
+
+
+def _read_end(path: Path, incident: Incident) -> tuple[Incident, int | None]:
+    """Return the last recorded version of an incident, and until when it lasted at least."""
+    try:
+        with JournalReader(path) as reader:
+            numbers = Search(reader, _since(incident)).newer(0, _MAX_EVENTS).numbers.tolist()
+            events = [event for number in numbers if (event := reader.event(number)) is not None]
+            # A run that was killed has no end of its own, but each one has a last observation.
+            lasts = (reader.observations(run.first_seq - 2, run.first_seq - 1) for run in reader.runs()[1:])
+            ends_ns = [*(one.received_ns for last in lasts for _seq, one in last), reader.extent().last_ns]
+    except FAILURES:
+        return incident, None  # the replay says why the file cannot be read
+    rows = incident_rows(events, [end_ns for end_ns in ends_ns if end_ns is not None])
+    return next(((row.incident, row.last_ns) for row in rows if row.incident.key == incident.key), (incident, None))

@@ -1,0 +1,156 @@
+"""*Why?* explains the health of the cluster: the cause, what to do, which nodes are connected, and the evidence."""
+
+from collections.abc import AsyncIterator, Callable
+
+import pytest
+from PySide6.QtCore import QSettings, Qt, QUrl
+from PySide6.QtGui import QGuiApplication
+from PySide6.QtWidgets import QApplication
+
+from helios_desktop.core.cluster.connectivity import peer_links
+from helios_desktop.core.cluster.rule import Step
+from helios_desktop.core.model.observation import Cause
+from helios_desktop.qt.inspector.connectivity_drawing import MAX_NODES, draw_connectivity
+from helios_desktop.qt.inspector.details_page import pretty, steps
+from helios_desktop.qt.inspector.incident_details import MAX_REASONS, IncidentDetails
+from helios_desktop.qt.style.theme import DARK, MONO_FAMILY
+from helios_desktop.qt.window.main_window import MainWindow
+from helios_gateway.simulation.engine.faults import Partition
+from tests.core.sources.etcd.polled import without_metrics
+from tests.qt.real_cluster import RealCluster
+from tests.qt.rings import Ring
+from tests.qt.scene import FakeHost, Story
+from tests.qt.simulated import SimulatedStory
+
+pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
+Explain = Callable[[Story], IncidentDetails]
+
+
+@pytest.fixture
+async def explain(qapp: QApplication, host: FakeHost, settings: QSettings) -> AsyncIterator[Explain]:
+    """Give a function that shows a cluster in a window, and returns the page that *Why?* opens."""
+    window = MainWindow(host, qapp, settings, theme=DARK)
+    window.show()
+
+    def open_page(story: Story) -> IncidentDetails:
+        window.show_monitor(story.monitor)
+        window.panels.show_why()
+        return window.panels.why
+
+    yield open_page
+    window.close()
+    await window.shut_down()
+    window.deleteLater()
+
+
+@pytest.fixture
+def cluster() -> RealCluster:
+    """Return three real gateways, one node of which has stopped."""
+    made = RealCluster()
+    made.open()
+    made.run(20)
+    made.down = frozenset({"node-2"})
+    made.lose("node-2", Cause.REFUSED)
+    made.run(17)
+    return made
+
+
+async def test_why_does_not_repeat_the_headline(explain: Explain, cluster: RealCluster) -> None:
+    page, health = explain(cluster.story), cluster.story.monitor.state.health
+    assert health.headline == "node-2 is probably stopped"
+    for said in (health.headline, "Impact on writes", "One more failure", "Connectivity"):
+        assert said not in f"{page.title} {page.text.plain_text}"
+
+
+async def test_what_to_do_is_concrete(explain: Explain, cluster: RealCluster) -> None:
+    page = explain(cluster.story)
+    text = page.text.plain_text
+    assert "Start node-2." in text
+    assert "Check the last lines of its log before 08:00:2" in text
+
+
+async def test_command_of_a_step_is_monospaced_and_can_be_selected_by_itself(explain: Explain, live: Story) -> None:
+    page = explain(live)
+    text, command = page.text, "etcdctl member remove '<b>&'"
+    text.show_body(steps([Step("Remove it.", "It never ran.", command)]), "steps")
+    cursor = text.document().find("etcdctl")
+    assert cursor.block().text() == command
+    assert cursor.charFormat().font().family() == MONO_FAMILY
+    assert text.textInteractionFlags() & Qt.TextInteractionFlag.TextSelectableByMouse
+    text.anchorClicked.emit(QUrl(cursor.block().next().begin().fragment().charFormat().anchorHref()))
+    assert QGuiApplication.clipboard().text() == command
+
+
+async def test_healthy_cluster_has_nothing_to_do(explain: Explain, live: Story) -> None:
+    page = explain(live)
+    assert page.title == "Why the cluster is healthy"
+    assert "What to do" not in page.text.plain_text
+
+
+async def test_evidence_opens_the_raw_message_and_copies_it(explain: Explain, live: Story) -> None:
+    page = explain(live)
+    evidence = live.monitor.state.health.reasons[0].evidence
+    assert evidence is not None
+    message = evidence.text
+    assert "{" not in page.text.plain_text
+    page.text.anchorClicked.emit(QUrl("raw:0"))
+    assert pretty(message) in page.text.plain_text.replace("\N{NO-BREAK SPACE}", " ")
+    page.text.anchorClicked.emit(QUrl("copy:0"))
+    assert QGuiApplication.clipboard().text() == message
+    page.text.anchorClicked.emit(QUrl("raw:0"))
+    assert "{" not in page.text.plain_text
+
+
+async def test_split_brain_lists_who_claims_leadership(explain: Explain) -> None:
+    made = RealCluster()
+    made.open()
+    made.run(20)
+    made.leaders = ("node-1", "node-3")
+    made.run(17)
+    page = explain(made.story)
+    text = page.text.plain_text
+    assert "leadership in term 42." in text
+    assert "Stop all writes by clients." in text
+
+
+async def test_large_cluster_lists_only_some_reports_and_has_no_drawing(explain: Explain) -> None:
+    ring = Ring(25)
+    ring.beat(3)
+    state = ring.story.monitor.state
+    assert explain(ring.story).text.plain_text.count("›") == MAX_REASONS
+    assert len(state.nodes) > MAX_NODES
+    assert draw_connectivity(peer_links(state), state.health, DARK, 392, 1.0) is None
+
+
+async def test_connectivity_has_no_working_link_to_a_partitioned_leader(explain: Explain) -> None:
+    made = SimulatedStory()
+    await made.run(12)
+    leader = made.leader
+    await made.fault(Partition((leader,)))
+    await made.run(25)
+    page = explain(made.story)
+    about = [one for one in page.text.accessibleDescription().split(". ") if leader in one]
+    assert about
+    assert all(one.startswith("No contact between") for one in about)
+    (image,) = page.text.images.values()
+    colours = {image.pixelColor(x, y).name() for x in range(image.width()) for y in range(image.height())}
+    assert DARK.critical.name() in colours
+
+
+async def test_selected_text_stays_while_values_change(explain: Explain, live: Story) -> None:
+    page = explain(live)
+    page.text.selectAll()
+    before = page.text.plain_text
+    live.now_s += 2
+    live.status("node1")
+    page.redraw()
+    assert page.text.plain_text == before
+    assert page.text.textCursor().hasSelection()
+
+
+async def test_why_says_what_is_not_seen_without_metrics(explain: Explain) -> None:
+    story = Story()
+    for observation in without_metrics().observations:
+        story.see(observation)
+    story.now_s = story.monitor.state.now_ns / 1e9
+    assert "No metrics from a, b and c. Without them" in explain(story).text.plain_text

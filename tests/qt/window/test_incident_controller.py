@@ -1,0 +1,202 @@
+"""One request shows an incident: open, over, from an earlier run, in an opened recording, or without a recording."""
+
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+import pytest
+from PySide6.QtCore import QPoint, QSettings, Qt
+from PySide6.QtGui import QGuiApplication
+from PySide6.QtTest import QTest
+from PySide6.QtWidgets import QApplication
+
+from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.recordings.replay import open_replay
+from helios_desktop.qt.style.measures import MARGIN
+from helios_desktop.qt.style.theme import DARK
+from helios_desktop.qt.window.main_window import MainWindow
+from helios_gateway.simulation.engine.faults import Heal, Partition, Stop
+from tests.qt.recordings import Until, open_recorder, written
+from tests.qt.scene import NS, START_S, FakeHost, Story
+from tests.qt.simulated import SimulatedStory
+
+pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", "raise", extend=True)
+
+
+@pytest.fixture
+async def window(qapp: QApplication, host: FakeHost, settings: QSettings) -> AsyncIterator[MainWindow]:
+    """Give a window. The recording of its live cluster is closed at the end."""
+    made = MainWindow(host, qapp, settings, theme=DARK)
+    made.resize(1440, 900)
+    made.show()
+    yield made
+    made.close()
+    await made.shut_down()
+    if made.live is not None:
+        await made.live.close_recording()
+    made.deleteLater()
+
+
+async def cut_off(path: Path | None) -> tuple[SimulatedStory, Incident]:
+    """Return a cluster whose leader has been partitioned for half a minute, and the open incident."""
+    made = SimulatedStory(recorder=None if path is None else await open_recorder(path))
+    await made.run(15)
+    await made.fault(Partition((made.leader,)))
+    await made.run(30)
+    (incident,) = made.story.monitor.state.open_incidents
+    return made, incident
+
+
+async def heal(made: SimulatedStory) -> None:
+    await made.fault(Heal())
+    await made.run(70)
+    assert not made.story.monitor.state.open_incidents
+
+
+async def visit(window: MainWindow, incident: Incident, until: Until) -> None:
+    window.view.incident_requested.emit(incident)
+    await until(lambda: window.view.is_past_incident and window.view.is_replay)
+    window.pacer.refresh()
+
+
+@pytest.fixture
+async def past(window: MainWindow, tmp_path: Path, until: Until) -> SimulatedStory:
+    """Show a partition that is over. The request has its first version, as an alert does."""
+    made, incident = await cut_off(tmp_path / "demo.journal")
+    await heal(made)
+    await written(made.story, until)
+    window.show_monitor(made.story.monitor)
+    window.panels.charts.show_graphs(["term"])
+    await visit(window, incident, until)
+    return made
+
+
+async def test_past_incident_replaces_band_and_tiles_until_escape(
+    window: MainWindow, past: SimulatedStory, until: Until
+) -> None:
+    panels, story = window.panels, window.view.story
+    assert story is not None
+    header, since_ns, until_ns = panels.header, *story.span_ns
+    assert "was partitioned" in panels.title.title
+    assert (panels.title.isVisible(), panels.nodes.isVisible(), header.height()) == (True, False, 40)
+    assert (header.live.text(), header.pause.text()) == ("Now: healthy", "Go live")
+    assert panels.charts.scale.span_ns == pytest.approx(3 * (until_ns - since_ns), rel=0.01)
+    assert panels.charts.shown_keys != ["term"]
+    await until(lambda: "Connectivity at " in panels.why.text.plain_text)
+    panels.why.copy_text()
+    assert QGuiApplication.clipboard().text().startswith(story.title)
+
+    await past.fault(Stop(past.leader))
+    await past.run(20)
+    past.story.now_s += 2
+    window.pacer.refresh()
+    assert (header.live.text(), header.time.text()) == ("Now: degraded", "Past incident, 1 minute ago")
+    assert window.view.story == story
+
+    QTest.keyClick(panels.why.text, Qt.Key.Key_Escape)
+    assert (window.shown, window.view.story, window.view.is_paused) == (past.story.monitor, None, False)
+    assert (panels.title.isVisible(), panels.nodes.isVisible(), panels.side.isVisible()) == (False, True, False)
+    assert (panels.charts.shown_keys, panels.charts.range.selected) == (["term"], None)
+
+
+@pytest.mark.usefixtures("past")
+async def test_closing_the_panel_or_selecting_an_event_keeps_the_incident_and_play_leaves_it(
+    window: MainWindow, until: Until
+) -> None:
+    story, replay = window.view.story, window.history_controller.replay
+    assert story is not None
+    assert replay is not None
+    window.panels.side.close_.click()
+    window.panels.seek(replay.log.end - 1)
+    assert (window.view.is_past_incident, window.panels.side.isVisible()) == (True, False)
+    window.commands["verdict.why"].trigger()
+    assert (window.view.story, window.panels.side.is_open("why")) == (story, True)
+    window.toggle_pause()
+    await until(lambda: replay.is_playing)
+    assert not window.view.is_past_incident
+    assert replay.now_ns() < story.span_ns[1]
+
+
+@pytest.mark.usefixtures("past")
+async def test_search_and_history_bar_lead_to_the_incident(window: MainWindow, until: Until) -> None:
+    incident, bar = window.view.incident, window.history_controller.history
+    assert incident is not None
+    await until(lambda: bar.overview is not None and bool(bar.incidents()))
+    bar.seek_requested.emit(incident.since_ns - NS)
+    window.pacer.refresh()
+    assert not window.view.is_past_incident
+    x = bar.width() - MARGIN - bar.scale.width_px + round(bar.scale.x_of(incident.since_ns))
+    QTest.mouseClick(bar, Qt.MouseButton.LeftButton, pos=QPoint(x + 2, 20))
+    assert window.view.incident == incident
+
+    window.go_live()
+    palette = window.command_controller.palette
+    palette.open()
+    QTest.keyClicks(palette.focusWidget(), "was partitioned")
+    QTest.keyClick(palette.focusWidget(), Qt.Key.Key_Return)
+    await until(lambda: window.view.incident == incident)
+
+
+async def test_open_incident_stays_live_also_when_it_ends(window: MainWindow) -> None:
+    made, incident = await cut_off(None)
+    window.show_monitor(made.story.monitor)
+    window.pause()
+    window.show_incident(incident)
+    view, panels = window.view, window.panels
+    assert (view.is_paused, view.is_past_incident, panels.side.is_open("why")) == (False, False, True)
+    assert view.health.headline not in f"{panels.side.title.text()} {panels.why.text.plain_text}"
+    await heal(made)
+    window.pacer.refresh()
+    assert (view.is_paused, view.is_past_incident) == (False, False)
+    assert "was partitioned" in panels.why.text.plain_text
+    panels.side.close_page()
+    assert (view.story, panels.charts.focus) == (None, None)
+
+    window.show_incident(incident)  # without a recording, the view pauses at its time
+    assert (view.is_paused, view.is_past_incident, panels.header.pause.text()) == (True, True, "Go live")
+    panels.header.pause.click()
+    assert (view.is_paused, view.story) == (False, None)
+
+
+async def test_incident_of_an_earlier_run_is_read_from_the_recording(
+    window: MainWindow, tmp_path: Path, until: Until
+) -> None:
+    path, later_s = tmp_path / "demo.journal", START_S + 6 * 3_600 + 200
+    made, incident = await cut_off(path)
+    await heal(made)
+    await made.story.monitor.close_recording()
+    later = Story(start_s=later_s, recorder=await open_recorder(path, later_s))
+    later.go_live()
+    await written(later, until)
+    window.show_monitor(later.monitor)
+    await visit(window, incident, until)
+    assert window.panels.header.time.text() == "Past incident, 6 hours ago"
+    assert "was partitioned" in window.panels.title.title
+    await until(lambda: any(len(graph.text) for graph in window.panels.charts.graphs))
+    assert window.panels.charts.scale.until_ns < (START_S + 200) * NS
+
+
+async def test_opened_recording_says_nothing_about_now_and_escape_keeps_it_open(
+    window: MainWindow, tmp_path: Path, until: Until, live: Story
+) -> None:
+    made, incident = await cut_off(tmp_path / "other.journal")
+    await made.story.monitor.close_recording()
+    window.show_monitor(live.monitor)
+    replay = await open_replay(tmp_path / "other.journal", made.story.monitor.config)
+    window.show_replay(replay)
+    await visit(window, incident, until)
+    header, story = window.panels.header, window.view.story
+    assert (header.time.text(), header.live.text()) == ("Past incident in a recording", "")
+    assert story is not None
+    assert "Resolved" not in story.period
+    assert story.span_ns[1] == pytest.approx(replay.last_ns, abs=2 * NS)
+    QTest.keyClick(window, Qt.Key.Key_Escape)
+    assert (window.shown, window.view.story) == (replay, None)
+
+
+@pytest.mark.usefixtures("past")
+async def test_incident_does_not_follow_to_another_cluster(window: MainWindow, live: Story) -> None:
+    before = window.live
+    assert before is not None
+    window.show_monitor(live.monitor)
+    assert (window.view.story, window.panels.side.isVisible(), window.panels.charts.focus) == (None, False, None)
+    await before.close_recording()
