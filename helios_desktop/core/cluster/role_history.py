@@ -5,7 +5,7 @@ period counts as time with a leader, or without one, only if that is proved. The
 """
 
 from bisect import bisect_right
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import pairwise, takewhile
 from typing import Final
 
@@ -136,7 +136,7 @@ def leadership_intervals(state: ClusterState) -> tuple[LeadershipInterval, ...]:
     ]
     led = [LeadershipInterval(one.leader, one.term, one.since_ns, end_ns(one.until_ns)) for one in state.leaderships]
     # A leader's span ends when the monitor notices it, which can be after the outage began.
-    layers = (blind, leaderless, led)
+    layers = (blind, leaderless, list(_uncertain_ends(leaderless, led, state.now_ns)), led)
     edges_ns = {edge_ns for layer in layers for one in layer for edge_ns in (one.since_ns, one.until_ns)}
     first_ns = kept_since_ns(state) or min(edges_ns, default=state.now_ns)
     unknown = LeadershipInterval(None, None, 0, 0, is_known=False)
@@ -150,6 +150,17 @@ def leadership_intervals(state: ClusterState) -> tuple[LeadershipInterval, ...]:
         found.append(replace(whole, since_ns=begin_ns, until_ns=until_ns))
         previous = whole
     return tuple(found)
+
+
+def _uncertain_ends(
+    leaderless: Sequence[LeadershipInterval], led: Sequence[LeadershipInterval], now_ns: int
+) -> Iterator[LeadershipInterval]:
+    """Yield the times after the certain part of each outage in which the old leader was not yet seen to be gone."""
+    for one in leaderless:
+        old = _interval_at(led, one.until_ns)
+        if old is not None and old.since_ns < one.since_ns and one.outage is not None:
+            until_ns = min(old.until_ns, one.outage.ended_ns or now_ns)
+            yield LeadershipInterval(None, None, one.until_ns, until_ns, is_known=False)
 
 
 def kept_since_ns(state: ClusterState) -> int | None:

@@ -6,7 +6,7 @@ samples since the last one as bytes.
 
 import math
 from array import array
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final, Literal, Protocol
 
 import msgspec
@@ -16,8 +16,8 @@ from msgspec import Struct
 
 from helios_desktop.core.cluster.rules import GRAPHS
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
-from helios_desktop.core.cluster.subscriptions import health_without_status
-from helios_desktop.core.model.messages import MAX_TEXT, Latency, Stats
+from helios_desktop.core.cluster.subscriptions import health_without_status, off_spans
+from helios_desktop.core.model.messages import MAX_TEXT, Latency, PeerLatency, Stats
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS, STATUS_PERIOD_S, Kind, Observation
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.timestamps import NS
@@ -32,15 +32,11 @@ MAX_SERIES: Final = 2_000
 """The maximum number of series per cluster, because a server can invent a new peer with each message."""
 TREND_S: Final = 30.0
 """The period that the trend of a lag is computed from: six status messages."""
+ROUND_TRIP_VALID_S: Final = 45.0
+"""etcd publishes the round trip to a peer only every 30 s."""
 _MIN_TREND_SAMPLES: Final = 3
 _MISSED_PERIODS: Final = 3
 _MIN_INTERVAL_S: Final = 0.5
-_TOPICS: Final = {
-    **dict.fromkeys(("peer", "rpc"), Topic.LATENCY),
-    **dict.fromkeys(("commit_rate", "lag", "term"), Topic.STATUS),
-    **dict.fromkeys(("gauge", "counter"), Topic.CUSTOM_METRICS),
-}
-"""The topic of each kind of series. No line crosses the time in which it was turned off."""
 _MAX_CHECKED_GAPS: Final = 64
 _METRICS_VALID_NS: Final = STATUS_PERIOD_NS * 3 // 2
 """The Go gateway repeats its metrics in each status, and samples are taken at other times than these arrive."""
@@ -51,15 +47,28 @@ _FLOAT_BYTES: Final = 8
 
 Array = npt.NDArray[np.float64]
 Stat = Literal["p50", "p90", "p99", "max", "value"]
-SeriesKind = Literal["rpc", "peer", "commit_rate", "lag", "term", "messages", "gauge", "counter", "measured"]
+SeriesKind = Literal[
+    "rpc", "peer", "round_trip", "commit_rate", "lag", "term", "messages", "gauge", "counter", "measured"
+]
+_TOPICS: Final[Mapping[SeriesKind, Topic]] = {
+    "rpc": Topic.LATENCY,
+    "peer": Topic.LATENCY,
+    "commit_rate": Topic.STATUS,
+    "lag": Topic.STATUS,
+    "term": Topic.STATUS,
+    "gauge": Topic.CUSTOM_METRICS,
+    "counter": Topic.CUSTOM_METRICS,
+}
+"""The subscription that each kind of series needs. While it is turned off, the series gets no samples."""
 
 
 class SeriesKey(Struct, frozen=True, order=True):
     """What a series shows.
 
-    kind:     "rpc" and "peer" are latencies in milliseconds, "commit_rate" is in entries per second, "lag" in entries,
-              "term" is the highest one known, and "messages" the number per second. "gauge" and "counter" are custom
-              metrics as reported; graphs show how fast a counter grows. "measured" is the graph of a rule
+    kind:     "rpc", "peer" and "round_trip" are latencies in milliseconds, "commit_rate" is in entries per second,
+              "lag" in entries, "term" is the highest one known, and "messages" the number per second. "gauge" and
+              "counter" are custom metrics as reported; graphs show how fast a counter grows. "measured" is the graph
+              of a rule
     name:     the kind of RPC (`append_entries`, …), the id of the peer or follower, the metric, the `Graph.key`; or ""
     stat:     "value" if there is only one
     observer: the server that reported the values; "" if they come from the cluster's leader, whichever node that was
@@ -197,17 +206,18 @@ class Series:
         series._period_s, series._origin = tails[-1].period_s, tails[-1].origin
         return series
 
-    def append(self, time_s: float, value: float, *, origin: str, is_after_gap: bool) -> None:
+    def append(self, time_s: float, value: float, *, origin: str, is_after_gap: bool, valid_s: float = 0) -> None:
         """Add a sample. It begins a new segment after a gap, after three missed periods, or if `origin` changes.
 
-        origin: what reported the value
+        origin:  what reported the value
+        valid_s: a pause up to this length is no gap, for values that are known to be rare
         """
         passed_s = time_s - self.last_s
         # Not `passed_s < 0`, because every comparison with NaN is false.
         if not (passed_s >= 0 and math.isfinite(time_s) and abs(value) < _MAX_VALUE):
             return
         if self._count:
-            if is_after_gap or origin != self._origin or passed_s > _MISSED_PERIODS * self._period_s:
+            if is_after_gap or origin != self._origin or passed_s > max(valid_s, _MISSED_PERIODS * self._period_s):
                 self._breaks_s.append(time_s)
             elif passed_s > 0:
                 # A moving average, so that one late sample does not hide the next gap.
@@ -310,25 +320,16 @@ class SeriesStore:
         key_observer = "" if is_leader else _follower_key_observer(after, observer)
         if key_observer is None:
             return
-        if latency is not None and has_latency and observer.topics[Topic.LATENCY].requested:
-            self._add_latency(after, observer, key_observer, latency.value, observation.received_ns)
+        if latency is not None and has_latency:
+            previous = Latency() if last_latency is None else last_latency.value
+            self._add_latency(after, observer, key_observer, (previous, latency.value), observation.received_ns)
         if has_status and known is not None:
             self._add_commit_rate(after, known, observer, key_observer)
 
     def _add_latency(
-        self, state: ClusterState, observer: ObserverState, key_observer: str, latency: Latency, at_ns: int
+        self, state: ClusterState, observer: ObserverState, key_observer: str, last: tuple[Latency, Latency], at_ns: int
     ) -> None:
-        measured: list[tuple[SeriesKind, str, str, Stats | None, str]]
-        measured = [("rpc", name, "", stats, "") for name, stats in (latency.aggregated or {}).items()]
-        for name, peer in (latency.peers or {}).items():
-            if peer.append_entries is not None and peer.append_entries.count:
-                measured.append(("peer", name, "", peer.append_entries, "append_entries"))
-            else:
-                # The Go gateway's status has only this mix of all kinds of RPC (wire.md §3.1).
-                measured.append(("peer", name, "", peer.aggregated, "mixture"))
-            measured.append(("peer", name, "request_vote", peer.request_vote, ""))
-            measured.append(("peer", name, "install_snapshot", peer.install_snapshot, ""))
-        for kind, name, rpc, found, source in measured:
+        for kind, name, rpc, found, source in _new_statistics(*last):
             if found is None or not found.count:
                 continue  # statistics of no RPC at all are not a measurement
             percentiles: tuple[tuple[Stat, float | None], ...] = (
@@ -354,6 +355,9 @@ class SeriesStore:
         for graph in GRAPHS.values() if observer.report.measurements else ():
             if (value := graph.value(observer.report)) is not None:
                 self._append(SeriesKey("measured", graph.key, "value", observer.name), value, state, observer, at_ns)
+        if observer.report.measurements and observer.node == state.health.leader:
+            for peer, round_trip_ms in observer.report.measurements[-1].round_trips_ms:
+                self._append(SeriesKey("round_trip", peer, "value"), round_trip_ms, state, observer, at_ns)
 
     def _add_commit_rate(
         self, state: ClusterState, before: ObserverState, after: ObserverState, key_observer: str
@@ -394,7 +398,8 @@ class SeriesStore:
 
     def _add_metrics(self, state: ClusterState, observer: ObserverState, now_ns: int) -> None:
         metrics = observer.report.metrics
-        if metrics is None:
+        # What was reported before the node stopped, or before the topic was turned off, is not a present value.
+        if metrics is None or observer.report.stopped or metrics.at_ns < _last_off_ns(state, Topic.CUSTOM_METRICS):
             return
         count = sum(key.kind in ("gauge", "counter") for key in self._series)
         for name, metric in metrics.value.metrics.items():
@@ -420,6 +425,9 @@ class SeriesStore:
 
         source: what was measured, if that can change
         """
+        off_ns = _last_off_ns(state, _TOPICS.get(key.kind))
+        if off_ns == math.inf:
+            return
         series = self._series.get(key)
         if series is None:
             if len(self._series) >= MAX_SERIES or len(key.name) > MAX_TEXT:
@@ -435,10 +443,51 @@ class SeriesStore:
                 gap.observer == observer.name and (gap.until_ns is None or gap.until_ns >= int(series.last_s * NS))
                 for gap in state.gaps[-_MAX_CHECKED_GAPS:]
             )
-        if state.off_spans and len(series):
-            spans = (span for span in state.off_spans[-_MAX_CHECKED_GAPS:] if span.topic is _TOPICS.get(key.kind))
-            is_after_gap |= any((span.until_ns or 0) > series.last_s * NS for span in spans)
-        series.append(at_ns / NS, value, origin=source, is_after_gap=is_after_gap)
+        is_after_gap = is_after_gap or off_ns > series.last_s * NS
+        valid_s = ROUND_TRIP_VALID_S if key.kind == "round_trip" else 0
+        series.append(at_ns / NS, value, origin=source, is_after_gap=is_after_gap, valid_s=valid_s)
+
+
+def _new_statistics(before: Latency, after: Latency) -> Iterator[tuple[SeriesKind, str, str, Stats | None, str]]:
+    """Yield kind, name, RPC, statistics and source for each series that has a new measurement.
+
+    Percentiles are those of the last 100 RPCs, however old these are. So a gateway repeats them for as long as a peer
+    does not respond, and those of votes until the next election.
+    """
+    known, peers = before.peers or {}, after.peers or {}
+    responding = {name: peer for name, peer in peers.items() if _has_responded(known.get(name), peer)}
+    for name, stats in (after.aggregated or {}).items():
+        is_new = stats != (before.aggregated or {}).get(name, stats)
+        if (responding or not peers) if is_heartbeat(name) else is_new:
+            yield "rpc", name, "", stats, ""
+    for name, peer in responding.items():
+        if peer.append_entries is not None and peer.append_entries.count:
+            yield "peer", name, "", peer.append_entries, "append_entries"
+        else:
+            # The Go gateway's status has only this mix of all kinds of RPC (wire.md §3.1).
+            yield "peer", name, "", peer.aggregated, "mixture"
+        old = known.get(name, peer)
+        if old.request_vote not in (None, peer.request_vote):
+            yield "peer", name, "request_vote", peer.request_vote, ""
+        if old.install_snapshot not in (None, peer.install_snapshot):
+            yield "peer", name, "install_snapshot", peer.install_snapshot, ""
+
+
+def _has_responded(before: PeerLatency | None, after: PeerLatency) -> bool:
+    if after.reachable is False or after.connection_healthy is False:
+        return False
+    return before is None or after.last_contact_unix is None or after.last_contact_unix != before.last_contact_unix
+
+
+def is_heartbeat(rpc: str) -> bool:
+    """Return whether this kind of RPC is AppendEntries, however the gateway spells it."""
+    return "append" in rpc.lower()
+
+
+def _last_off_ns(state: ClusterState, topic: Topic | None) -> float:
+    """Return until when a topic was last turned off: infinity while it is, minus infinity if it never was."""
+    spans = off_spans(state, topic) if topic is not None and state.off_spans else None
+    return (spans[-1].until_ns or math.inf) if spans else -math.inf
 
 
 def _follower_key_observer(state: ClusterState, observer: ObserverState) -> str | None:

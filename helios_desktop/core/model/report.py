@@ -207,6 +207,7 @@ class Measurement(Struct, frozen=True, gc=False, omit_defaults=True):
     links:           at most so many links to peers worked during the whole time since `links_since_ns`
     size_bytes:      the size of the database file, which cannot grow beyond `quota_bytes`
     used_bytes:      the part of it that has data. New data fills the rest first
+    round_trips_ms:  by name, to the peers that responded, if it published a new value
     """
 
     at_ns: int
@@ -226,6 +227,7 @@ class Measurement(Struct, frozen=True, gc=False, omit_defaults=True):
     quota_bytes: int | None = None
     is_defragmenting: bool = False
     is_receiving_snapshot: bool = False
+    round_trips_ms: tuple[tuple[str, float], ...] = ()
 
 
 class Certificate(Struct, frozen=True, gc=False):

@@ -1,4 +1,4 @@
-"""What the user can do with graphs: select them, set their scale, copy the values, or show them as a table."""
+"""What the user can do with graphs: select them, copy the values, or show them as a table."""
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
@@ -20,7 +20,6 @@ from helios_desktop.core.model.formatting import (
 )
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data
-from helios_desktop.qt.graphs.definitions import LATENCY, LatencySource, latency_sources
 from helios_desktop.qt.graphs.graph import GraphRow
 from helios_desktop.qt.graphs.painting import draw_text
 from helios_desktop.qt.graphs.panel import GraphsPanel
@@ -147,36 +146,15 @@ class GraphActions:
         return menu
 
     def _add_graph_actions(self, menu: QMenu, graph: GraphRow) -> None:
-        panel, key = self._panel, graph.definition.key
+        key = graph.definition.key
         shown = self._panel.shown_keys
-        if key == LATENCY and panel.view.source is not None:
-            self._add_sources(menu.addMenu("Latency of"))
         if key in shown:  # an open node has graphs of its own
             menu.addAction("Move up", partial(self._move, key, -1)).setEnabled(key != shown[0])
             menu.addAction("Move down", partial(self._move, key, 1)).setEnabled(key != shown[-1])
-            menu.addAction("Remove graph", partial(panel.toggle, key)).setEnabled(len(shown) > 1)
+            menu.addAction("Remove graph", partial(self._panel.toggle, key)).setEnabled(len(shown) > 1)
             menu.addSeparator()
-        if graph.definition.can_be_log:
-            log = menu.addAction("Logarithmic scale")
-            log.setCheckable(True)
-            log.setChecked(graph.is_log)
-            log.triggered.connect(partial(self._set_log, graph, not graph.is_log))
-        menu.addSeparator()
         menu.addAction("Copy as data", partial(self.copy_data, graph))
         menu.addAction("Copy as picture", partial(self.copy_picture, graph))
-
-    def _add_sources(self, menu: QMenu) -> None:
-        source = self._panel.view.source
-        keys = () if source is None else source.series.keys()
-        current = self._panel.latency.shown(keys)
-        for one in latency_sources(keys):
-            action = menu.addAction(one.title.replace("&", "&&"), partial(self._select_source, one))
-            action.setCheckable(True)
-            action.setChecked(one == current)
-
-    def _select_source(self, source: LatencySource) -> None:
-        self._panel.latency.selected = source
-        self._panel.redraw()
 
     # Which graphs
 
@@ -185,10 +163,6 @@ class GraphActions:
         index = keys.index(key)
         keys.insert(index + by, keys.pop(index))
         self._panel.show_graphs(keys)
-
-    def _set_log(self, graph: GraphRow, is_log: bool) -> None:
-        self._panel.selection.set_log(graph.definition.key, is_log)
-        self._panel.redraw()
 
     # Time range, table, copying
 
@@ -260,6 +234,4 @@ def _column_titles(title: str, lines: set[str]) -> dict[str, str]:
     """Return the column title for each line of a graph."""
     if len(lines) < 2:
         return dict.fromkeys(lines, title)
-    # The title may name the line that matters most, as in "p99 latency".
-    rest = " ".join(word for word in title.split() if word not in lines)
-    return {line: f"{title} {line}" if rest == title else f"{line} {rest}" for line in lines}
+    return {line: f"{title} {line}" for line in lines}

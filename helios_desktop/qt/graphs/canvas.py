@@ -1,39 +1,41 @@
-"""Draws the lanes, the selected graphs and the time axis, with names and current values in the gutter at the left."""
+"""Draws the lanes, the selected graphs and the time axis, between the gutter at the left and the names at the right."""
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Final
 
 import msgspec
 from msgspec import Struct
-from msgspec.structs import replace
-from PySide6.QtCore import QRect, QRectF, QSettings, Qt, QTimer, Signal
+from PySide6.QtCore import QPoint, QPointF, QRect, QRectF, QSettings, QSize, Qt, QTimer, Signal
 from PySide6.QtGui import QColor, QPainter, QPaintEvent, QPen, QResizeEvent, QShowEvent
 from PySide6.QtWidgets import QWidget
 
 from helios_desktop.core.cluster.health import Writes
 from helios_desktop.core.cluster.rules import GRAPHS
-from helios_desktop.core.cluster.series import SeriesKey
+from helios_desktop.core.cluster.series import SeriesKey, is_heartbeat
 from helios_desktop.core.model.formatting import time_text, zone_label
+from helios_desktop.core.model.member_colours import member_colours
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.topics import TOPIC_NAMES, Topic
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.qt.graphs.definitions import (
     COMMIT_RATE,
     LAG,
     LATENCY,
+    MEDIAN_LATENCY,
     METRIC,
-    PEER_LATENCY,
+    OTHER_RPCS,
+    ROUND_TRIP,
     TERM,
     WAL_FSYNC,
     GraphDefinition,
-    LatencySelection,
-    latency,
     measured_graphs,
     metric_graphs,
     standard_graphs,
 )
-from helios_desktop.qt.graphs.graph import GraphRow, IncidentFocus, Marker, VisibleData
-from helios_desktop.qt.graphs.history import History, IncidentMark, OutageBand, Period, outage_bands, start_of
-from helios_desktop.qt.graphs.lanes import Lane, Lanes, blind_since_ns
+from helios_desktop.qt.graphs.graph import GraphRow, IncidentFocus, VisibleData
+from helios_desktop.qt.graphs.graph_painter import GraphPainter, Look, Marker, spread
+from helios_desktop.qt.graphs.history import History, IncidentMark, Period, outage_bands, start_of
+from helios_desktop.qt.graphs.lanes import BELOW_LINE_PX, Lane, Lanes, blind_since_ns
 from helios_desktop.qt.graphs.painting import draw_marker, draw_text, text_width
 from helios_desktop.qt.graphs.samples import Span
 from helios_desktop.qt.graphs.time_axis import TimeScale, tick_text, time_ticks
@@ -41,14 +43,22 @@ from helios_desktop.qt.graphs.time_range import VisibleRange
 from helios_desktop.qt.style.measures import WIDE_PX, Measures, measures_for
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.flat_button import FlatButton
 from helios_desktop.qt.wording.event_text import incident_symbol, lasting_colour
 
 _SETTING: Final = "graphs"
 _DEFAULT: Final = (COMMIT_RATE, LAG, TERM)
 """The graphs that are shown beside the latency, if the user selected none."""
 AXIS_PX: Final = 20
-GAP_PX: Final = 12
-_LANES_GAP_PX: Final = 10
+GAP_PX: Final = 16
+_LANES_GAP_PX: Final = 14
+_MARKS_PX: Final = 24
+_MARK_PX: Final = 16
+_MIN_GRAPH_PX: Final = 90
+_OTHERS_SHARE: Final = 0.8
+"""The graphs below the first one have this share of the average height."""
+_MIN_PLOT_PX: Final = 320
+"""A narrower plot gets the room of the names."""
 _NODE_LANES_WIDTH: Final = 1_440
 """From this width of the window on, each node has a lane."""
 _MAX_NODE_LANES: Final = 7
@@ -61,10 +71,9 @@ _CALM_STEPS: Final = 60
 
 
 class GraphChoice(Struct, frozen=True, omit_defaults=True):
-    """The stored selection: keys of the shown graphs, and of the graphs with a logarithmic scale."""
+    """The stored selection: the keys of the shown graphs."""
 
     shown: tuple[str, ...] = ()
-    log: frozenset[str] = frozenset()
 
 
 class GraphSelection:
@@ -79,7 +88,7 @@ class GraphSelection:
         self.graphs: dict[str, GraphRow] = {}
         self.latency = LATENCY
         """The key of the latency that decides how long a write takes: of the leader's RPCs, or of the disks."""
-        self._missing: frozenset[str] = frozenset()
+        self._missing = frozenset({ROUND_TRIP, OTHER_RPCS})
         self._add(definitions)
 
     @property
@@ -89,7 +98,8 @@ class GraphSelection:
 
     def available(self, keys: Iterable[str]) -> list[str]:
         """Return those of these graphs that the source has; if it has none, its latency and the commits."""
-        return [key for key in dict.fromkeys(keys) if key in self.titles] or [self.latency, COMMIT_RATE]
+        found = dict.fromkeys(ROUND_TRIP if key == LATENCY and key in self._missing else key for key in keys)
+        return [key for key in found if key in self.titles] or [self.latency, COMMIT_RATE]
 
     def shown(self, default_count: int) -> list[str]:
         """Return the selected graphs in their order, or `default_count` default graphs if none is selected."""
@@ -100,12 +110,8 @@ class GraphSelection:
         """Show these graphs."""
         # Those of metrics that this cluster does not have stay selected for other clusters.
         others = [key for key in self._choice.shown if key not in self.titles]
-        self._store(shown=(*keys, *others))
-
-    def set_log(self, key: str, is_log: bool) -> None:
-        """Use a logarithmic or a linear scale."""
-        self.graphs[key].is_log = is_log
-        self._store(log=self._choice.log | {key} if is_log else self._choice.log - {key})
+        self._choice = GraphChoice((*keys, *others))
+        self._settings.setValue(_SETTING, msgspec.json.encode(self._choice).decode())
 
     def update_source(self, keys: Collection[SeriesKey]) -> None:
         """Offer the graphs that only some sources have, if they are among these series."""
@@ -113,7 +119,9 @@ class GraphSelection:
         known = {definition.key for definition in found}
         # A source that measures the disks of the members does not measure the RPCs between them.
         has_rpcs = WAL_FSYNC not in known or any(key.kind in ("rpc", "peer") for key in keys)
-        self._missing = frozenset() if has_rpcs else frozenset({LATENCY, PEER_LATENCY})
+        self._missing = frozenset({ROUND_TRIP} if has_rpcs else {LATENCY, MEDIAN_LATENCY})
+        if not any(key.rpc or (key.kind == "rpc" and not is_heartbeat(key.name)) for key in keys):
+            self._missing |= {OTHER_RPCS}
         self.latency = LATENCY if has_rpcs else WAL_FSYNC
         for key in [key for key in self.graphs if (key.startswith(METRIC) or key in GRAPHS) and key not in known]:
             graph = self.graphs.pop(key)
@@ -122,13 +130,7 @@ class GraphSelection:
         self._add(definition for definition in found if definition.key not in self.graphs)
 
     def _add(self, definitions: Iterable[GraphDefinition]) -> None:
-        for definition in definitions:
-            graph = self.graphs[definition.key] = GraphRow(definition)
-            graph.is_log = definition.key in self._choice.log
-
-    def _store(self, **changes: object) -> None:
-        self._choice = replace(self._choice, **changes)
-        self._settings.setValue(_SETTING, msgspec.json.encode(self._choice).decode())
+        self.graphs |= {definition.key: GraphRow(definition) for definition in definitions}
 
 
 class GraphCanvas(QWidget):
@@ -147,8 +149,7 @@ class GraphCanvas(QWidget):
         self.view = view
         self.range = VisibleRange(settings)
         self.range.setParent(self)  # so that its connections to functions end with the canvas
-        self.latency = LatencySelection()
-        self.selection = GraphSelection([latency(self.latency.shown), *standard_graphs()], settings)
+        self.selection = GraphSelection(standard_graphs(), settings)
         self.lanes = Lanes()
         self.scale = TimeScale(0, NS, 1)
         self.marks: Sequence[tuple[IncidentMark, Marker]] = ()
@@ -157,9 +158,11 @@ class GraphCanvas(QWidget):
         self.data = VisibleData((), self.scale, 0, view.state)
         """What the graphs were last drawn from. `GraphRow.update` computes any other graph from it."""
         self._history = History(self.redraw)
-        self._outages: Sequence[OutageBand] = ()
+        self._look = Look(view.theme, self._measures, view.times, view.names, {}, (), ())
+        self.drawn: Sequence[GraphPainter] = ()
+        self._buttons: dict[Topic, FlatButton] = {}
         self._max_graphs, self._graph_px = 2, 100
-        self._lane_count = 1
+        self._lanes_px = self._graph_count = 0
         self._drawn_ns = 0
         self._follower: str | None = None
         self._has_pyqtgraph = False
@@ -226,37 +229,45 @@ class GraphCanvas(QWidget):
 
     @property
     def lanes_px(self) -> int:
-        """The height of the lanes."""
-        return self._measures.lane * self._lane_count
+        """The height of the lanes, and of the numbered marks above them."""
+        return self.marks_px + self._measures.lane * len(self.lane_rows)
+
+    @property
+    def marks_px(self) -> int:
+        """The height of the numbered marks."""
+        return 0 if self.focus is None else _MARKS_PX
 
     def set_heights(self, graphs: int, graph_px: int) -> None:
-        """Show at most this many graphs of this height."""
+        """Show at most this many graphs of this average height. The first one is higher than the others."""
         self._max_graphs, self._graph_px = graphs, graph_px
-        self.setFixedHeight(self.lanes_px + _LANES_GAP_PX + graphs * (graph_px + GAP_PX) + AXIS_PX)
+        self.setFixedHeight(self.lanes_px + _LANES_GAP_PX + max(0, graphs * (graph_px + GAP_PX) - 4) + AXIS_PX)
         self.redraw()
 
     @property
     def graphs(self) -> list[GraphRow]:
-        """The graphs that are shown, from top to bottom."""
-        return self._wanted[: self._max_graphs]
+        """The graphs that are shown, from top to bottom. The last one stays: it is the effect, or was just added."""
+        wanted, most = self._wanted, self._max_graphs
+        return [*wanted[: most - 1], wanted[-1]] if 1 < most < len(wanted) else wanted[:most]
 
     @property
     def _wanted(self) -> list[GraphRow]:
-        if self._follower is not None and self.focus is None:
-            latency = self.selection.latency
-            return [self.selection.graphs[key] for key in (LAG, PEER_LATENCY if latency == LATENCY else latency)]
-        return [self.selection.graphs[key] for key in self.shown_keys]
+        keys = self.shown_keys if self._follower is None else (LAG, self.selection.latency)
+        return [self.selection.graphs[key] for key in keys]
 
     def area_of(self, graph: GraphRow) -> QRectF:
         """Return where the plot of a graph is; the gutter is at its left."""
-        top = self.lanes_px + _LANES_GAP_PX + self.graphs.index(graph) * (self._graph_px + GAP_PX)
-        return QRectF(self.gutter, top, self.width() - self.gutter, self._graph_px)
+        graphs, top = self.graphs, self.lanes_px + _LANES_GAP_PX
+        other = min(self._graph_px, max(_MIN_GRAPH_PX, round(self._graph_px * _OTHERS_SHARE)))
+        first = other + len(graphs) * (self._graph_px - other)
+        if number := graphs.index(graph):
+            top += first - other + number * (other + GAP_PX)
+        return QRectF(self.gutter, top, self._plot_px, other if number else first)
 
     @property
     def axis_area(self) -> QRectF:
         """The time axis, with the zone in the gutter."""
         top = self.lanes_px + _LANES_GAP_PX + len(self.graphs) * (self._graph_px + GAP_PX)
-        return QRectF(0, top - (GAP_PX if self.graphs else 0), self.width(), AXIS_PX)
+        return QRectF(0, top - (GAP_PX if self.graphs else 0), self.gutter + self._plot_px, AXIS_PX)
 
     @property
     def gutter(self) -> int:
@@ -264,8 +275,13 @@ class GraphCanvas(QWidget):
         return self._measures.gutter
 
     @property
+    def _plot_px(self) -> int:
+        room = self.width() - self.gutter
+        return max(1, min(room, _MIN_PLOT_PX), room - self._measures.names)
+
+    @property
     def _has_node_lanes(self) -> bool:
-        has_room = self.window().width() >= _NODE_LANES_WIDTH
+        has_room = self.window().width() >= _NODE_LANES_WIDTH or self.focus is not None
         return has_room and 0 < len(self.view.state.nodes) <= _MAX_NODE_LANES
 
     # Data
@@ -305,6 +321,7 @@ class GraphCanvas(QWidget):
         for graph in self.graphs:
             graph.read(at_ns)
         self.update(0, 0, self.gutter, self.height())
+        self.update(self.gutter + self._plot_px, 0, self._measures.names, self.height())
         self.update(self.axis_area.toAlignedRect())
 
     def _show_source(self) -> None:
@@ -328,7 +345,7 @@ class GraphCanvas(QWidget):
     def _update(self, source: ClusterSource) -> None:
         view, now_ns = self.view, self.view.now_ns
         self._drawn_ns = now_ns
-        width = max(1, self.width() - self.gutter)
+        width, focus = self._plot_px, self.focus
         start_s, end_s = self.range.visible(now_ns, self._first_s(), width, is_replay=view.is_replay)
         self.scale = TimeScale(round(start_s * NS), round(end_s * NS), width)
         periods = self._history.known(view, source, self.scale)
@@ -336,27 +353,14 @@ class GraphCanvas(QWidget):
         self.selection.update_source(keys)
         # The leader reports about its followers. If it has no data about the node, the cluster's graphs say more.
         has_graphs = any(key.kind in ("lag", "peer") and key.name == view.node for key in keys)
-        self._follower = view.node if has_graphs and view.node != view.health.leader else None
-        self.latency.update(source.series, now_ns / NS)
-        self.selection.graphs[LATENCY].title = self.latency.title(keys)
-        self.lanes.update(periods, view.health, self.scale)
-        if len(self.lane_rows) != self._lane_count:
-            self._lane_count = len(self.lane_rows)
+        self._follower = view.node if has_graphs and view.node != view.health.leader and focus is None else None
+        self.lanes.update(periods, view.health, self.scale, None if focus is None else focus.incident)
+        if self.lanes_px != self._lanes_px or self.wanted_graphs != self._graph_count:
+            self._lanes_px, self._graph_count = self.lanes_px, self.wanted_graphs
             self.heights_changed.emit()
-        self._outages = [band for one in periods for band in outage_bands(one.state, one.since_ns, one.until_ns)]
         self.marks = list(self._find_markers(periods, view.theme))
-        stopped = "no leader" if view.health.has_leader is False else "writes stopped"
-        self.data = VisibleData(
-            periods,
-            self.scale,
-            now_ns,
-            view.state,
-            stopped if view.health.writes is Writes.STOPPED else "",
-            self.range.selected is not None,
-            self.pointed_ns,
-            self._follower,
-            blind_since_ns(view.state),
-        )
+        self.data = self._visible_data(periods)
+        self._look = self._look_of(periods)
         explained: set[str] = set()
         for graph in self.graphs:
             graph.update(self.data)
@@ -366,9 +370,67 @@ class GraphCanvas(QWidget):
         text = "; ".join(graph.text for graph in self.graphs)
         if text != self.accessibleDescription():
             self.setAccessibleDescription(text)
+        self._lay_out()
         self._draw_lines()
         self.update()
         self.updated.emit()
+
+    def _visible_data(self, periods: Sequence[Period]) -> VisibleData:
+        view, focus = self.view, self.focus
+        if focus is not None:
+            # An incident is shown whole, also the part after the time of a replay.
+            now_ns = max(self._drawn_ns, periods[-1].until_ns)
+            studied = focus.incident.since_ns / NS, (focus.incident.until_ns or now_ns) / NS
+            return VisibleData(periods, self.scale, now_ns, view.state, studied=studied, pointed_ns=self.pointed_ns)
+        stopped = "no leader" if view.health.has_leader is False else "writes stopped"
+        return VisibleData(
+            periods,
+            self.scale,
+            self._drawn_ns,
+            view.state,
+            stopped if view.health.writes is Writes.STOPPED else "",
+            self.range.selected,
+            self.pointed_ns,
+            self._follower,
+            blind_since_ns(view.state),
+        )
+
+    def _look_of(self, periods: Sequence[Period]) -> Look:
+        view, scale = self.view, self.scale
+        markers = [marker for _mark, marker in self.marks]
+        if self.focus is not None:
+            visible = (at_ns for at_ns in self.focus.marks_ns if scale.since_ns <= at_ns <= scale.until_ns)
+            markers = [Marker(at_ns, view.theme.mark) for at_ns in visible]
+        states = (view.state, *(period.state for period in periods))
+        colours = member_colours(name for state in states for name in state.role_spans)
+        outages = [band for one in periods for band in outage_bands(one.state, one.since_ns, one.until_ns)]
+        return Look(view.theme, self._measures, view.times, view.names, colours, outages, markers)
+
+    def _lay_out(self) -> None:
+        """Place the words of each graph, and one button for each topic that is turned off."""
+        painters: list[GraphPainter] = []
+        shown: list[FlatButton] = []
+        for graph in self.graphs:
+            topic = graph.definition.topic
+            button = self._button(topic) if topic is not None and graph.is_off and not self.view.is_replay else None
+            size = QSize(0, 0) if button is None or button in shown else button.sizeHint()
+            painters.append(GraphPainter(graph, self.area_of(graph), self._look, size.width()))
+            if button is not None and (at := painters[-1].button) is not None:
+                button.setGeometry(QRect(at.toPoint() - QPoint(0, size.height() // 2), size))
+                shown.append(button)
+        self.drawn = painters
+        for button in self._buttons.values():
+            button.setVisible(button in shown)
+
+    def _button(self, topic: Topic) -> FlatButton:
+        if topic not in self._buttons:
+            button = self._buttons[topic] = FlatButton("Turn on")
+            button.setParent(self)
+            button.setAccessibleName(f"Turn on {TOPIC_NAMES[topic]}")
+            button.clicked.connect(lambda: self.view.subscribe([topic]))
+        theme = self.view.theme
+        self._buttons[topic].set_colours(theme.text, theme.text_secondary, theme.accent, theme.dialog_button)
+        return self._buttons[topic]
 
     def _find_markers(self, periods: Sequence[Period], theme: Theme) -> Iterator[tuple[IncidentMark, Marker]]:
         """Yield the visible incidents. One that is over is grey."""
@@ -391,16 +453,16 @@ class GraphCanvas(QWidget):
 
         shown = self.graphs
         for graph in self.selection.graphs.values():
-            if graph not in shown:
-                if graph.plot is not None:
-                    graph.plot.hide()
-                continue
+            if graph not in shown and graph.plot is not None:
+                graph.plot.hide()
+        for painter in self.drawn:
+            graph = painter.graph
             if graph.plot is None:
                 graph.plot = Plot(self)
                 self.plot_added.emit()
-            graph.plot.setGeometry(self.area_of(graph).toRect())
+            graph.plot.setGeometry(painter.area.toRect())
             graph.plot.show()
-            graph.draw_lines(self.view.theme)
+            painter.draw_lines()
 
     def _load_pyqtgraph(self) -> None:
         self._has_pyqtgraph = True
@@ -409,45 +471,67 @@ class GraphCanvas(QWidget):
     def paintEvent(self, event: QPaintEvent) -> None:
         """Draw everything but the lines of the graphs."""
         painter = QPainter(self)
-        theme, measures = self.view.theme, self._measures
+        theme = self.view.theme
         painter.fillRect(self.rect(), theme.background)
         if self.view.source is None:
             return
         # The pointer repaints only a part.
         is_needed = event.region().intersects
-        if is_needed(QRect(0, 0, self.width(), self.lanes_px)):
+        if is_needed(QRect(0, 0, self.width(), self.lanes_px + _LANES_GAP_PX)) or self.focus is not None:
+            self._paint_marks(painter)
             self._paint_lanes(painter)
-        markers = [marker for _mark, marker in self.marks]
-        for graph in self.graphs:
-            graph.paint(painter, theme, measures, self.area_of(graph), self._outages, markers)
+        for graph in self.drawn:
+            graph.paint(painter)
         if is_needed(self.axis_area.toRect()) or self.view.is_replay:
             self._paint_axis(painter)
         if self.hasFocus() and self.window().testAttribute(Qt.WidgetAttribute.WA_KeyboardFocusChange):
             painter.setPen(QPen(theme.accent, 2))
-            painter.drawRect(QRectF(self.gutter - 1, 1, self.width() - self.gutter, self.axis_area.top() - 2))
+            painter.drawRect(QRectF(self.gutter - 1, 1, self._plot_px, self.axis_area.top() - 2))
         if not self._has_pyqtgraph:
             QTimer.singleShot(0, self, self._load_pyqtgraph)
 
+    def _paint_marks(self, painter: QPainter) -> None:
+        """Draw the numbers of an incident's timeline. Those that are close together stand side by side."""
+        if self.focus is None:
+            return
+        theme, px, scale = self.view.theme, self._measures.axis, self.scale
+        middle, radius = _MARKS_PX / 2 - 2, _MARK_PX / 2
+        marks = [
+            (self.gutter + scale.x_of(at_ns), number)
+            for number, at_ns in enumerate(self.focus.marks_ns, 1)
+            if scale.since_ns <= at_ns <= scale.until_ns
+        ]
+        places = spread([x for x, _number in marks], _MARK_PX + 2, self.gutter, self.gutter + scale.width_px)
+        room = min(places, default=self.width()) - _MARK_PX
+        draw_text(painter, 0, middle, self.view.names.label, theme.text_tertiary, px, max_width=room)
+        for (x, number), place in zip(marks, places, strict=True):
+            draw_marker(painter, x, _MARKS_PX, self.axis_area.top() - _MARKS_PX, theme.mark)
+            painter.setRenderHint(QPainter.RenderHint.Antialiasing)
+            painter.setPen(theme.mark)
+            painter.setBrush(theme.mark)
+            painter.drawLine(QPointF(place, middle + radius), QPointF(round(x) + 0.5, _MARKS_PX))
+            painter.drawEllipse(QPointF(place, middle), radius, radius)
+            painter.setRenderHint(QPainter.RenderHint.Antialiasing, False)
+            draw_text(painter, place - text_width(str(number), px) / 2, middle, str(number), theme.text, px)
+        painter.setBrush(Qt.BrushStyle.NoBrush)
+
     def _paint_lanes(self, painter: QPainter) -> None:
-        theme, measures = self.view.theme, self._measures
-        is_past = blind_since_ns(self.view.state) is not None and not self.view.is_replay
-        for number, lane in enumerate(self.lane_rows):
-            middle = (number + 0.5) * measures.lane
+        view, theme, measures = self.view, self.view.theme, self._measures
+        is_past = self.data.blind_ns is not None and not view.is_replay
+        # Beside another time, the star of the present leader would look like a second one.
+        has_role = self.range.selected is None
+        for number, lane in enumerate(self.lane_rows, 1):
+            y = self.marks_px + number * measures.lane - BELOW_LINE_PX
             if lane is None:
-                draw_text(painter, 0, middle, "Leader", theme.text_secondary, measures.body)
+                draw_text(painter, 0, y, "Leader", theme.text_secondary, measures.body)
             else:
-                self.lanes.paint_name(painter, theme, measures, lane, middle, is_past=is_past)
+                self.lanes.paint_name(painter, self._look, lane, y, has_role=has_role, is_past=is_past)
             painter.save()
-            painter.translate(self.gutter, middle)
-            painter.setClipRect(QRectF(0, -measures.lane / 2, self.scale.width_px, measures.lane))
-            if lane is None:
-                self.lanes.paint_leader(painter, theme, measures, is_past=is_past)
-            else:
-                self.lanes.paint_node(
-                    painter, theme, measures, lane, is_past=is_past, has_captions=self.view.node is not None
-                )
+            painter.translate(self.gutter, y)
+            painter.setClipRect(QRectF(0, BELOW_LINE_PX - measures.lane, self.scale.width_px, measures.lane))
+            self.lanes.paint(painter, self._look, lane, is_past=is_past)
             painter.restore()
-        if self.view.is_replay:
+        if view.is_replay and self.focus is None:
             now_x = self.scale.clip(self.view.now_ns)
             later = QColor(theme.background)
             later.setAlphaF(0.7)
@@ -456,7 +540,7 @@ class GraphCanvas(QWidget):
     @property
     def lane_rows(self) -> Sequence[Lane | None]:
         """The lane of each node, or None for the one of the cluster."""
-        if self.view.node is not None:
+        if self.view.node is not None and self.focus is None:
             return [lane for lane in self.lanes.lanes if lane.node == self.view.node] or (None,)
         return self.lanes.lanes if self._has_node_lanes and self.lanes.lanes else (None,)
 
@@ -466,7 +550,7 @@ class GraphCanvas(QWidget):
         middle, left = area.center().y(), float(self.gutter)
         draw_text(painter, 0, middle, zone_label(view.times, scale.until_ns), theme.text_tertiary, px)
         covered: list[QRectF] = []
-        if view.is_replay:
+        if view.is_replay and self.focus is None:
             draw_marker(painter, left + scale.clip(view.now_ns), 0, area.top(), theme.accent)
             covered.append(self._paint_flag(painter, view.now_ns, theme.accent_fill, theme.on_accent))
         if self.pointed_ns is not None and scale.since_ns <= self.pointed_ns <= scale.until_ns:

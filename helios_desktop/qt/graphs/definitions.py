@@ -2,15 +2,21 @@
 
 import math
 from collections.abc import Callable, Collection, Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import Final, NamedTuple
 
-from msgspec import Struct
-
-from helios_desktop.core.cluster.replication import IN_FLIGHT_LAG
+from helios_desktop.core.cluster.replication import IN_FLIGHT_LAG, SLOW_MS
 from helios_desktop.core.cluster.rules import GRAPHS
-from helios_desktop.core.cluster.series import Sampled, SeriesKey, SeriesKind, SeriesStore, Stat, catch_up_s
+from helios_desktop.core.cluster.series import (
+    ROUND_TRIP_VALID_S,
+    Sampled,
+    SeriesKey,
+    SeriesKind,
+    Stat,
+    catch_up_s,
+    is_heartbeat,
+)
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.formatting import (
     age_text,
@@ -21,12 +27,14 @@ from helios_desktop.core.model.formatting import (
     short_count_text,
 )
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.topics import Topic
 from helios_desktop.qt.graphs.samples import FRESH_S, value_at
 from helios_desktop.qt.wording.absences import (
     commit_absence,
     lag_absence,
     latency_absence,
     metric_absence,
+    round_trip_absence,
     status_absence,
 )
 from helios_desktop.qt.wording.connection_text import node_name_of
@@ -35,7 +43,9 @@ LATENCY: Final = "latency"
 COMMIT_RATE: Final = "commit_rate"
 LAG: Final = "lag"
 TERM: Final = "term"
-PEER_LATENCY: Final = "peer_latency"
+MEDIAN_LATENCY: Final = "median_latency"
+OTHER_RPCS: Final = "other_rpcs"
+ROUND_TRIP: Final = "round_trip"
 WAL_FSYNC: Final = "wal_fsync"
 """The graph of a rule that takes the place of the latency, if a source measures disks and not RPCs."""
 METRIC: Final = "metric:"
@@ -43,10 +53,11 @@ METRIC: Final = "metric:"
 
 
 class GraphLine(NamedTuple):
-    """One line of a graph."""
+    """One line of a graph. That of a member has its name and its colour."""
 
     name: str
     key: SeriesKey
+    is_member: bool = True
 
 
 @dataclass(frozen=True)
@@ -74,12 +85,15 @@ class GraphDefinition:
     """A graph.
 
     key:        never changed, because settings contain it
-    lines:      selects the lines from the known series, the most important one first
+    lines:      selects the lines from the known series
     absence:    explains why there is no data, at a time in epoch nanoseconds
-    is_ranked:  the highest line is the most important one at any time
+    caption:    written into the graph
+    highest:    what the gutter calls the highest of several lines; "" for its name
+    topic:      the subscription that it needs
     note:       an addition to the value of a line
     is_stepped: a value is valid until the next one
     high:       a higher value is drawn like a warning
+    valid_s:    a longer time without a sample is one without data
     """
 
     key: str
@@ -88,132 +102,111 @@ class GraphDefinition:
     lines: Callable[[Collection[SeriesKey], ClusterState], Sequence[GraphLine]]
     absence: Callable[[ClusterState, int], str]
     explanation: str = ""
-    is_ranked: bool = True
+    caption: str = ""
+    highest: str = ""
+    topic: Topic | None = None
     note: Callable[[Sampled, float], str] = lambda _samples, _at_s: ""
     is_stepped: bool = False
-    can_be_log: bool = False
     high: float = math.inf
-
-
-# --- Latency ----------------------------------------------------------------------------------------------------------
-
-
-class LatencySource(Struct, frozen=True, order=True):
-    """A kind of RPC, or the RPCs to one peer. The fields are those of `SeriesKey`."""
-
-    observer: str
-    kind: SeriesKind
-    name: str
-    rpc: str = ""
-
-    def key(self, stat: Stat) -> SeriesKey:
-        """Return the series of one percentile."""
-        return SeriesKey(self.kind, self.name, stat, self.observer, self.rpc)
+    valid_s: float = FRESH_S
 
     @property
-    def title(self) -> str:
-        """The name in the menu."""
-        what = self.name if self.kind == "rpc" else f"to {self.name}"
-        if self.rpc:
-            what = f"{what}, {self.rpc}"
-        if not self.observer:
-            return what
-        return f"{what}, reported by {self.observer}"
-
-
-def latency_sources(keys: Iterable[SeriesKey]) -> list[LatencySource]:
-    """Return all sources: the leader's first, kinds of RPC before peers, AppendEntries before other RPCs."""
-    found = {LatencySource(key.observer, key.kind, key.name, key.rpc) for key in keys if key.kind in ("rpc", "peer")}
-    return sorted(found, key=lambda one: (one.observer, one.kind != "rpc", bool(one.rpc), one.name, one.rpc))
-
-
-def _last_s(store: SeriesStore, key: SeriesKey) -> float:
-    series = store.get(key)
-    return -math.inf if series is None else series.last_s
-
-
-class LatencySelection:
-    """The source that the latency graph shows: the one that the user selected, otherwise the heartbeats."""
-
-    def __init__(self) -> None:
-        self.selected: LatencySource | None = None
-        self._shown: LatencySource | None = None
-
-    def update(self, store: SeriesStore, now_s: float) -> None:
-        """Choose another source if the current one has no fresh values, for example after a leader change."""
-        known = latency_sources(store.keys())
-        fresh = [one for one in known if now_s - _last_s(store, one.key("p99")) <= FRESH_S]
-        if any(not one.observer for one in known):
-            # Without a leader, the other nodes repeat what they measured when they were leader.
-            fresh = [one for one in fresh if not one.observer]
-        if fresh and self._shown not in fresh:
-            self._shown = next(filter(_is_heartbeat, fresh), fresh[0])
-
-    def shown(self, keys: Iterable[SeriesKey]) -> LatencySource | None:
-        """Return the source to show, None if there is none."""
-        known = latency_sources(keys)
-        wanted = (one for one in (self.selected, self._shown) if one in known)
-        return next(wanted, next(iter(known), None))
-
-    def title(self, keys: Iterable[SeriesKey]) -> str:
-        """Return the title of the graph, which names the source unless it is the heartbeats."""
-        source = self.shown(keys)
-        if source is None or _is_heartbeat(source):
-            return "p99 latency"
-        return f"p99 {source.title}"
-
-
-def _is_heartbeat(source: LatencySource) -> bool:
-    return source.kind == "rpc" and "append" in source.name.lower()
-
-
-def latency(source: Callable[[Collection[SeriesKey]], LatencySource | None]) -> GraphDefinition:
-    """Return the graph of the latency of one source."""
-
-    def lines(keys: Collection[SeriesKey], _state: ClusterState) -> list[GraphLine]:
-        found = source(keys)
-        return [] if found is None else [GraphLine(stat, found.key(stat)) for stat in ("p99", "p50")]
-
-    return GraphDefinition(LATENCY, "p99 latency", LATENCIES, lines, latency_absence, is_ranked=False, can_be_log=True)
-
-
-# --- Other graphs -----------------------------------------------------------------------------------------------------
+    def is_low_bad(self) -> bool:
+        """Whether the lowest value of an incident is its extreme, and not the highest."""
+        return self.key in (COMMIT_RATE, "syncs", "links")
 
 
 def standard_graphs() -> list[GraphDefinition]:
-    """Return the graphs that every cluster has, except latency, which depends on a selection."""
+    """Return the graphs that no rule declares."""
     lag = (
         "Entries that the leader has committed and the follower has not. "
         "≈ estimates when the follower will have caught up, from how fast the lag shrank "
         "in the last 30\N{NO-BREAK SPACE}s."
     )
     term = "Highest reported term. Each step is the start of an election."
-    peers = "p99 latency of the RPCs to each node, measured by the leader."
     messages = "Status messages per second on each connection, averaged over 10 seconds."
+    round_trip = "Network round trip from the leader to each follower. etcd publishes a moving average every 30 s."
+    latency = GraphDefinition(
+        LATENCY,
+        "Latency p99",
+        LATENCIES,
+        partial(_latency_lines, "p99"),
+        latency_absence,
+        "99th percentile of the last 100 RPCs from the leader to each follower.",
+        caption="RPCs from the leader to each follower",
+        highest="slowest follower",
+        topic=Topic.LATENCY,
+    )
     return [
-        GraphDefinition(COMMIT_RATE, "Commits", RATES, _commit_lines, commit_absence),
-        GraphDefinition(LAG, "Entries behind", COUNTS, _lag_lines, lag_absence, lag, note=_catch_up_text),
-        GraphDefinition(TERM, "Term", COUNTS, _term_lines, status_absence, term, is_stepped=True),
-        GraphDefinition(PEER_LATENCY, "Node latency", LATENCIES, _peer_lines, latency_absence, peers, can_be_log=True),
-        GraphDefinition("messages", "Messages", RATES, partial(_by_observer, "messages", ""), status_absence, messages),
+        latency,
+        replace(
+            latency,
+            key=MEDIAN_LATENCY,
+            title="Median latency",
+            lines=partial(_latency_lines, "p50"),
+            explanation="Median of the last 100 RPCs from the leader to each follower.",
+            high=SLOW_MS,
+        ),
+        GraphDefinition(
+            ROUND_TRIP,
+            "Round trip",
+            LATENCIES,
+            partial(_by_name, "round_trip"),
+            round_trip_absence,
+            round_trip,
+            caption="From the leader to each follower, every 30 s",
+            highest=latency.highest,
+            valid_s=ROUND_TRIP_VALID_S,
+        ),
+        GraphDefinition(COMMIT_RATE, "Commits", RATES, _commit_lines, commit_absence, topic=Topic.STATUS),
+        GraphDefinition(
+            LAG, "Lag", COUNTS, partial(_by_name, "lag"), lag_absence, lag, topic=Topic.STATUS, note=_catch_up_text
+        ),
+        GraphDefinition(TERM, "Term", COUNTS, _term_lines, status_absence, term, topic=Topic.STATUS, is_stepped=True),
+        GraphDefinition(
+            "messages", "Messages received", RATES, partial(_by_observer, "messages", ""), status_absence, messages
+        ),
+        GraphDefinition(
+            OTHER_RPCS,
+            "Other RPCs p99",
+            LATENCIES,
+            _other_rpc_lines,
+            lambda _state, _now_ns: "No votes or snapshots were sent in this time.",
+            "99th percentile of the RPCs for votes and snapshots, whenever one was sent.",
+            topic=Topic.LATENCY,
+            valid_s=math.inf,
+        ),
     ]
 
 
+def _latency_lines(stat: Stat, keys: Collection[SeriesKey], _state: ClusterState) -> list[GraphLine]:
+    """Return a line per follower; one for all of them if the gateway reports no more."""
+    found = [key for key in _keys(keys, "peer", "rpc") if key.stat == stat and not _is_other_rpc(key)]
+    found = [key for key in found if key.observer == found[0].observer]
+    peers = [GraphLine(key.name, key) for key in found if key.kind == "peer"]
+    return peers or [GraphLine("followers", key, is_member=False) for key in found[:1]]
+
+
+def _other_rpc_lines(keys: Collection[SeriesKey], _state: ClusterState) -> list[GraphLine]:
+    found = [key for key in _keys(keys, "peer", "rpc") if key.stat == "p99" and _is_other_rpc(key)]
+    found = [key for key in found if key.observer == found[0].observer]
+    return [GraphLine(f"{key.name} {key.rpc}".strip(), key, is_member=False) for key in found]
+
+
+def _is_other_rpc(key: SeriesKey) -> bool:
+    return bool(key.rpc) or (key.kind == "rpc" and not is_heartbeat(key.name))
+
+
 def _commit_lines(keys: Collection[SeriesKey], _state: ClusterState) -> list[GraphLine]:
-    return [GraphLine("entries", key) for key in _keys(keys, "commit_rate")[:1]]
-
-
-def _lag_lines(keys: Collection[SeriesKey], _state: ClusterState) -> list[GraphLine]:
-    return [GraphLine(key.name, key) for key in _keys(keys, "lag")]
+    return [GraphLine("cluster", key, is_member=False) for key in _keys(keys, "commit_rate")[:1]]
 
 
 def _term_lines(_keys: Collection[SeriesKey], _state: ClusterState) -> list[GraphLine]:
-    return [GraphLine("term", SeriesKey("term", "", "value"))]
+    return [GraphLine("cluster", SeriesKey("term", "", "value"), is_member=False)]
 
 
-def _peer_lines(keys: Collection[SeriesKey], _state: ClusterState) -> list[GraphLine]:
-    found = [key for key in _keys(keys, "peer") if key.stat == "p99" and not key.rpc]
-    return [GraphLine(key.name, key) for key in found if key.observer == found[0].observer]
+def _by_name(kind: SeriesKind, keys: Collection[SeriesKey], _state: ClusterState) -> list[GraphLine]:
+    return [GraphLine(key.name, key) for key in _keys(keys, kind)]
 
 
 def _catch_up_text(lag: Sampled, at_s: float) -> str:
@@ -233,7 +226,6 @@ def measured_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
             partial(_by_observer, "measured", graph.key),
             status_absence,
             graph.explanation,
-            can_be_log=graph.unit == "ms",
             high=graph.high,
         )
         for graph in GRAPHS.values()
@@ -251,8 +243,9 @@ def metric_graphs(keys: Iterable[SeriesKey]) -> list[GraphDefinition]:
 def _metric(key: str, kind: SeriesKind, name: str) -> GraphDefinition:
     lines = partial(_by_observer, kind, name)
     if kind == "gauge":
-        return GraphDefinition(key, name, COUNTS, lines, metric_absence)
-    return GraphDefinition(key, name, RATES, lines, metric_absence, "Counter: shown as its increase per second.")
+        return GraphDefinition(key, name, COUNTS, lines, metric_absence, topic=Topic.CUSTOM_METRICS)
+    explanation = "Counter: shown as its increase per second."
+    return GraphDefinition(key, name, RATES, lines, metric_absence, explanation, topic=Topic.CUSTOM_METRICS)
 
 
 def _by_observer(kind: SeriesKind, name: str, keys: Collection[SeriesKey], state: ClusterState) -> list[GraphLine]:

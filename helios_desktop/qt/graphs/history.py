@@ -18,7 +18,7 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.recordings.state_at import position_at
 from helios_desktop.qt.event_rows import JournalWorker, Priority
-from helios_desktop.qt.graphs.samples import Samples, polyline
+from helios_desktop.qt.graphs.samples import downsampled
 from helios_desktop.qt.graphs.time_axis import TimeScale
 from helios_desktop.qt.view import ViewContext
 
@@ -237,9 +237,9 @@ def _read_period(reader: JournalReader, since_ns: int, until_ns: int, length_ns:
     series: dict[SeriesKey, Sampled] = {}
     columns = max(1, COLUMNS * (end_ns - max(first_ns, since_ns)) // length_ns)
     for key, one in store.items():
-        line = polyline(one, max(first_ns, since_ns) / NS, end_ns / NS, columns)
-        if len(line.x):
-            series[key] = Samples(line.x, line.y, line.x[1:][~line.joins[:-1]])
+        few = downsampled(one, max(first_ns, since_ns) / NS, end_ns / NS, columns, is_counter=key.kind == "counter")
+        if len(few.times_s):
+            series[key] = few
     within = EventFilter(types=_INCIDENTS.types, since_ns=max(first_ns, since_ns), until_ns=end_ns)
     numbers = latest_events(reader, within, _MAX_INCIDENTS)
     events = ((number, reader.event(number)) for number in reversed(numbers))

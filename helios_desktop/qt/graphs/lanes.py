@@ -1,14 +1,15 @@
 """The lanes with the leaders and roles over time: one lane with names in it, or one per node."""
 
+import math
 from bisect import bisect_right
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from itertools import pairwise
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, TypeVar
 
 import numpy as np
 from msgspec.structs import replace
 from PySide6.QtCore import QPointF, QRectF
-from PySide6.QtGui import QPainter
+from PySide6.QtGui import QColor, QPainter
 
 from helios_desktop.core.cluster.event_log import EventLog
 from helios_desktop.core.cluster.health import LOST, ClusterHealth, MemberHealth, Reachability
@@ -19,24 +20,38 @@ from helios_desktop.core.cluster.role_history import (
     role_intervals,
 )
 from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import TimeStyle, count_text, date_time_text, duration_text
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS
 from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.topics import Topic
+from helios_desktop.qt.graphs.graph import visible_off_spans
+from helios_desktop.qt.graphs.graph_painter import Look
 from helios_desktop.qt.graphs.history import Period
-from helios_desktop.qt.graphs.painting import draw_dashes, draw_hatch, draw_horizontal_line, draw_text, text_width
+from helios_desktop.qt.graphs.painting import (
+    draw_dashes,
+    draw_hatch,
+    draw_horizontal_line,
+    draw_text,
+    fitted_name,
+    text_width,
+)
+from helios_desktop.qt.graphs.samples import Span
 from helios_desktop.qt.graphs.time_axis import TimeScale
 from helios_desktop.qt.style.icons import ROLE_SYMBOLS, draw_symbol
-from helios_desktop.qt.style.measures import Measures
 from helios_desktop.qt.style.theme import Theme, role_word
 from helios_desktop.qt.wording.leaders import leadership_text
 
 _BY_SEVERITY: Final = (Role.CANDIDATE, Role.LEADER, Role.UNKNOWN, Role.LEARNER, Role.FOLLOWER)
-"""If several roles share one pixel, a lost member is drawn, or else the first role in this order."""
+"""If several roles share one pixel, the first one in this order is drawn."""
 _LANE_ORDER: Final = (Role.LEADER, Role.CANDIDATE, Role.FOLLOWER, Role.UNKNOWN, Role.LEARNER)
 _MIN_LOST_PX: Final = 3.0
-_GAP_PX: Final = 8.0
-_LABELLED_LANE_PX: Final = 28
-"""Lanes of at least this height have captions."""
+_GAP_PX: Final = 6.0
+BELOW_LINE_PX: Final = 6
+"""From the line of a lane to its bottom. The words are above the line."""
+
+Interval = TypeVar("Interval", RoleInterval, LeadershipInterval)
 
 
 class Lane(NamedTuple):
@@ -48,119 +63,144 @@ class Lane(NamedTuple):
     roles: Sequence[RoleInterval]
 
 
-class Box(NamedTuple):
-    """A role in pixels."""
+class Caption(NamedTuple):
+    """Words above a lane from `left` on: the first of `texts` that ends before `right` and covers no other words."""
 
     left: float
     right: float
-    interval: RoleInterval
+    texts: Sequence[str]
+    colour: QColor
+    fill: QColor
 
 
 class Lanes:
-    """What the lanes show. Call `update` before the other methods."""
+    """What the lanes show. Call `update` before the other methods.
+
+    Who leads is drawn from `leads` in all lanes, so that no pixel has two leaders, or one during an outage.
+    """
 
     def __init__(self) -> None:
         self.lanes: Sequence[Lane] = ()
         self.leads: Sequence[LeadershipInterval] = ()
         self._scale = TimeScale(0, 1, 1)
-        self._gaps: Sequence[tuple[float, float]] = ()
-        self._missing_periods: Sequence[tuple[float, float]] = ()
+        self._lead_boxes: Sequence[tuple[int, int, LeadershipInterval]] = ()
+        self._gaps: Sequence[Span] = ()
+        self._off: Sequence[Span] = ()
+        self._incidents: Sequence[Incident] = ()
+        self._focus: Incident | None = None
+        self._end_ns = 0
 
-    def update(self, periods: Sequence[Period], health: ClusterHealth, scale: TimeScale) -> None:
-        """Compute the lanes for this time range."""
-        self._scale = scale
-        self._gaps = [
-            (scale.clip(before.until_ns), scale.clip(after.since_ns))
-            for before, after in pairwise(periods)
-            if after.since_ns - before.until_ns > STATUS_PERIOD_NS
-        ]
-        self._missing_periods = [
-            (scale.clip(blind.since_ns), scale.clip(period.until_ns if blind.until_ns is None else blind.until_ns))
+    def update(
+        self, periods: Sequence[Period], health: ClusterHealth, scale: TimeScale, focus: Incident | None = None
+    ) -> None:
+        """Compute the lanes for this time range. The members of `focus` come first, and have its cause."""
+        self._scale, self._focus = scale, focus
+        self._end_ns = end_ns = periods[-1].until_ns if periods else 0
+        # The times in which this program did not run, and those in which no server reported.
+        gaps = [(one.until_ns, after.since_ns) for one, after in pairwise(periods)]
+        gaps = [(since_ns, until_ns) for since_ns, until_ns in gaps if until_ns - since_ns > STATUS_PERIOD_NS]
+        gaps += [
+            (max(blind.since_ns, period.since_ns), min(blind.until_ns or period.until_ns, period.until_ns))
             for period in periods
             for blind in period.state.blind_spans
-            if blind.since_ns < period.until_ns
         ]
+        self._gaps = [(scale.clip(since_ns), scale.clip(until_ns)) for since_ns, until_ns in gaps]
+        off = visible_off_spans(periods, Topic.STATUS, scale)
+        self._off = [(scale.clip(one.since_ns), scale.clip(one.until_ns or end_ns)) for one in off]
+        self._incidents = [mark.incident for period in periods for mark in period.incidents]
         self.leads = [lead for period in periods for lead in _leads_of(period, scale)]
+        self._lead_boxes = boxes(self.leads, scale, lambda lead: (not lead.is_known, lead.leader is not None))
         names = {name for period in periods for name in _nodes_of(period, scale)}
-        lanes = [_lane(name, periods, health) for name in names]
-        self.lanes = sorted(lanes, key=lambda lane: (not lane.is_lost, _LANE_ORDER.index(lane.role), lane.node))
+        lanes = sorted((_lane(name, periods, health) for name in names), key=lambda lane: lane.node)
+        if focus is None:
+            self.lanes = sorted(lanes, key=lambda lane: (not lane.is_lost, _LANE_ORDER.index(lane.role)))
+        else:
+            self.lanes = sorted(lanes, key=lambda lane: (lane.node not in focus.nodes, lane.node != focus.new_leader))
 
-    def paint_leader(self, painter: QPainter, theme: Theme, measures: Measures, *, is_past: bool) -> None:
-        """Draw one lane with the names of the leaders. The origin is at its left end, in its middle."""
-        self._paint_gaps(painter, theme, measures.lane)
-        line = theme.text_tertiary if is_past else theme.accent
-        named: str | None = None
-        end = 0.0
-        for lead in self.leads:
-            left, right = (self._scale.clip(at_ns) for at_ns in (lead.since_ns, lead.until_ns))
-            if right <= left and lead.is_known and lead.leader is not None:
-                continue
-            if lead.leader is None:
-                if lead.is_known:
-                    right = max(right, left + _MIN_LOST_PX)
-                    draw_horizontal_line(painter, left, 0, right - left, theme.critical, 3)
-                elif right - left > 1:
-                    draw_hatch(painter, QRectF(left, -measures.lane / 2, right - left, measures.lane), theme.mark)
-                end = right
-                continue
-            left = max(left, end)
-            width = text_width(lead.leader, measures.body)
-            has_room = right - left > width + 3 * _GAP_PX
-            if lead.leader != named and has_room:
-                left += _GAP_PX if left else 0
-                draw_text(painter, left, 0, lead.leader, theme.text, measures.body)
-                left += width + _GAP_PX + 2
-            draw_horizontal_line(painter, left, 0, max(0.0, right - left), line, 3)
-            # A line without a name would otherwise seem to belong to the leader before.
-            named, end = lead.leader if has_room or lead.leader == named else None, right
-
-    def paint_node(
-        self, painter: QPainter, theme: Theme, measures: Measures, lane: Lane, *, is_past: bool, has_captions: bool
-    ) -> None:
-        """Draw the lane of one node. The origin is at its left end, in its middle.
-
-        has_captions: write the roles into the lane, regardless of its height
-        """
-        self._paint_gaps(painter, theme, measures.lane / 2)
-        has_captions = has_captions or measures.lane >= _LABELLED_LANE_PX
-        for box in boxes(lane.roles, self._scale):
-            left, width = box.left, box.right - box.left
-            match box.interval.role:
-                case _ if box.interval.reachability in LOST:
-                    draw_horizontal_line(painter, left, 0, width, theme.critical, 3)
-                case Role.LEADER:
-                    words = _with_term("leader", box.interval.term) if has_captions else ""
-                    left = _draw_caption(painter, theme, measures, words, left, width)
-                    line = theme.text_tertiary if is_past else theme.accent
-                    draw_horizontal_line(painter, left, 0, box.right - left, line, 3)
-                case Role.CANDIDATE:
-                    draw_dashes(painter, left, 0, width, theme.warning, 2)
-                case Role.UNKNOWN if box.interval.reachability is Reachability.UNKNOWN:
-                    area = QRectF(left, -measures.lane / 4, width, measures.lane / 2)
-                    draw_hatch(painter, area, theme.mark)
-                case _:
-                    draw_horizontal_line(painter, left, 0, width, theme.mark)
-        for left, right in self._missing_periods:
-            if right - left > 1:
-                area = QRectF(left, -measures.lane / 4, right - left, measures.lane / 2)
-                painter.fillRect(area, theme.background)
-                draw_hatch(painter, area, theme.mark)
-
-    def _paint_gaps(self, painter: QPainter, theme: Theme, height: float) -> None:
-        """Hatch the times in which this program did not run."""
+    def paint(self, painter: QPainter, look: Look, lane: Lane | None, *, is_past: bool) -> None:
+        """Draw the lane of a node, or for None the one with all leaders. The origin is at the left end of its line."""
+        theme, measures = look.theme, look.measures
+        captions = [] if lane is None else list(self._paint_cause(painter, look, lane.node))
+        if lane is not None:
+            captions += self._paint_roles(painter, theme, lane)
+        for left, right, lead in self._lead_boxes:
+            if lead.leader is not None and (lane is None or lane.node == lead.leader):
+                draw_horizontal_line(
+                    painter, left, 0, right - left, theme.text_tertiary if is_past else theme.accent, 3
+                )
+                word = look.names.of(lead.leader) if lane is None else "leader"
+                texts = (_with_term(word, lead.term), word)
+                captions.append(Caption(left, right, texts, theme.text_secondary, theme.background))
+            elif lane is None and not lead.is_known and right - left > 1:
+                _draw_unknown(painter, theme, left, right)
+        captions += self._paint_trouble(painter, theme, lane)
         for left, right in self._gaps:
-            draw_hatch(painter, QRectF(left, -height / 2, right - left, height), theme.mark)
+            if right - left > 1:
+                _draw_unknown(painter, theme, left, right)
+        for left, right in self._off:
+            area = QRectF(left, BELOW_LINE_PX - measures.lane, right - left, measures.lane)
+            painter.fillRect(area, theme.surface)
+            captions = [one for one in captions if not left <= one.left < right]
+            captions.append(Caption(left, right, ("Status is turned off",), theme.text_secondary, theme.surface))
+        _draw_captions(painter, measures.axis, captions, self._scale.width_px)
+
+    def _paint_cause(self, painter: QPainter, look: Look, node: str) -> Iterator[Caption]:
+        focus, theme, height = self._focus, look.theme, look.measures.lane
+        if focus is not None and node in focus.nodes:
+            left, right = self._scale.clip(focus.since_ns), self._scale.clip(focus.until_ns or self._end_ns)
+            is_calm = focus.severity < Severity.WARNING
+            fill, colour = (theme.surface, theme.text) if is_calm else (theme.warning_band, theme.warning_text)
+            painter.fillRect(
+                QRectF(left, BELOW_LINE_PX - height + 1, max(_MIN_LOST_PX, right - left), height - 1), fill
+            )
+            yield Caption(left, math.inf, (focus.cause_text,), colour, fill)
+
+    def _paint_roles(self, painter: QPainter, theme: Theme, lane: Lane) -> Iterator[Caption]:
+        for left, right, one in boxes(lane.roles, self._scale, _precedence):
+            if one.role is Role.CANDIDATE and one.reachability not in LOST:
+                draw_dashes(painter, left, 0, right - left, theme.warning, 2)
+                yield Caption(left, right, ("candidate",), theme.warning_text, theme.background)
+            elif one.role is Role.UNKNOWN and one.reachability is Reachability.UNKNOWN:
+                _draw_unknown(painter, theme, left, right)
+            else:
+                draw_horizontal_line(painter, left, 0, right - left, theme.mark)
+
+    def _paint_trouble(self, painter: QPainter, theme: Theme, lane: Lane | None) -> Iterator[Caption]:
+        """Draw the times in which the node was lost, or in which the cluster had no leader."""
+        spans: list[tuple[int, int, str]] = []
+        if lane is None:
+            spans = [(one.since_ns, one.until_ns, "no leader") for one in self.leads if one.is_known and not one.leader]
+        for one in () if lane is None else lane.roles:
+            if one.reachability in LOST:
+                since_ns = spans.pop()[0] if spans and spans[-1][1] == one.since_ns else one.since_ns
+                spans.append((since_ns, one.until_ns, one.reachability.value))
+        for since_ns, until_ns, word in spans:
+            if until_ns <= self._scale.since_ns or since_ns >= self._scale.until_ns:
+                continue
+            left, right = self._scale.clip(since_ns), self._scale.clip(until_ns)
+            draw_horizontal_line(painter, left, 0, max(_MIN_LOST_PX, right - left), theme.critical, 3)
+            causes = [
+                one
+                for one in self._incidents
+                if lane is not None and lane.node in one.nodes and one.since_ns < until_ns
+                if since_ns < (one.until_ns or until_ns)
+            ]
+            if self._focus is None or self._focus.key not in (one.key for one in causes):
+                text = causes[-1].cause_text if causes else word
+                yield Caption(left, right if lane is None else math.inf, (text,), theme.critical_text, theme.background)
 
     def paint_name(
-        self, painter: QPainter, theme: Theme, measures: Measures, lane: Lane, middle: float, *, is_past: bool
+        self, painter: QPainter, look: Look, lane: Lane, middle: float, *, has_role: bool, is_past: bool
     ) -> None:
-        """Write the name of a node and its role's symbol into the gutter."""
-        symbol, colour = (
-            ("cross", theme.critical) if lane.is_lost else (ROLE_SYMBOLS[lane.role], theme.role_colour(lane.role))
-        )
-        draw_symbol(painter, symbol, QPointF(8, middle), theme.text_tertiary if is_past else colour)
-        room = measures.gutter - 24 - _GAP_PX
-        draw_text(painter, 24, middle, lane.node, theme.text_secondary, measures.body, max_width=room)
+        """Write the name of a node into the gutter, with the symbol of its present role if `has_role`."""
+        theme, px, left = look.theme, look.measures.body, 0
+        if has_role:
+            symbol, colour = ROLE_SYMBOLS[lane.role], theme.role_colour(lane.role)
+            symbol, colour = ("cross", theme.critical) if lane.is_lost else (symbol, colour)
+            draw_symbol(painter, symbol, QPointF(8, middle), theme.text_tertiary if is_past else colour)
+            left = 24
+        name = fitted_name(look.names, lane.node, px, look.measures.gutter - left - _GAP_PX)
+        draw_text(painter, left, middle, name, theme.text_secondary, px)
 
     def tip(self, node: str | None, at_ns: int, times: TimeStyle) -> str:
         """Return the role of a node at a time, or the leader at that time if `node` is None."""
@@ -213,29 +253,30 @@ def event_at(log: EventLog, at_ns: int, node: str | None) -> int | None:
     return max(found, key=lambda number: (log[number].severity, -number), default=None)
 
 
-def boxes(roles: Sequence[RoleInterval], scale: TimeScale) -> list[Box]:
-    """Return the visible roles, side by side and at least one pixel wide each.
+def boxes(
+    intervals: Sequence[Interval], scale: TimeScale, precedence: Callable[[Interval], tuple[int, ...]]
+) -> list[tuple[int, int, Interval]]:
+    """Return left and right of the visible intervals, side by side in whole pixels, and at least one pixel wide each.
 
-    If several roles share one pixel, the most severe one has it.
+    If several share one pixel, the one with the lowest `precedence` has it.
     """
-    found: list[Box] = []
-    end = 0.0
-    first = max(0, bisect_right(roles, scale.since_ns, key=lambda one: one.since_ns) - 1)
-    for one in roles[first:]:
+    found: list[tuple[int, int, Interval]] = []
+    end = 0
+    for one in intervals[bisect_right(intervals, scale.since_ns, key=lambda one: one.until_ns) :]:
         if one.since_ns >= scale.until_ns:
             break
-        left, right = scale.x_of(one.since_ns), min(float(scale.width_px), scale.x_of(one.until_ns))
-        if right > end:
+        left, right = round(scale.clip(one.since_ns)), round(scale.clip(one.until_ns))
+        if right >= end:
             left = max(left, end)
             end = max(right, left + 1)
-            found.append(Box(left, end, one))
-        elif found and _precedence(one) < _precedence(found[-1].interval):
-            found[-1] = found[-1]._replace(interval=one)
+            found.append((left, end, one))
+        elif precedence(one) < precedence(found[-1][2]):
+            found[-1] = (*found[-1][:2], one)
     return found
 
 
-def _precedence(interval: RoleInterval) -> int:
-    return -1 if interval.reachability in LOST else _BY_SEVERITY.index(interval.role)
+def _precedence(interval: RoleInterval) -> tuple[int, ...]:
+    return (_BY_SEVERITY.index(interval.role),)
 
 
 def _role_text(interval: RoleInterval) -> str:
@@ -286,10 +327,22 @@ def _range_text(span: LeadershipInterval | RoleInterval, times: TimeStyle, *, ha
     return f"{since} to {until}" + (f", {duration_text(span.until_ns - span.since_ns)}" if has_duration else "")
 
 
-def _draw_caption(painter: QPainter, theme: Theme, measures: Measures, text: str, left: float, width: float) -> float:
-    """Write text at the beginning of a line if there is room for it. Return where the line begins."""
-    needed = text_width(text, measures.body) + 3 * _GAP_PX
-    if not text or needed > width:
-        return left
-    left += _GAP_PX if left else 0
-    return left + draw_text(painter, left, 0, text, theme.text, measures.body) + _GAP_PX
+def _draw_unknown(painter: QPainter, theme: Theme, left: float, right: float) -> None:
+    area = QRectF(left, 1 - BELOW_LINE_PX, right - left, 2 * (BELOW_LINE_PX - 1))
+    painter.fillRect(area, theme.background)
+    draw_hatch(painter, area, theme.mark)
+
+
+def _draw_captions(painter: QPainter, px: int, captions: Sequence[Caption], width_px: float) -> None:
+    """Write the captions that have room. Those about trouble, which have no right end, go before the others."""
+    taken: list[Span] = []
+    for caption in sorted(captions, key=lambda one: (math.isfinite(one.right), one.left)):
+        for text in caption.texts:
+            width, left = text_width(text, px), caption.left + _GAP_PX * bool(caption.left)
+            if math.isinf(caption.right):
+                left = min(left, width_px - width)
+            if left + width <= caption.right and all(left > end or left + width < start for start, end in taken):
+                painter.fillRect(QRectF(left - 2, -px - 5, width + 4, px + 2), caption.fill)  # hides a marker
+                draw_text(painter, left, -px / 2 - 4, text, caption.colour, px)
+                taken.append((left - _GAP_PX, left + width + _GAP_PX))
+                break

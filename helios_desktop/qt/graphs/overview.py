@@ -5,26 +5,16 @@ from typing import Final, NamedTuple
 
 import numpy as np
 
-from helios_desktop.core.cluster.series import Sampled, SeriesKey
+from helios_desktop.core.cluster.series import ROUND_TRIP_VALID_S, Sampled, SeriesKey
 from helios_desktop.core.cluster.subscriptions import off_since_ns
 from helios_desktop.core.model.formatting import amount_text, rate_text, short_count_text
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.model.topics import Topic
 from helios_desktop.qt.graphs.definitions import METRIC, GraphDefinition
 from helios_desktop.qt.graphs.graph import VisibleData
-from helios_desktop.qt.graphs.samples import FRESH_S, Array, growth, joined, part_of
+from helios_desktop.qt.graphs.samples import Array, growth, joined, part_of
 
 COLUMNS: Final = 60
 _LONGEST_VALUE: Final = 1e6
-_TOPICS: Final = {
-    "rpc": Topic.LATENCY,
-    "peer": Topic.LATENCY,
-    "counter": Topic.CUSTOM_METRICS,
-    "gauge": Topic.CUSTOM_METRICS,
-    "lag": Topic.STATUS,
-    "term": Topic.STATUS,
-    "commit_rate": Topic.STATUS,
-}
 
 
 class GraphOverview(NamedTuple):
@@ -45,22 +35,21 @@ def graph_overview(definition: GraphDefinition, data: VisibleData, keys: Collect
     """Return the overview of a graph in the visible range. `keys` are those of all series in it."""
     since_s, now_s = data.scale.since_ns / NS, min(data.now_ns, data.scale.until_ns) / NS
     edges_s = np.linspace(since_s, data.scale.until_ns / NS, COLUMNS + 1)
-    course, is_off = np.full(COLUMNS, np.nan), False
+    course, valid_s = np.full(COLUMNS, np.nan), min(definition.valid_s, ROUND_TRIP_VALID_S)
+    is_off = definition.topic is not None and off_since_ns(data.state, definition.topic) is not None
     latest: list[tuple[float, str]] = []
     for line in definition.lines(keys, data.state):
-        topic = _TOPICS.get(line.key.kind)
-        is_off = is_off or (topic is not None and off_since_ns(data.state, topic) is not None)
         samples = joined(
             [
-                part_of(series, max(since_s - FRESH_S, period.since_ns / NS), min(now_s, period.until_ns / NS) + 1e-3)
+                part_of(series, max(since_s - valid_s, period.since_ns / NS), min(now_s, period.until_ns / NS) + 1e-3)
                 for period in data.periods
                 if (series := period.series.get(line.key)) is not None
             ]
         )
         drawn = growth(samples) if line.key.kind == "counter" else samples
-        course = np.fmax(course, _highest(drawn, edges_s, now_s))
-        if (value := _present(samples, now_s)) is not None and data.blind_ns is None:
-            rate = _present(drawn, now_s) if line.key.kind == "counter" else None
+        course = np.fmax(course, _highest(drawn, edges_s, now_s, valid_s))
+        if (value := _present(samples, now_s, valid_s)) is not None and data.blind_ns is None:
+            rate = _present(drawn, now_s, valid_s) if line.key.kind == "counter" else None
             latest.append((value, "" if rate is None else f"+{rate_text(rate)}"))
     if not latest or is_off:
         return GraphOverview("", "", course, is_off)
@@ -82,12 +71,12 @@ def _is_histogram(name: str, data: VisibleData) -> bool:
     return any(metric is not None and metric.type == "histogram" for metric in metrics)
 
 
-def _present(samples: Sampled, now_s: float) -> float | None:
-    is_fresh = len(samples.times_s) > 0 and now_s - samples.times_s[-1] <= FRESH_S
+def _present(samples: Sampled, now_s: float, valid_s: float) -> float | None:
+    is_fresh = len(samples.times_s) > 0 and now_s - samples.times_s[-1] <= valid_s
     return float(samples.values[-1]) if is_fresh else None
 
 
-def _highest(samples: Sampled, edges_s: Array, now_s: float) -> Array:
+def _highest(samples: Sampled, edges_s: Array, now_s: float, valid_s: float) -> Array:
     """Return the highest value between each two edges. Without one there, the last one counts while it is fresh."""
     times, values = samples.times_s, samples.values
     found = np.full(len(edges_s) - 1, np.nan)
@@ -95,7 +84,7 @@ def _highest(samples: Sampled, edges_s: Array, now_s: float) -> Array:
         return found
     begins = np.searchsorted(times, edges_s)
     last = begins[:-1] - 1
-    is_held = (last >= 0) & (edges_s[:-1] - times[last] <= FRESH_S) & (edges_s[:-1] <= now_s)
+    is_held = (last >= 0) & (edges_s[:-1] - times[last] <= valid_s) & (edges_s[:-1] <= now_s)
     found[is_held] = values[last[is_held]]
     has_samples = np.diff(begins) > 0
     if has_samples.any():

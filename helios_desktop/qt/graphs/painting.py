@@ -7,6 +7,7 @@ from typing import Final
 from PySide6.QtCore import QLineF, QRectF, Qt
 from PySide6.QtGui import QColor, QFont, QFontMetricsF, QPainter, QPen
 
+from helios_desktop.core.model.short_names import ShortNames
 from helios_desktop.qt.style.theme import ui_font
 
 _HATCH_PX: Final = 6
@@ -71,6 +72,11 @@ def draw_text(
     left = x - width if is_right else x
     painter.drawText(QRectF(left, middle - 2 * px, width + 2, 4 * px), Qt.AlignmentFlag.AlignVCenter, text)
     return width
+
+
+def fitted_name(names: ShortNames, name: str, px: int, width: float) -> str:
+    """Return the short name of a member, cut to this width."""
+    return names.fit(name, lambda text: text_width(text, px) <= width)
 
 
 def text_width(text: str, px: int) -> float:

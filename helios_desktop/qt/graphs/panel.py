@@ -112,8 +112,8 @@ class GraphsPanel(GraphCanvas):
         """Show the values at the pointer, or what the drag selects."""
         at = event.position()
         if self._pressed is not None and abs(at.x() - self._pressed.x()) >= _DRAG_PX:
-            self._overlay.show_selection(max(float(self.gutter), self._pressed.x()), max(float(self.gutter), at.x()))
-        self._point_at(self.time_at(at.x()) if at.x() >= self.gutter else None)
+            self._overlay.show_selection(self._pressed.x(), min(max(self.gutter, at.x()), self.axis_area.right()))
+        self._point_at(self.time_at(at.x()) if self.gutter <= at.x() <= self.axis_area.right() else None)
         self.setToolTip(plain_tip(self.tip_at(at)))
 
     def mouseReleaseEvent(self, event: QMouseEvent) -> None:
@@ -177,6 +177,8 @@ class GraphsPanel(GraphCanvas):
         graph = self.graph_at(at)
         if mark is not None:
             return mark.incident.text()
+        if graph is not None and at.x() > self.axis_area.right():
+            return "\n".join(one.line.name for one in graph.lines)
         if graph is None or at.x() >= self.gutter:
             return ""
         return f"{graph.definition.title}\n{graph.definition.explanation}".strip()
@@ -192,7 +194,7 @@ class GraphsPanel(GraphCanvas):
 
     def _lane_at(self, at: QPointF) -> tuple[bool, str | None]:
         """Return whether there is a lane at this position, and its node; None for the lane of the cluster."""
-        row = math.floor(at.y() / (self.lanes_px / len(self.lane_rows)))
+        row = math.floor((at.y() - self.marks_px) * len(self.lane_rows) / (self.lanes_px - self.marks_px))
         if not 0 <= row < len(self.lane_rows):
             return False, None
         lane = self.lane_rows[row]

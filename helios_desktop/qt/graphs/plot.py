@@ -16,6 +16,7 @@ class ColouredLine(NamedTuple):
 
     colour: QColor
     points: Polyline
+    style: Qt.PenStyle = Qt.PenStyle.SolidLine
 
 
 class Plot(pg.GraphicsView):
@@ -43,8 +44,8 @@ class Plot(pg.GraphicsView):
             self._box.addItem(curve, ignoreBounds=True)
         for number, curve in enumerate(self._curves):
             if number < len(lines):
-                colour, points = lines[number]
-                curve.setPen(pg.mkPen(colour))
+                colour, points, style = lines[number]
+                curve.setPen(pg.mkPen(colour, style=style))
                 curve.setData(points.x, points.y, connect=points.joins)
             else:
                 curve.clear()

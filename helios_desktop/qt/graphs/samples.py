@@ -54,7 +54,9 @@ def polyline(samples: Sampled, start_s: float, end_s: float, columns: int) -> Po
         column_s = (end_s - start_s) / columns
         # The columns do not move with the view, so that the line does not flicker.
         edges_s = np.arange(np.floor(start_s / column_s), np.ceil(end_s / column_s) + 1) * column_s
-        return _downsampled(x, y, gaps, np.searchsorted(x, edges_s), column_s)
+        # A peak is drawn where its column begins, which must be on the same side of the edges of the view.
+        begins = np.searchsorted(x, np.append(edges_s, (start_s, np.nextafter(end_s, np.inf))))
+        return _downsampled(x, y, gaps, begins, column_s)
     joins = np.ones(len(x), dtype=np.bool_)
     joins[gaps - 1] = joins[-1] = False
     return Polyline(x.copy(), y.copy(), joins)
@@ -74,6 +76,23 @@ def _downsampled(x: Array, y: Array, gaps: Indices, columns: Indices, column_s: 
     return Polyline(np.repeat(x[begins], 2), ends.ravel(), joins)
 
 
+def downsampled(samples: Sampled, start_s: float, end_s: float, columns: int, *, is_counter: bool) -> Samples:
+    """Return a copy with a few samples per column that has all peaks. Those of a counter are in its increase."""
+    if not is_counter:
+        line = polyline(samples, start_s, end_s, columns)
+        return Samples(line.x, line.y, line.x[1:][~line.joins[:-1]])
+    times, values, breaks_s = part = part_of(samples, start_s, end_s)
+    if len(times) <= 4 * columns:
+        return part
+    rates = np.diff(values) / np.maximum(np.diff(times), 1e-9)
+    column = np.floor(times[1:] * columns / (end_s - start_s))
+    order, firsts = np.lexsort((rates, column)), np.flatnonzero(np.diff(column, prepend=-np.inf))
+    is_kept = (rates < 0) | np.isin(times[1:], breaks_s)
+    is_kept[order[firsts]] = is_kept[order[firsts - 1]] = is_kept[0] = is_kept[-1] = True
+    is_end = np.append(is_kept, False) | np.insert(is_kept, 0, False)
+    return Samples(times[is_end], values[is_end], breaks_s)
+
+
 def stepped(line: Polyline) -> Polyline:
     """Return the same points as steps: each value is valid until the next one."""
     if not len(line.x):
@@ -83,6 +102,36 @@ def stepped(line: Polyline) -> Polyline:
     x[1::2] = np.where(line.joins[:-1], line.x[1:], line.x[:-1])
     joins[0:-1:2] = True
     return Polyline(x, y, joins)
+
+
+def split_at(line: Polyline, level: float) -> tuple[Polyline, Polyline]:
+    """Return the parts of a line whose `y` is at most `level`, and the other parts. They meet where it crosses."""
+    x, y, joins = line
+    at = np.flatnonzero(joins[:-1] & ((y[:-1] > level) != (y[1:] > level)))
+    crossings = x[at] + (x[at + 1] - x[at]) * (level - y[at]) / (y[at + 1] - y[at])
+    whole = Polyline(np.insert(x, at + 1, crossings), np.insert(y, at + 1, level), np.insert(joins, at + 1, True))
+    return only(whole, np.insert(y <= level, at + 1, True)), only(whole, np.insert(y > level, at + 1, True))
+
+
+def only(line: Polyline, wanted: npt.NDArray[np.bool_]) -> Polyline:
+    """Return the wanted points, joined only if they were neighbours."""
+    joins = line.joins & np.concatenate((wanted[1:], [False]))
+    return Polyline(line.x[wanted], line.y[wanted], joins[wanted])
+
+
+def crosses(line: Polyline, left: float, top: float, right: float, bottom: float) -> bool:
+    """Return whether the line passes through a rectangle."""
+    x, y, joins = line
+    at = np.flatnonzero(joins[:-1] & (x[1:] >= left) & (x[:-1] <= right))
+    x0, x1, y0, y1 = x[at], x[at + 1], y[at], y[at + 1]
+    slopes = np.divide(y1 - y0, x1 - x0, out=np.zeros(len(at)), where=x1 > x0)
+    first, last = y0 + slopes * np.maximum(0, left - x0), y1 - slopes * np.maximum(0, x1 - right)
+    return bool(((np.minimum(first, last) <= bottom) & (np.maximum(first, last) >= top)).any())
+
+
+def median(values: Array) -> float:
+    """Return the middle one of at least one value. `np.median` imports `numpy.ma`, which delays the first picture."""
+    return float(np.partition(values, len(values) // 2)[len(values) // 2])
 
 
 def growth(counter: Sampled) -> Samples:
@@ -130,11 +179,13 @@ def part_of(samples: Sampled, since_s: float, until_s: float) -> Samples:
     return Samples(samples.times_s[first:last].copy(), samples.values[first:last].copy(), breaks.copy())
 
 
-def times_without_data(lines: Sequence[Polyline], start_s: float, end_s: float, columns: int) -> list[Span]:
-    """Return the parts of [start_s, end_s] after the first sample in which no line has any, oldest first."""
+def times_without_data(
+    lines: Sequence[Polyline], start_s: float, end_s: float, columns: int, valid_s: float = FRESH_S
+) -> list[Span]:
+    """Return the parts of [start_s, end_s] after the first sample in which no line has any for over `valid_s`."""
     times = np.sort(np.concatenate([line.x for line in lines]))
     # Downsampled points are two columns apart.
-    min_gap_s = max(FRESH_S, 3 * (end_s - start_s) / columns)
+    min_gap_s = max(valid_s, 3 * (end_s - start_s) / columns)
     edges = np.append(times, max(end_s, times[-1]))
     at = np.flatnonzero(np.diff(edges) > min_gap_s)
     found = zip(edges[at].tolist(), edges[at + 1].tolist(), strict=True)

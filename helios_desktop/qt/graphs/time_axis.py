@@ -28,6 +28,9 @@ _LABEL_WIDTH_PX: Final = 150
 _MAX_TICKS: Final = 200
 _MAX_EXACT_FLOAT: Final = 2.0**52
 """Above this, a float cannot represent fractions."""
+_MIN_VALUE: Final = 1e-200
+_LOG_FACTOR: Final = 20
+_MAX_DECADES: Final = 6
 Floats = npt.NDArray[np.float64]
 
 
@@ -109,11 +112,15 @@ def tick_text(at_s: float, step_s: float, style: TimeStyle, now_s: float) -> str
 
 
 class AxisRange(NamedTuple):
-    """The values at the bottom and the top of a graph."""
+    """The values at the bottom and the top of a graph.
+
+    has_zero: the bottom of a log scale stands for 0, and for all that is too small for it
+    """
 
     low: float
     top: float
     is_log: bool = False
+    has_zero: bool = False
 
     def shares(self, values: Floats) -> Floats:
         """Return the heights of values, from 0 at the bottom to 1 at the top."""
@@ -131,25 +138,35 @@ class AxisRange(NamedTuple):
             return float(self.low * (self.top / self.low) ** share)
         return self.low + share * (self.top - self.low)
 
-    def figures(self, text: Callable[[float], str]) -> tuple[str, str, str]:
-        """Return the labels of the top, the middle and the bottom. The first one has the unit."""
+    def ticks(self, text: Callable[[float], str], most: int = 3) -> list[tuple[float, str]]:
+        """Return height and label of the grid lines, from the top down; on a log scale about `most` powers of ten."""
+        if self.is_log:
+            decades = round(math.log10(self.top / self.low))
+            powers = range(decades, -1, -math.ceil(decades / max(1, most - 1)))
+            return [(at / decades, "0" if self.has_zero and not at else text(self.low * 10**at)) for at in powers]
         top, *others = (text(self.value(share)) for share in (1.0, 0.5, 0.0))
         _number, unit = split_unit(top)
         middle, bottom = (label.removesuffix(NO_BREAK_SPACE + unit) for label in others)
-        return top, middle, "0" if self.value(0.0) == 0 else bottom
+        return [(1.0, top), (0.5, middle), (0.0, "0" if self.low == 0 else bottom)]
 
 
-def axis_range(lowest: float, highest: float, *, is_log: bool, is_whole: bool, is_level: bool) -> AxisRange:
-    """Return a round range with room for the values between `lowest`, which is above 0, and `highest`.
+def axis_range(values: Floats, usual: float, *, is_whole: bool, is_level: bool) -> AxisRange:
+    """Return a round range with room for all values, on a log scale if the peak is over 20 times the `usual` value.
 
-    It begins at zero, so that a height can be read as an amount. If `is_level`, only differences matter, and it begins
-    just below `lowest` if that is far from zero.
+    A linear one begins at zero, so that a height can be read as an amount, or below it for negative values. If
+    `is_level`, only differences matter, and it begins just below the lowest value if that is far from zero.
     """
-    if not (highest > 0 and math.isfinite(highest)):
+    lowest, highest = float(values.min()), float(values.max())
+    if lowest < 0:
+        size = axis_range(np.abs(values), 0, is_whole=is_whole, is_level=False).top
+        return AxisRange(-size, size)
+    if highest < _MIN_VALUE:
         return AxisRange(0.0, 2.0 if is_whole else 1.0)
-    if is_log and lowest > 0:
-        low, top = 10.0 ** math.floor(math.log10(lowest)), 10.0 ** math.ceil(math.log10(highest))
-        return AxisRange(low, top if top > low else 10 * low, is_log=True)
+    if 0 < usual * _LOG_FACTOR < highest and not is_level:
+        top = math.ceil(math.log10(highest))
+        low = math.floor(math.log10(values[values > 0].min())) - (lowest == 0)
+        has_zero = lowest == 0 or low < top - _MAX_DECADES
+        return AxisRange(10.0 ** max(low, top - _MAX_DECADES), 10.0**top, is_log=True, has_zero=has_zero)
     has_floor = is_level and lowest > highest - lowest and 2 < lowest < _MAX_EXACT_FLOAT
     floor = float(math.floor(lowest) - 1) if has_floor else 0.0
     wanted = (highest - floor) * 1.15

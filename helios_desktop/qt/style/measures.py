@@ -19,6 +19,7 @@ class Measures(NamedTuple):
     header:    the area in the colour of the cluster's health, including the top bar
     node:      a tile with two lines; node_line: one with a single line
     gutter:    left of graphs, lanes and the list, for names, values and times
+    names:     right of the graphs, for the names of their lines
     """
 
     axis: int = 11
@@ -29,17 +30,18 @@ class Measures(NamedTuple):
     header: int = 124
     node: int = 74
     node_line: int = 50
-    lane: int = 22
+    lane: int = 24
     row: int = 26
     button: int = 30
     gutter: int = 144
     rail: int = 56
     inspector: int = 440
+    names: int = 112
 
 
 _SMALL: Final = Measures()
 _LARGE: Final = _SMALL._replace(headline=44, header=157, node=86)
-_WIDE: Final = Measures(13, 15, 20, 52, 46, 178, 95, 58, 32, 30, 34, 168, 64, 520)
+_WIDE: Final = Measures(13, 15, 20, 52, 46, 178, 95, 58, 32, 30, 34, 168, 64, 520, 130)
 
 
 def measures_for(width: int) -> Measures:

@@ -18,10 +18,11 @@ MAX_GRAPH: Final = 150
 MIN_ROWS: Final = 3
 WANTED_ROWS: Final = 8
 MORE_ROWS: Final = 10
+INCIDENT_ROWS: Final = 6
 _GOOD_GRAPH: Final = 110
 """The lists get `MORE_ROWS` before the graphs grow beyond this height."""
 AXIS: Final = 20
-_GAP: Final = 12
+_GAP: Final = 16
 _GRAPH_LIST_FROM_PX: Final = 1_200
 _GRAPH_LIST_SHARE: Final = 0.343
 _MAX_GRAPH_LIST_PX: Final = 560
@@ -56,12 +57,19 @@ class Heights(NamedTuple):
 
 
 def share_height(
-    room: int, graphs: int, measures: Measures, *, is_beside: bool = False, has_history: bool = True
+    room: int,
+    graphs: int,
+    measures: Measures,
+    *,
+    is_beside: bool = False,
+    has_history: bool = True,
+    is_incident: bool = False,
 ) -> Heights:
     """Share the height below the nodes and the lanes. Graphs are left out so that the timeline keeps three rows.
 
     is_beside: the timeline is beside the graphs, and needs none of the height
     has_history: the history bar is shown
+    is_incident: the graphs explain an incident. They get all but six rows, and only two of them can take more
     """
     if is_beside:
         most = (room - AXIS - HISTORY) // (MIN_GRAPH + _GAP)
@@ -71,11 +79,16 @@ def share_height(
     header = measures.row + 6
     history = HISTORY if has_history and room >= AXIS + header + MIN_ROWS * measures.row + HISTORY + MIN_GRAPH else 0
     free = room - AXIS - header - history
-    while graphs and free - graphs * (MIN_GRAPH + _GAP) < MIN_ROWS * measures.row:
+    while (
+        graphs
+        and free - graphs * (MIN_GRAPH + _GAP)
+        < (INCIDENT_ROWS if is_incident and graphs > 2 else MIN_ROWS) * measures.row
+    ):
         graphs -= 1
     if not graphs:
         return Heights(0, 0, max(0, room - history), history)
-    graph, with_more_rows = ((free - rows * measures.row) // graphs - _GAP for rows in (WANTED_ROWS, MORE_ROWS))
+    wanted = (INCIDENT_ROWS, INCIDENT_ROWS) if is_incident else (WANTED_ROWS, MORE_ROWS)
+    graph, with_more_rows = ((free - rows * measures.row) // graphs - _GAP for rows in wanted)
     graph = min(graph, max(with_more_rows, _GOOD_GRAPH))
     graph = min(max(graph, MIN_GRAPH), MAX_GRAPH)
     return Heights(graphs, graph, room - history - AXIS - graphs * (graph + _GAP), history)

@@ -202,7 +202,14 @@ class Panels(QWidget):
         self._place_graph_list(width)
         room = self.height() - 10 - top.height() - 14 - self.charts.lanes_px - 10
         has_history = self._history is not None and not self._history.isHidden()
-        heights = share_height(room, self.charts.wanted_graphs, measures, is_beside=is_wide, has_history=has_history)
+        heights = share_height(
+            room,
+            self.charts.wanted_graphs,
+            measures,
+            is_beside=is_wide,
+            has_history=has_history,
+            is_incident=self.charts.focus is not None,
+        )
         self.charts.set_heights(heights.graphs, heights.graph)
 
     def _place_graph_list(self, width: int) -> None:

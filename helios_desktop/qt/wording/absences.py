@@ -42,9 +42,20 @@ def latency_absence(state: ClusterState, now_ns: int) -> str:
     own = next((observer for observer in servers if observer.node == leader), None)
     if own is None:
         return f"No data: latency is measured by the leader. Add {leader}'s gateway to this connection."
+    latency = own.report.latency
+    reported = () if latency is None else (latency.value.aggregated or {}).values()
+    if any(stats.count and stats.p99_value_ms is None for stats in reported):
+        return f"No data: {leader}'s gateway reports no percentiles. Its averages are in All messages."
     if not own.capabilities.pushes_changes:
         return f"No latency yet: waiting for {leader}'s gateway, which is polled over REST every few seconds."
     return f"No latency yet: waiting for {leader}'s gateway, which sends it once per second."
+
+
+def round_trip_absence(state: ClusterState, now_ns: int) -> str:
+    """Return why there are no round trips between the members."""
+    if len(state.members) == 1:
+        return "No data: the cluster has only one member."
+    return _common_absence(state, Topic.STATUS, now_ns) or "No data yet: the leader publishes a value every 30 s."
 
 
 def commit_absence(state: ClusterState, now_ns: int) -> str:

@@ -48,6 +48,7 @@ class Member:
     took_ms: float = 1.0
     syncs: int = 10
     sync_ms: float = 2.0
+    round_trip_ms: float = 0.0
     sends: bool = True
     cut: str = ""
     listed: str = ""
@@ -162,6 +163,10 @@ class PolledCluster(Scene):
             if member.leader == peer.leader and member.leader in (member.name, peer.name):
                 values[f'{metrics.RECEIVED}{{From="{peer.number}"}}'] = 2_000 * peer.sends
                 values[f'{metrics.SENT}{{To="{peer.number}"}}'] = 2_000 * member.sends
+        for peer in self.members.values():
+            if member.round_trip_ms and peer is not member and self._seconds % 30 < 2:
+                name = f'etcd_network_peer_round_trip_time_seconds_%s{{To="{peer.number}"}}'
+                values |= {name % "count": 2, name % "sum": 2 * member.round_trip_ms / 1000}
         values = {name: value for name, value in values.items() if value}
         return metrics.Scrape(member.took_ms, values, 2_000 if self._seconds else None, 3_600 + self._seconds)
 

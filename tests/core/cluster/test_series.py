@@ -135,9 +135,9 @@ def calls(count: int, p50: float) -> dict[str, float]:
     return {"count": count, **reported}
 
 
-def by_rest(p50: float) -> dict[str, Any]:
+def by_rest(p50: float, votes: int = 2) -> dict[str, Any]:
     """Return the Go gateway's REST response for latency (wire.md §5), with vote requests to node2 only."""
-    kinds = {"append_entries": calls(9, p50), "request_vote": calls(2, 7.0), "install_snapshot": calls(0, 0.0)}
+    kinds = {"append_entries": calls(9, p50), "request_vote": calls(votes, 7.0), "install_snapshot": calls(0, 0.0)}
     never = {kind: calls(0, 0.0) for kind in (*kinds, "aggregated")}
     return {
         "aggregated": calls(11, p50),
@@ -155,14 +155,15 @@ def mixed(p50: float) -> dict[str, Any]:
     return {"peers": [{"id": "node2", "latency": reported}, {"id": "node3"}]}
 
 
-def test_rest_latency_has_a_series_per_kind_of_rpc() -> None:
+def test_rest_latency_has_a_series_per_kind_of_rpc_with_a_sample_for_each_new_vote() -> None:
     scene = Scene()
     scene.live("node1")
     scene.real_status("node1", "Leader")
-    scene.rest("node1", RestCall.LATENCY, by_rest(1.5))
+    for votes in (2, 3, 3):
+        scene.rest("node1", RestCall.LATENCY, by_rest(1.5, votes))
     found = {(key.name, key.rpc): scene.series.get(key) for key in scene.series.keys() if key.stat == "p50"}  # noqa: SIM118
     values = {key: series.values.tolist() for key, series in found.items() if series is not None}
-    assert values == {("node2", ""): [1.5], ("node2", "request_vote"): [7.0]}
+    assert values == {("node2", ""): [1.5] * 3, ("node2", "request_vote"): [7.0]}
 
 
 def test_other_kind_of_measurement_begins_a_segment() -> None:
@@ -183,6 +184,28 @@ def test_other_kind_of_measurement_begins_a_segment() -> None:
         scene.real_status("node1", "Leader", **mixed(3.5))
     assert series.values.tolist() == [3.0, 1.5, 1.6, 3.5]
     assert breaks(series) == [1, 21]
+
+
+def test_latency_of_a_peer_that_has_not_responded_since_is_no_sample() -> None:
+    scene = three_live()
+    for contact_s in (1, 2, 2, 2, 5):
+        scene.wait(1)
+        scene.frame("node1", "latency", latency(peer("node2") | {"last_contact_unix": int(START_S) + contact_s}))
+    series = scene.series.get(SeriesKey("peer", "node2", "p50"))
+    assert series is not None
+    assert (series.times_s - START_S).tolist() == [1, 2, 5]
+
+
+def test_metric_is_not_repeated_while_its_topic_is_off_or_before_it_is_reported_again() -> None:
+    scene = three_live()
+    scene.frame("node1", "custom_metrics", {"metrics": {"queue": {"type": "gauge", "value": 5}}})
+    for topics in (ALL_TOPICS, ALL_TOPICS - {Topic.CUSTOM_METRICS}, ALL_TOPICS):
+        scene.text("node1", subscribe_frame(topics), Kind.SENT)
+        scene.wait(5)
+        scene.status("node1", "Leader")
+    series = scene.series.get(SeriesKey("gauge", "queue", "value", "node1"))
+    assert series is not None
+    assert series.last_s <= START_S + 5
 
 
 def test_series_have_a_break_at_each_gap() -> None:

@@ -15,3 +15,16 @@ def test_each_member_has_a_series_for_the_graphs_of_rules() -> None:
     }
     assert (found["quota"], found["syncs"]) == ([25, 25, 25], [3, 3])
     assert found.keys() == GRAPHS.keys() - {"backend_commit"}
+
+
+def test_round_trips_of_the_leader_form_a_line_that_ends_when_the_link_is_cut() -> None:
+    cluster = PolledCluster(calm_s=4)
+    cluster.change("a", round_trip_ms=0.25)
+    cluster.change("bc", round_trip_ms=9.0)
+    cluster.run(60)
+    cluster.change("a", cut="c")
+    cluster.change("c", cut="a")
+    cluster.run(60)
+    found = {key.name: series for key, series in cluster.series.items() if key.kind == "round_trip"}
+    assert {name: one.values.tolist() for name, one in found.items()} == {"b": [0.25] * 4, "c": [0.25] * 2}
+    assert not len(found["b"].breaks_s)

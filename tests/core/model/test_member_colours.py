@@ -1,3 +1,5 @@
+"""The colours of members."""
+
 from helios_desktop.core.model.member_colours import member_colours
 
 

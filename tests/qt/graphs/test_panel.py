@@ -10,26 +10,24 @@ from unittest import mock
 
 import pytest
 from PySide6.QtCore import QPoint, QPointF, QSettings, Qt
-from PySide6.QtGui import QAction, QGuiApplication, QImage, QPainter, QWheelEvent
+from PySide6.QtGui import QGuiApplication, QWheelEvent
 from PySide6.QtTest import QSignalSpy, QTest
 from PySide6.QtWidgets import QApplication
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.cluster.series import SeriesStore
-from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan, assess
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.graphs.actions import GraphActions, ValuesDialog
-from helios_desktop.qt.graphs.graph import GraphReading, GraphRow
-from helios_desktop.qt.graphs.history import History, OutageBand, Period
-from helios_desktop.qt.graphs.lanes import Lanes
+from helios_desktop.qt.graphs.graph import GraphReading, GraphRow, IncidentFocus
+from helios_desktop.qt.graphs.history import History, Period
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.time_axis import TimeScale
 from helios_desktop.qt.graphs.time_range import RangeDialog, RangeMenu
-from helios_desktop.qt.style.measures import measures_for
 from helios_desktop.qt.style.theme import DARK, LIGHT
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import FlatButton
@@ -67,7 +65,9 @@ def actions(panel: GraphsPanel) -> GraphActions:
 def latency_report(story: Story, p99_ms: float, rpc: str = "append_entries") -> None:
     stats = {"count": 9, "avg_value_ms": p99_ms, "min_value_ms": 0.1, "max_value_ms": 900.0}
     stats |= {"p50_value_ms": p99_ms / 4, "p90_value_ms": p99_ms / 2, "p99_value_ms": p99_ms}
-    story.frame("node1", "latency", {"aggregated": {rpc: stats}})
+    faster = stats | {"p50_value_ms": 0.5, "p99_value_ms": 2.0}
+    peers = {name: {"peer_id": name, rpc: one} for name, one in (("node2", stats), ("node3", faster))}
+    story.frame("node1", "latency", {"aggregated": {rpc: stats}, "peers": peers})
 
 
 def run(story: Story, seconds: int, p99_ms: float = 4.0) -> None:
@@ -83,7 +83,7 @@ def graph(panel: GraphsPanel, key: str = "latency") -> GraphRow:
 
 def reading(panel: GraphsPanel, key: str = "latency") -> tuple[str, str]:
     found = graph(panel, key).reading
-    return found.value.replace(NBSP, " "), found.detail.replace(NBSP, " ")
+    return found.value.replace(NBSP, " "), " ".join(found.detail.split())
 
 
 def place(panel: GraphsPanel, at_s: float, y: int = 80) -> QPoint:
@@ -104,9 +104,9 @@ def drag(panel: GraphsPanel, first_s: float, last_s: float) -> None:
 def test_gutter_shows_current_values(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
     run(live, 30)
     view.show(live.monitor)
-    assert reading(panel) == ("4 ms", "p50 1 ms")
-    assert reading(panel, "commit_rate") == ("1 /s", "")
-    assert "p99 latency 4" in panel.accessibleDescription()
+    assert reading(panel) == ("4 ms", "slowest follower")
+    assert reading(panel, "commit_rate") == ("1 /s", "index 104 247")
+    assert f"Latency p99 4{NBSP}ms, slowest follower, node2 4{NBSP}ms, node3 2" in panel.accessibleDescription()
 
 
 def test_old_value_is_dimmed_and_shows_its_age(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
@@ -128,11 +128,15 @@ def test_values_are_old_as_soon_as_no_gateway_reports(panel: GraphsPanel, view: 
     assert reading(panel) == ("4 ms", "14 s ago")
 
 
-def test_axis_does_not_fit_an_old_spike(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
-    run(live, 1, p99_ms=900.0)
+@pytest.mark.parametrize(("peak_ms", "is_log"), [(60.0, False), (770.0, True)])
+def test_axis_includes_an_old_peak(
+    panel: GraphsPanel, view: ViewContext, live: Story, peak_ms: float, is_log: bool
+) -> None:
+    run(live, 1, p99_ms=peak_ms)
     run(live, 60)
     view.show(live.monitor)
-    assert graph(panel).axis.top < 50
+    assert graph(panel).axis.top >= peak_ms
+    assert graph(panel).axis.is_log is is_log
 
 
 async def test_without_leader_no_entries_are_committed(panel: GraphsPanel, view: ViewContext, tmp_path: Path) -> None:
@@ -148,29 +152,52 @@ def test_empty_graph_explains_why_once(panel: GraphsPanel, view: ViewContext, st
     assert graph(panel, "commit_rate").absence == "No data"
 
 
-def test_disabled_topic_is_the_reason_for_an_empty_graph(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
+def test_topic_that_is_turned_off_says_so_and_disturbs_no_other_graph(
+    panel: GraphsPanel, view: ViewContext, live: Story
+) -> None:
+    run(live, 20)
+    view.live = live.monitor
+    view.subscribe([Topic.LATENCY], is_on=False)
     for node in ("node1", "node2", "node3"):
-        live.sent_subscribe(node, frozenset(Topic) - {Topic.LATENCY})
+        live.sent_subscribe(node, live.monitor.topics)
+    run(live, 90)
     view.show(live.monitor)
-    assert graph(panel).absence.endswith("turned off. Turn it on under Subscriptions.")
+    assert reading(panel) == ("Off", "")
+    assert max(graph(panel).values())[0] <= START_S + 20
+    assert "You turned off Latency at 22:13:40." in [label.text for label in panel.drawn[0].labels]
+    picture, at = panel.grab().toImage(), place(panel, START_S + 50, y=round(panel.drawn[0].area.top()) + 9)
+    assert {picture.pixelColor(at + QPoint(x, 0)).name() for x in range(20)} == {DARK.surface.name()}
+    assert graph(panel, "commit_rate").lines[0].points.joins[:-1].all()
+    (button,) = panel.findChildren(FlatButton)
+    assert button.isVisible()
+    button.click()
+    assert Topic.LATENCY in live.monitor.topics
 
 
-def test_latency_follows_the_leader(panel: GraphsPanel, view: ViewContext) -> None:
+def test_line_of_the_new_leader_ends_and_is_named_there(panel: GraphsPanel, view: ViewContext) -> None:
     cluster = RealCluster()
     cluster.open()
-    view.show(cluster.story.monitor)
     cluster.run(20)
-    panel.refresh()
-    keys = cluster.story.monitor.series.keys()
-    shown = panel.latency.shown(keys)
-    assert shown is not None
-    assert shown.name == "node-1"
+    view.show(cluster.story.monitor)
+    assert graph(panel).current.keys() == {"node-1", "node-2"}
     cluster.leaders, cluster.term = ("node-1",), 43
     cluster.run(40)
     panel.refresh()
-    shown = panel.latency.shown(cluster.story.monitor.series.keys())
-    assert shown is not None
-    assert shown.name == "node-2"
+    assert graph(panel).current.keys() == {"node-2", "node-3"}
+    assert "node-1" in [label.text for label in panel.drawn[0].labels]
+
+
+def test_latency_that_the_gateway_repeats_for_a_lost_follower_is_not_drawn(
+    panel: GraphsPanel, view: ViewContext
+) -> None:
+    cluster = RealCluster()
+    cluster.open()
+    cluster.run(20)
+    cluster.down, lost_s = frozenset({"node-1"}), cluster.story.now_s
+    cluster.run(40)
+    view.show(cluster.story.monitor)
+    assert max(at_s for at_s, name, _value in graph(panel).values() if name == "node-1") < lost_s + 5
+    assert graph(panel).current.keys() == {"node-2"}
 
 
 def test_pointer_shows_the_values_of_its_time(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
@@ -178,11 +205,11 @@ def test_pointer_shows_the_values_of_its_time(panel: GraphsPanel, view: ViewCont
     run(live, 20, p99_ms=8.0)
     view.show(live.monitor)
     panel.point((START_S + 10) * NS)
-    assert reading(panel) == ("4 ms", "p50 1 ms")
+    assert reading(panel) == ("4 ms", "slowest follower")
     panel.point((START_S - 15) * NS)
     assert reading(panel) == ("", "no data")
     panel.point(None)
-    assert reading(panel) == ("8 ms", "p50 2 ms")
+    assert reading(panel) == ("8 ms", "slowest follower")
 
 
 # --- Time range -------------------------------------------------------------------------------------------------------
@@ -213,7 +240,7 @@ def test_drag_selects_a_time_range_and_double_click_resets_it(
     assert view.is_paused
     qtbot.waitUntil(lambda: selected.count() == 1)
     assert selected.at(0)[0][0] == panel.visible_ns()[0]
-    assert reading(panel) == ("4 ms", "4 to 4 ms")
+    assert reading(panel) == ("4 ms", "usually 4 ms")
     QTest.mouseDClick(panel, Qt.MouseButton.LeftButton, pos=QPoint(500, 80))
     assert panel.range.selected is None
     qtbot.waitUntil(lambda: selected.count() == 2)
@@ -318,59 +345,6 @@ async def test_click_on_a_lane_selects_the_event_that_began_it(
     panel.close_files()
 
 
-def test_leader_is_named_in_the_lane_although_its_first_time_was_too_short(
-    view: ViewContext, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    written: list[str] = []
-    monkeypatch.setattr(
-        "helios_desktop.qt.graphs.lanes.draw_text", lambda *arguments: written.append(str(arguments[3]))
-    )
-    times = [("node1", 0, 50), ("node2", 50, 52), ("node2", 53, 100)]
-    spans = tuple(LeadershipSpan(leader, 1, since * NS, until * NS) for leader, since, until in times)
-    state = ClusterState(leaderships=spans, now_ns=100 * NS)
-    lanes, scale = Lanes(), TimeScale(0, 100 * NS, 1_000)
-    lanes.update([Period(0, 100 * NS, state, SeriesStore(), ())], assess(state), scale)
-    picture = QImage(1_000, 40, QImage.Format.Format_RGB32)
-    painter = QPainter(picture)
-    lanes.paint_leader(painter, view.theme, measures_for(1_000), is_past=False)
-    painter.end()
-    assert written == ["node1", "node2"]
-
-
-def test_text_of_an_outage_does_not_reach_into_the_next_one(
-    panel: GraphsPanel, view: ViewContext, live: Story, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    run(live, 60)
-    view.show(live.monitor)
-    written: list[str] = []
-
-    def write(_painter: QPainter, _x: float, _middle: float, text: str, *_how: object, **_more: object) -> float:
-        written.append(text)
-        return 0.0
-
-    monkeypatch.setattr("helios_desktop.qt.graphs.graph.draw_text", write)
-    start_ns, end_ns = panel.visible_ns()
-    area = panel.area_of(panel.graphs[1])
-
-    def texts(*spans_px: tuple[int, int]) -> list[str]:
-        """Return what is written about times without a leader at these pixels."""
-        written.clear()
-        edges = [[start_ns + round(x / area.width() * (end_ns - start_ns)) for x in span] for span in spans_px]
-        picture = QImage(panel.size(), QImage.Format.Format_RGB32)
-        painter = QPainter(picture)
-        outages = [
-            OutageBand(since_ns, since_ns, until_ns, until_ns, f"no leader for {(until_ns - since_ns) / NS:.1f} s")
-            for since_ns, until_ns in edges
-        ]
-        graph(panel, "commit_rate").paint(painter, view.theme, measures_for(1_000), area, outages, ())
-        painter.end()
-        return [text for text in written if text.startswith("no leader for")]
-
-    first, second = texts((5, 25)), texts((40, 80))
-    assert texts((5, 25), (40, 80)) == second != first
-    assert texts((5, 25), (400, 440)) == first + second
-
-
 def test_wide_window_has_a_lane_per_node(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
     run(live, 20)
     view.show(live.monitor)
@@ -385,7 +359,7 @@ def test_open_node_has_its_own_lane_and_graphs(panel: GraphsPanel, view: ViewCon
     view.show(live.monitor)
     view.open_node("node2")
     assert [lane.node for lane in panel.lane_rows if lane is not None] == ["node2"]
-    assert [one.definition.title for one in panel.graphs] == ["Entries behind", "Node latency"]
+    assert [one.definition.title for one in panel.graphs] == ["Lag", "Latency p99"]
     assert {name for _at_s, name, _value in graph(panel, "lag").values()} == {"node2"}
     view.open_node("node1")  # the leader
     assert [one.definition.key for one in panel.graphs] == ["latency", "commit_rate"]
@@ -433,26 +407,23 @@ def test_custom_metric_has_a_graph(panel: GraphsPanel, view: ViewContext, live: 
     assert "metric:gauge:queue" not in panel.selection.titles
 
 
-def test_other_rpc_can_be_selected(panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions) -> None:
+def test_votes_have_a_graph_once_one_was_sent(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
     run(live, 5)
-    latency_report(live, 40.0, "request_vote")
     view.show(live.monitor)
-    choices = actions.menu(graph(panel)).findChildren(QAction)
-    next(choice for choice in choices if choice.text() == "request_vote").trigger()
-    assert reading(panel)[0] == "40 ms"
+    assert "other_rpcs" not in panel.selection.titles
+    for p99_ms in (30.0, 40.0, 40.0):
+        live.now_s += 1
+        latency_report(live, p99_ms, "request_vote")
+    panel.redraw()
+    panel.show_graphs(["other_rpcs"])
+    assert [value for _at_s, name, value in graph(panel, "other_rpcs").values() if name == "request_vote"] == [40]
 
 
-def test_menu_of_a_graph_selects_the_scale_and_removes_it(
-    panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions
-) -> None:
+def test_menu_of_a_graph_removes_it(panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions) -> None:
     run(live, 20)
     view.show(live.monitor)
-    shown = graph(panel)
-    for title in ("Logarithmic scale", "Remove graph"):
-        entries = actions.menu(shown).actions()
-        next(entry for entry in entries if entry.text() == title).trigger()
-    assert shown not in panel.graphs
-    assert shown.is_log
+    next(entry for entry in actions.menu(graph(panel)).actions() if entry.text() == "Remove graph").trigger()
+    assert panel.shown_keys == ["commit_rate"]
 
 
 def test_graph_of_an_open_node_has_a_menu(
@@ -475,9 +446,9 @@ def test_values_are_a_table(panel: GraphsPanel, view: ViewContext, live: Story, 
     model = dialog.table.model()
     assert model is not None
     columns = [str(model.headerData(at, Qt.Orientation.Horizontal)) for at in range(model.columnCount())]
-    assert {"Time (UTC)", "node1", "p99 latency", "p50 latency", "Commits"} <= set(columns)
+    assert {"Time (UTC)", "node1", "Latency p99 node2", "Latency p99 node3", "Commits"} <= set(columns)
     assert model.index(0, 0).data() == "2023-11-14 22:13:30"
-    assert model.index(0, columns.index("p99 latency")).data() == f"4{NBSP}ms"
+    assert model.index(0, columns.index("Latency p99 node2")).data() == f"4{NBSP}ms"
 
 
 def test_table_reads_the_values_of_each_graph_once(
@@ -497,8 +468,8 @@ def test_graph_is_copied_as_data_and_as_picture(
     view.show(live.monitor)
     actions.copy_data(graph(panel))
     lines = QGuiApplication.clipboard().text().splitlines()
-    assert lines[0] == "Time (UTC)\tp99 (ms)\tp50 (ms)"
-    assert lines[-1] == "2023-11-14 22:13:30.000\t4.0\t1.0"
+    assert lines[0] == "Time (UTC)\tnode2 (ms)\tnode3 (ms)"
+    assert lines[-1] == "2023-11-14 22:13:30.000\t4.0\t2.0"
     actions.copy_picture(graph(panel))
     assert QGuiApplication.clipboard().image().width() >= panel.width()
 
@@ -617,3 +588,26 @@ async def test_etcd_shows_its_disks_in_place_of_the_latency(
     assert [one.definition.key for one in panel.graphs] == ["wal_fsync", "commit_rate"]
     assert "latency" not in panel.selection.titles
     assert not any("gateway" in one.definition.explanation + one.absence for one in panel.selection.graphs.values())
+
+
+async def test_incident_shows_its_graphs_with_their_extremes(
+    panel: GraphsPanel, view: ViewContext, tmp_path: Path
+) -> None:
+    story = await pictures.slow_disk(tmp_path)
+    view.show(story.monitor)
+    incident = next(mark.incident for mark, _marker in panel.marks if mark.incident.cause == "slow_disk")
+    keys = ("wal_fsync", "unknown", "late_heartbeats", "commit_rate")
+    panel.show_incident(IncidentFocus(incident, panel.visible_ns(), keys, (incident.since_ns,)))
+    assert [one.definition.key for one in panel.graphs] == ["wal_fsync", "commit_rate"], "only two have room"
+    disk, commits = panel.graphs
+    assert (disk.reading.extreme, disk.reading.line, disk.reading.is_high) == ("peak", incident.node, True)
+    assert disk.reading.point is not None
+    assert disk.reading.point[1] == max(value for _at_s, _name, value in disk.values())
+    assert disk.reading.detail.startswith("usually")
+    assert commits.reading.extreme == "lowest"
+    assert {incident.node, "Log scale", f"slow above 128{NBSP}ms"} <= {label.text for label in panel.drawn[0].labels}
+    assert [lane and lane.node for lane in panel.lane_rows][:2] == [incident.node, incident.new_leader]
+    assert not panel.grab().isNull()
+    panel.toggle("term")
+    panel.show_incident(None)
+    assert (panel.shown_keys, panel.range.selected) == (["wal_fsync", "commit_rate"], None)

@@ -17,10 +17,12 @@ from helios_desktop.qt.graphs.actions import table_of
 from helios_desktop.qt.graphs.history import start_of
 from helios_desktop.qt.graphs.samples import (
     EMPTY,
+    downsampled,
     growth,
     joined,
     part_of,
     polyline,
+    split_at,
     stepped,
     times_without_data,
     value_at,
@@ -161,22 +163,34 @@ def test_time_without_data_ends_at_the_next_sample_or_now() -> None:
 @given(st.floats(1e-6, 1e19), st.floats(1, 1e6), st.booleans(), st.booleans())
 def test_axis_has_room_for_all_values(lowest: float, factor: float, is_log: bool, is_level: bool) -> None:
     highest = lowest * factor
-    axis = axis_range(lowest, highest, is_log=is_log, is_whole=False, is_level=is_level)
-    assert 0 <= axis.share(lowest) <= axis.share(highest) <= 1.000001
+    axis = axis_range(np.array([lowest, highest]), lowest * is_log, is_whole=False, is_level=is_level)
+    assert -0.000001 <= axis.share(lowest) <= axis.share(highest) <= 1.000001
     assert math.isclose(axis.value(axis.share(highest)), highest, rel_tol=1e-6)
 
 
 @given(st.integers(1, 10**30))
 def test_axis_of_counts_has_whole_figures(highest: int) -> None:
-    axis = axis_range(1, highest, is_log=False, is_whole=True, is_level=False)
+    axis = axis_range(np.array([1.0, float(highest)]), 0, is_whole=True, is_level=False)
     assert axis.top >= highest
     assert axis.value(0.5).is_integer()
 
 
 def test_axis_writes_the_unit_once() -> None:
-    axis = axis_range(1, 3.4, is_log=False, is_whole=False, is_level=False)
-    assert [text.replace("\xa0", " ") for text in axis.figures(latency_text)] == ["4 ms", "2", "0"]
-    assert axis_range(0, 0, is_log=True, is_whole=False, is_level=False).top == 1
+    axis = axis_range(np.array([1, 3.4]), 1, is_whole=False, is_level=False)
+    assert [text.replace("\xa0", " ") for _share, text in axis.ticks(latency_text)] == ["4 ms", "2", "0"]
+    assert axis_range(np.zeros(1), 0, is_whole=False, is_level=False).top == 1
+
+
+def test_axis_has_a_place_for_zero_and_for_negative_values() -> None:
+    axis = axis_range(np.array([0, 1, 900.0]), 1, is_whole=True, is_level=False)
+    assert [text for _share, text in axis.ticks("{:g}".format, 9)] == ["1000", "100", "10", "1", "0"]
+    assert axis_range(np.array([-7.0, 3.0]), 3, is_whole=True, is_level=False).share(-7) > 0
+
+
+def test_line_is_split_where_it_crosses_a_level() -> None:
+    low, high = split_at(polyline(series([0.0, 4.0, 0.0]), 990, 1100, 800), 1)
+    assert (low.x.tolist(), low.joins.tolist()) == ([1000, 1000.25, 1001.75, 1002], [True, False, True, False])
+    assert high.y.tolist() == [1, 4, 1]
 
 
 def test_values_at_one_time_share_a_row() -> None:
@@ -192,3 +206,13 @@ def test_series_start_no_later_than_the_observation_of_their_first_sample() -> N
         series.append(at_ns / NS, 1.0, origin="", is_after_gap=False)
         book.put(SeriesKey("term", "", "value"), series)
         assert at_ns - 1_000 < start_of(book, 0) <= at_ns
+
+
+def test_peak_of_a_counter_survives_downsampling() -> None:
+    values = [float(second % 9_000 + 900 * (7_001 < second < 9_000)) for second in range(14_000)]
+    counter = series(values, gap_before=frozenset({333}))
+    few = downsampled(counter, 0, 20_000, 100, is_counter=True)
+    assert len(few.values) < 400
+    rates = growth(few)
+    assert (rates.values.min(), rates.values.max(), len(rates.breaks_s)) == (1, 901, 2)
+    assert few.values[-1] == values[-1]

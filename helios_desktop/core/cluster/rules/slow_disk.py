@@ -20,7 +20,6 @@ MIN_SLOW_WRITES: Final = 3
 """A single slow write can also come from a process that was frozen."""
 _LASTS_NS: Final = 8 * NS
 """It is over when the writes have been fast for this time."""
-_HIGH_MS: Final = 100.0
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
@@ -86,12 +85,12 @@ def _has_written(facts: Facts, node: str) -> bool:
     return takes_part(facts, node) and any(one.writes for one in facts.evidence.measurements(node))
 
 
-def _graph(key: str, name: str, what: str) -> Graph:
+def _graph(key: str, name: str, what: str, slow_ms: float) -> Graph:
     def value(report: MemberReport) -> float | None:
         return next((_p99_ms(writes) for writes in report.measurements[-1].writes if writes.name == name), None)
 
     explanation = f"How long the disk of each member takes to write {what}, 99th percentile."
-    return Graph(key, name[:1].upper() + name[1:], "ms", explanation, value, _HIGH_MS)
+    return Graph(key, f"{name[:1].upper()}{name[1:]} p99", "ms", explanation, value, slow_ms)
 
 
 RULE = Rule(
@@ -129,8 +128,8 @@ RULE = Rule(
         ),
     ),
     graphs=(
-        _graph("wal_fsync", "WAL fsync", "its log"),
-        _graph("backend_commit", "backend commit", "its database"),
+        _graph("wal_fsync", "WAL fsync", "its log", 128),
+        _graph("backend_commit", "backend commit", "its database", 256),
         Graph(
             "late_heartbeats",
             "Late heartbeats",

@@ -45,9 +45,21 @@ RECEIVED: Final = "etcd_network_peer_received_bytes_total"
 LINK_HEARTBEATS: Final = RECEIVED + '{From="0"}'
 SENT: Final = "etcd_network_peer_sent_bytes_total"
 RECEIVING_SNAPSHOT: Final = "etcd_network_snapshot_receive_inflights_total"
+_ROUND_TRIPS: Final = "etcd_network_peer_round_trip_time_seconds_count"
+_ROUND_TRIP_SECONDS: Final = "etcd_network_peer_round_trip_time_seconds_sum"
 _STARTED: Final = "process_start_time_seconds"
 _GAUGES: Final = (PENDING, SIZE, USED, QUOTA, DEFRAGMENTING, RECEIVING_SNAPSHOT, _STARTED)
-_NAMES: Final = (*_GAUGES, SYNCS, SYNC_SECONDS, LATE_HEARTBEATS, FAILED, RECEIVED, SENT)
+_NAMES: Final = (
+    *_GAUGES,
+    SYNCS,
+    SYNC_SECONDS,
+    LATE_HEARTBEATS,
+    FAILED,
+    RECEIVED,
+    SENT,
+    _ROUND_TRIPS,
+    _ROUND_TRIP_SECONDS,
+)
 _LIMIT: Final = r"[0-9]{1,9}(?:\.[0-9]{1,20})?"
 _NAME: Final = (
     rf'(?:{"|".join(_NAMES)})(?:\{{(?:From|To)="[0-9a-f]{{1,16}}"\}})?'
@@ -57,7 +69,7 @@ _USED_LINE: Final = re.compile(rf"\n({_NAME}) (\S{{1,100}})(?=\n)")
 MAX_LINES: Final = 100_000
 """The metrics usually have 2 000."""
 _MAX_USED: Final = 1_000
-"""A member has about 50 of the metrics that are used, and three more for each peer that it ever had."""
+"""A member has about 50 of the metrics that are used, and five more for each peer that it ever had."""
 _CLOCK_TOLERANCE_S: Final = 2.0
 _LAST_LIMIT_S: Final = 8.192
 
@@ -119,7 +131,7 @@ def scrape_of(
     is_young = uptime_s is not None and uptime_s <= interval_ms / 1000 + _CLOCK_TOLERANCE_S
     if any(value < 0 for value in counted.values()) or (is_young and started_s != before.get(_STARTED)):
         return Scrape(took_ms, gauges, None, uptime_s, has_restarted=True)
-    increase = {name: round(value, 4) for name, value in counted.items() if value}
+    increase = {name: round(value, 6) for name, value in counted.items() if value}
     return Scrape(took_ms, gauges | increase, interval_ms, uptime_s)
 
 
@@ -139,6 +151,20 @@ def disk_writes(scrape: Scrape) -> tuple[DiskWrites, ...]:
             slow = min(max(buckets.values()) - fast, MAX_INT64)
             writes.append(DiskWrites(name, stats, slow, recommended_ms))
     return tuple(writes)
+
+
+def round_trips_ms(scrape: Scrape) -> dict[str, float]:
+    """Return the round trips that the member published since the last response, by the hexadecimal id of the peer.
+
+    It publishes a moving average of its probes every 30 s. If they fail, it repeats the last one, or 0 if there was
+    none. So only peers from which Raft messages arrived meanwhile are returned.
+    """
+    received = scrape.by_member(RECEIVED)
+    return {
+        peer: 1000 * seconds / count
+        for peer, count in scrape.by_member(_ROUND_TRIPS).items()
+        if count and received.get(peer) and (seconds := scrape.values.get(f'{_ROUND_TRIP_SECONDS}{{To="{peer}"}}'))
+    }
 
 
 def _stats(histogram: Mapping[float, int]) -> Stats | None:

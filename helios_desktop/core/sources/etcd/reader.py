@@ -227,6 +227,8 @@ def _read_metrics(memory: EtcdMemory, report: MemberReport, observation: Observa
             memory = replace(memory, link_bytes=with_interval(memory.link_bytes, interval))
             links, links_since_ns = count_links(memory.link_bytes, version, len(memory.contacts))
     syncs = scrape.count(metrics.SYNCS)
+    round_trips = metrics.round_trips_ms(scrape)
+    names = {hexadecimal(peer): name for peer, name in memory.listed.names().items()} if round_trips else {}
     measurement = Measurement(
         at_ns=at_ns,
         since_ns=since_ns,
@@ -245,6 +247,7 @@ def _read_metrics(memory: EtcdMemory, report: MemberReport, observation: Observa
         quota_bytes=scrape.count(metrics.QUOTA) or None,
         is_defragmenting=scrape.count(metrics.DEFRAGMENTING) > 0,
         is_receiving_snapshot=any(scrape.by_member(metrics.RECEIVING_SNAPSHOT).values()),
+        round_trips_ms=tuple((name, round_trips[peer]) for peer, name in names.items() if peer in round_trips),
     )
     growth = report.growth
     if measurement.used_bytes is not None and (not growth or at_ns - growth[-1][0] >= GROWTH_PERIOD_NS):
