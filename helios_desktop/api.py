@@ -140,6 +140,7 @@ async def connect(
     key_file: str = "",
     insecure_skip_tls_verify: bool = False,
     metrics_port: int = 0,
+    jump_host: str = "",
     allows_plain_text: bool = False,
     ask: Ask | None = None,
 ) -> AsyncIterator[Cluster]:
@@ -153,6 +154,7 @@ async def connect(
     ca_file, cert_file, key_file: PEM files for TLS. If they are renewed, the new ones are used
     insecure_skip_tls_verify: accept any certificate, so that anyone on the network path can pose as the cluster
     metrics_port:      where the members of etcd have their metrics, 0 to try the usual ports
+    jump_host:         reach ssh:// through this host, as with `ssh -J`
     allows_plain_text: send the password or the token unencrypted to another machine
     ask:               answers the questions of SSH (a new host key, a passphrase, a password), and gives a missing
                        password. Without it, a connection that needs an answer fails
@@ -167,6 +169,7 @@ async def connect(
         key_file=Path(key_file) if key_file else None,
         insecure_skip_tls_verify=insecure_skip_tls_verify,
         metrics_port=metrics_port,
+        jump_host=jump_host,
         allows_plain_text=allows_plain_text,
     )
     given = {"HELIOS_PASSWORD": password, "HELIOS_TOKEN": token}

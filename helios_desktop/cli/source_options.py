@@ -131,6 +131,7 @@ _OPTIONS: Final = combined(
             default="0",
             help="Port of etcd's metrics (default: the client port, and those of the known distributions).",
         ),
+        click.option("--jump-host", metavar="HOST", default="", help="Reach ssh:// through this host, as with ssh -J."),
         click.option(
             "--allow-plain-text",
             "allows_plain_text",

@@ -44,6 +44,7 @@ class ClusterConfig:
     login_path:          tried first; "" for the usual order
     saved_id:            the ID of the saved cluster, "" for none
     metrics_port:        where the members have their metrics, 0 to try the usual ports
+    jump_hosts:          SSH connects through these, in order; none to leave that to its configuration
     ask:                 asks the user for what SSH needs; None if there is no user
     past:                what a monitor begins with
     """
@@ -62,6 +63,7 @@ class ClusterConfig:
     login_path: str = ""
     saved_id: str = ""
     metrics_port: int = 0
+    jump_hosts: tuple[Address, ...] = ()
     ask: Ask | None = field(default=None, compare=False)
     past: Past | None = field(default=None, compare=False)
 
@@ -82,6 +84,7 @@ class ClusterConfig:
             self.metrics_port,
             self.ask,
             self.addresses,
+            self.jump_hosts,
         )
 
     @property

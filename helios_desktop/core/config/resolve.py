@@ -20,7 +20,7 @@ from helios_desktop.core.config.cluster_config import (
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError, SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.sources.address import Address, AddressError, short_name
+from helios_desktop.core.sources.address import Address, AddressError, parse_jump_hosts, short_name
 from helios_desktop.core.sources.address_parser import parse_addresses, parse_server_name
 from helios_desktop.core.sources.credentials import Credentials, clean_token
 from helios_desktop.core.sources.failures import explain
@@ -57,6 +57,7 @@ class SourceOptions:
     allows_plain_text: bool = False
     insecure_skip_tls_verify: bool = False
     metrics_port: int = 0
+    jump_host: str = ""
 
     @property
     def is_given(self) -> bool:
@@ -100,6 +101,7 @@ async def resolve_cluster(
     username = source.username or ("" if saved_cluster is None else saved_cluster.username)
     allows_plain_text = source.allows_plain_text or (saved_cluster is not None and saved_cluster.allows_plain_text)
     _check_tls(source, addresses, tls)
+    jump_hosts = _jump_hosts(source, saved_cluster, addresses)
     if not 0 <= source.metrics_port <= _MAX_PORT:
         raise InvalidSourceError(f"{source.metrics_port} is not a port: leave it out, or use one up to {_MAX_PORT}.")
     if not allows_plain_text and (username or needs_login(addresses)):
@@ -120,6 +122,7 @@ async def resolve_cluster(
         tls=tls,
         allows_plain_text=allows_plain_text,
         metrics_port=source.metrics_port or (0 if saved_cluster is None else saved_cluster.metrics_port),
+        jump_hosts=jump_hosts,
         ask=prompt,
     )
     if config.skips_verify:
@@ -159,6 +162,17 @@ def _addresses(name: str, saved_cluster: SavedCluster | None, saved_clusters: Sa
         raise InvalidSourceError(f"No saved cluster named “{name}”. {existing} {hint}")
     try:
         return parse_addresses(name if saved_cluster is None else "\n".join(saved_cluster.addresses))
+    except AddressError as error:
+        raise InvalidSourceError(str(error)) from None
+
+
+def _jump_hosts(
+    source: SourceOptions, saved_cluster: SavedCluster | None, addresses: Sequence[Address]
+) -> tuple[Address, ...]:
+    if source.jump_host and not any(address.is_ssh for address in addresses):
+        raise InvalidSourceError("A jump host has no effect without SSH: use ssh://HOST, or leave it out.")
+    try:
+        return parse_jump_hosts(source.jump_host or ("" if saved_cluster is None else saved_cluster.jump_host))
     except AddressError as error:
         raise InvalidSourceError(str(error)) from None
 

@@ -61,6 +61,7 @@ class _ClusterEntry(Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tru
     tls_server_name: the name in the gateways' certificates, "" for the host of each address
     insecure_skip_tls_verify: whether any certificate is accepted
     metrics_port: where the members of etcd have their metrics, 0 to try the usual ports
+    jump_host:   for SSH, as for `ssh -J`; "" to leave that to its configuration
     allows_plain_text: whether secrets can be sent over http to another machine
     topics:      what to subscribe to
     opaque_token_life_s: the lifetime of tokens that do not contain it
@@ -78,6 +79,7 @@ class _ClusterEntry(Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tru
     tls_server_name: str = ""
     insecure_skip_tls_verify: bool = False
     metrics_port: Port = 0
+    jump_host: str = ""
     allows_plain_text: bool = False
     topics: frozenset[Topic] = ALL_TOPICS
     opaque_token_life_s: TokenLife = OPAQUE_TOKEN_LIFE_S

@@ -10,7 +10,7 @@ from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.cluster.rules.certificate import EXPIRES_DAYS
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.journal.retention import DAY_S
-from helios_desktop.core.model.formatting import age_text
+from helios_desktop.core.model.formatting import TimeStyle, age_text, date_text
 from helios_desktop.core.model.observation import Cause, Observation, Phase, tick
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS
@@ -205,4 +205,6 @@ def _about_certificate(result: str, certificate: X509 | None, now_ns: int) -> Ve
     days = int(certificate.expires_s - now_ns / NS) // DAY_S
     validity = f"valid for {age_text(days * DAY_S * NS) if days else 'less than a day'}" if days >= 0 else "expired"
     text = f"{result}: {certificate.subject}, issued by {certificate.issuer}, {validity}."
-    return ok(text) if days >= EXPIRES_DAYS else note(text, "Renew the certificate before it expires.")
+    if days < EXPIRES_DAYS:
+        return note(text, "Renew the certificate before it expires.")
+    return ok(text, f"until {date_text(certificate.expires_s * NS, TimeStyle.UTC)}")

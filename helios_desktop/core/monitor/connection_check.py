@@ -73,4 +73,4 @@ async def check(
             took_s = 0.0 if found.outcome is Outcome.SKIPPED else (now_ns() - started_ns) / NS
             if found.outcome is Outcome.FAILED:
                 failed_steps[step] = step
-            yield CheckResult(gateway, step, found.outcome, took_s, found.text, found.advice, found.cause)
+            yield CheckResult(gateway, step, found.outcome, took_s, found.text, found.advice, found.cause, found.brief)

@@ -19,7 +19,7 @@ FIRST_STATUS_TIMEOUT_S: Final = 13.0
 
 _FAILED_PHASES: Final = frozenset({Phase.BACKOFF, Phase.REJECTED})
 
-_OUTAGE_CAUSES: Final = frozenset(
+OUTAGE_CAUSES: Final = frozenset(
     {
         Cause.REFUSED,
         Cause.UNREACHABLE,
@@ -156,7 +156,7 @@ class FirstConnection:
             return False
         if observer.cause in {Cause.UNKNOWN_HOST, Cause.NO_ETCD} or "Could not resolve" in observer.detail:
             return self._is_known  # then it is no typo: the name of a pod, for example, disappears with it
-        return observer.cause in _OUTAGE_CAUSES or has_server_certificate_expired(observer.detail)
+        return observer.cause in OUTAGE_CAUSES or has_server_certificate_expired(observer.detail)
 
     def _missing_status(self, name: str) -> ConnectionFailure:
         if name not in self._connected_ns:

@@ -21,6 +21,7 @@ _SSH_HOST: Final = re.compile(r"\w[\w.-]{0,252}", re.ASCII)
 _SSH_USER: Final = re.compile(r"(\w[\w.@-]{0,99})?", re.ASCII)
 _SSH_LOCATION: Final = re.compile(r"(?:\[([^]]*)\]|([^:]*))(?::([0-9]{1,5}))?")
 _INVALID_SSH: Final = "This is not an SSH address: enter ssh://[user@]host[:port], like ssh://admin@cp1."
+_INVALID_JUMP_HOST: Final = "This is not a jump host: enter [user@]host[:port], like admin@bastion."
 _MAX_PORT: Final = 65535
 
 
@@ -174,6 +175,23 @@ def ssh_address(text: str, source: str) -> Address:
         raise AddressError("An address must not contain a password: remove it. You are asked if SSH needs one.")
     location, slash, target = location.rstrip("/").partition("/")
     return Address("ssh", *_split_ssh_location(location), slash + target, source, user)
+
+
+def parse_jump_hosts(text: str) -> tuple[Address, ...]:
+    """Parse the value of `ssh -J`: `[user@]host[:port]`, several with commas, or "" for none. Raises `AddressError`."""
+    parts = text.split(",") if text.strip() else []
+    try:
+        hosts = tuple(ssh_address(part.strip().removeprefix("ssh://"), "") for part in parts)
+    except AddressError:
+        raise AddressError(_INVALID_JUMP_HOST) from None
+    if any(host.path for host in hosts):
+        raise AddressError(_INVALID_JUMP_HOST)
+    return hosts
+
+
+def jump_hosts_text(hosts: Sequence[Address]) -> str:
+    """Return the value of `ssh -J` for these hosts."""
+    return ",".join(str(host).removeprefix("ssh://") for host in hosts)
 
 
 def socket_address(text: str, source: str) -> Address | None:

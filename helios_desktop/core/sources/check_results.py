@@ -76,12 +76,14 @@ class Verdict(Struct, frozen=True):
 
     text:   a whole sentence: what was found
     advice: the next step for the user, "" for none
+    brief:  what was found in a word or two, for a list without the sentences; "" if the step's name says it all
     """
 
     outcome: Outcome
     text: str
     advice: str = ""
     cause: Cause = Cause.NONE
+    brief: str = ""
 
 
 class CheckResult(Struct, frozen=True):
@@ -92,6 +94,7 @@ class CheckResult(Struct, frozen=True):
     text:    a whole sentence: what was found
     advice:  the next step for the user, "" for none
     cause:   why it failed, or why there is a warning
+    brief:   see `Verdict`
     """
 
     gateway: str
@@ -101,11 +104,12 @@ class CheckResult(Struct, frozen=True):
     text: str
     advice: str = ""
     cause: Cause = Cause.NONE
+    brief: str = ""
 
 
-def ok(text: str) -> Verdict:
+def ok(text: str, brief: str = "") -> Verdict:
     """Return the finding of a step that succeeded."""
-    return Verdict(Outcome.OK, text)
+    return Verdict(Outcome.OK, text, brief=brief)
 
 
 def skipped(text: str) -> Verdict:

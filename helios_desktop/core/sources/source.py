@@ -54,6 +54,7 @@ class Endpoint:
     metrics_port:        where the server has its metrics, 0 to try the usual ports
     ask:                 None if there is no user to ask, as in a service
     cluster:             the addresses that the user gave. Endpoints with the same ones share SSH logins and answers
+    jump_hosts:          SSH connects through these, in order; none to leave that to its configuration
     """
 
     address: Address
@@ -65,6 +66,7 @@ class Endpoint:
     metrics_port: int = 0
     ask: Ask | None = None
     cluster: tuple[Address, ...] = ()
+    jump_hosts: tuple[Address, ...] = ()
 
     @property
     def may_send_secrets(self) -> bool:

@@ -44,8 +44,8 @@ class Program:
         self.fleet = Fleet(self._watch, self._serve_demo)
         self.demo_options = demo_options
         self.journals = journals
-        self.ask_for: Callable[[str], Ask] | None = None
-        """Returns how to ask the user on behalf of a cluster, by its name. None leaves that to its configuration."""
+        self.ask_for: Callable[[ClusterConfig], Ask] | None = None
+        """Returns how to ask the user on behalf of a cluster. None leaves that to its configuration."""
         self._limits = limits
         self._opener = Opener(scratch)
 
@@ -59,7 +59,7 @@ class Program:
             show(monitor)
 
         if self.ask_for is not None:
-            config = replace(config, ask=self.ask_for(config.name))
+            config = replace(config, ask=self.ask_for(config))
         await watch(config, self.journals, self.now_ns, show_monitor, say, self._limits, self.fleet.refused)
 
     @asynccontextmanager

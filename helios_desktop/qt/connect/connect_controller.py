@@ -1,9 +1,11 @@
 """Opens the connection that the user chose, asks for what is missing, and changes the one that is open."""
 
+import asyncio
 import dataclasses
-from collections.abc import AsyncIterator, Callable, Coroutine, Sequence
+from collections.abc import Callable, Coroutine, Sequence
+from contextlib import AsyncExitStack
 from functools import partial
-from typing import Any
+from typing import Any, Final
 
 from msgspec.structs import replace
 from PySide6.QtWidgets import QWidget
@@ -11,16 +13,15 @@ from shiboken6 import isValid
 
 from helios_desktop.core.config.cluster_config import ClusterConfig, load_credentials
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError
+from helios_desktop.core.monitor.cluster_check import ClusterCheck, keep_logins
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.sources.address import Address, AddressError
+from helios_desktop.core.sources.address import AddressError
 from helios_desktop.core.sources.address_parser import parse_addresses
-from helios_desktop.core.sources.check_results import CheckResult
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_connection, needs_data_hashes
 from helios_desktop.qt.connect.compare_dialog import CompareDialog
 from helios_desktop.qt.connect.connect_dialog import Answer, ConnectDialog
-from helios_desktop.qt.connect.connection_test import check_briefly
 from helios_desktop.qt.connect.question_dialog import Questions
 from helios_desktop.qt.connect.targets import TargetError, make_config, unsaved_cluster
 from helios_desktop.qt.host import AppInterface
@@ -28,6 +29,8 @@ from helios_desktop.qt.widgets.dialogs import show_dialog
 
 Command = Callable[[], Coroutine[Any, Any, str | None]]
 """Runs a command. Returns None, or a sentence with the reason for a failure."""
+_HANDOVER_S: Final = 15.0
+"""How long the SSH logins of a test stay after the dialog, until the monitor has found all members and uses them."""
 
 
 class ConnectController:
@@ -83,7 +86,7 @@ class ConnectController:
         self._start(self._host.start_demo)
 
     def ask(self) -> None:
-        """Ask for a gateway, and watch it."""
+        """Ask for a cluster, and watch it."""
         self._start(partial(self._ask_and_connect, None))
 
     def ask_about(self, address: str) -> None:
@@ -194,6 +197,7 @@ class ConnectController:
     async def _run_dialog(
         self, known: SavedCluster | None, reason: str = "", *, only_saves: bool = False
     ) -> Answer | None:
+        logins = AsyncExitStack()
         dialog = ConnectDialog(
             self._host.saved_clusters,
             self._window,
@@ -201,17 +205,24 @@ class ConnectController:
             known=known,
             reason=reason,
             only_saves=only_saves,
-            check_one=self._check,
+            run_check=partial(self._check, logins),
         )
         self._tasks.start(self._show_secret_store(dialog))
         try:
             await show_dialog(dialog)
         finally:
             dialog.deleteLater()
+            if dialog.answer is None or only_saves or not any(one.is_ssh for one in dialog.answer.config.addresses):
+                await logins.aclose()
+            else:
+                self._tasks.start(_close_later(logins))
         return dialog.answer
 
-    def _check(self, config: ClusterConfig, address: Address) -> AsyncIterator[CheckResult]:
-        return check_briefly(dataclasses.replace(config, ask=self.questions.ask_for(config.name)), address)
+    async def _check(self, logins: AsyncExitStack, check: ClusterCheck) -> None:
+        """Run a test whose SSH logins stay in `logins`, so that no later test or connection asks again."""
+        check.config = dataclasses.replace(check.config, ask=self.questions.ask_for(check.config))
+        await logins.enter_async_context(keep_logins(check.config))
+        await check.run()
 
     async def _show_secret_store(self, dialog: ConnectDialog) -> None:
         secrets = self._host.secrets
@@ -226,6 +237,11 @@ class ConnectController:
         except SavedClusterError:
             known = None
         return known or unsaved_cluster(config)
+
+
+async def _close_later(logins: AsyncExitStack) -> None:
+    async with logins:
+        await asyncio.sleep(_HANDOVER_S)
 
 
 class ConnectionActions:

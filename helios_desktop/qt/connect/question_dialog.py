@@ -6,6 +6,8 @@ from typing import Final
 
 from PySide6.QtWidgets import QApplication, QDialog, QLineEdit, QPushButton, QWidget
 
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.source import Ask, Question
 from helios_desktop.qt.style.style_sheet import PAD
 from helios_desktop.qt.style.theme import theme_of
@@ -76,20 +78,24 @@ class Questions:
     def __init__(self, window: QWidget) -> None:
         self._window = window
         self._turn = asyncio.Lock()
-        self._asks: dict[str, Ask] = {}
+        self._asks: dict[tuple[Address, ...], Ask] = {}
+        self._names: dict[tuple[Address, ...], str] = {}
 
-    def ask_for(self, cluster: str) -> Ask:
-        """Return the function that asks on behalf of the cluster with this name.
+    def ask_for(self, config: ClusterConfig) -> Ask:
+        """Return the function that asks on behalf of this cluster.
 
-        It is always the same one, because only connections with the same function share their logins and answers.
+        It is the same one for the same addresses, also if the cluster gets a name after its test, because only
+        connections with the same function share their logins and answers.
         """
-        return self._asks.setdefault(cluster, partial(self._ask, cluster))
+        addresses = (*config.jump_hosts, *config.addresses)
+        self._names[addresses] = config.name
+        return self._asks.setdefault(addresses, partial(self._ask, addresses))
 
-    async def _ask(self, cluster: str, question: Question) -> str | None:
+    async def _ask(self, addresses: tuple[Address, ...], question: Question) -> str | None:
         async with self._turn:
             if not self._window.isVisible():
                 return None  # the program is about to exit
-            dialog = QuestionDialog(self._window, cluster, question)
+            dialog = QuestionDialog(self._window, self._names[addresses], question)
             QApplication.alert(self._window)
             try:
                 return dialog.answer if await show_dialog(dialog) == QDialog.DialogCode.Accepted else None

@@ -13,12 +13,12 @@ from helios_desktop.core.config.cluster_config import (
     with_tls,
 )
 from helios_desktop.core.config.saved_clusters import SavedCluster
-from helios_desktop.core.sources.address import Address, AddressError, short_name
+from helios_desktop.core.sources.address import Address, AddressError, jump_hosts_text, parse_jump_hosts, short_name
 from helios_desktop.core.sources.address_parser import parse_addresses, parse_server_name
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.tls import Tls, TrustError
 
-Field = Literal["address", "ca_file", "tls_server_name", "plain_text", "token"]
+Field = Literal["address", "jump_host", "files", "server_name", "plain_text", "token"]
 
 
 class TargetError(ValueError):
@@ -38,7 +38,7 @@ def make_config(saved_cluster: SavedCluster, credentials: Credentials) -> Cluste
         tls_server_name = parse_server_name(saved_cluster.tls_server_name)
     except AddressError:
         sentence = "Invalid TLS server name: enter the host name in the server's certificate."
-        raise TargetError("tls_server_name", sentence) from None
+        raise TargetError("server_name", sentence) from None
     tls = Tls(
         saved_cluster.ca_file,
         saved_cluster.cert_file,
@@ -50,6 +50,10 @@ def make_config(saved_cluster: SavedCluster, credentials: Credentials) -> Cluste
         addresses = with_tls(parse_addresses("\n".join(saved_cluster.addresses)), tls)
     except AddressError as error:
         raise TargetError("address", str(error)) from None
+    try:
+        jump_hosts = parse_jump_hosts(saved_cluster.jump_host)
+    except AddressError as error:
+        raise TargetError("jump_host", str(error)) from None
     sends_secrets = needs_login(addresses) or credentials.has_login
     for address in addresses if sends_secrets else ():
         if not (address.is_encrypted or address.is_loopback or saved_cluster.allows_plain_text):
@@ -62,7 +66,7 @@ def make_config(saved_cluster: SavedCluster, credentials: Credentials) -> Cluste
     try:
         check_tls_files(addresses, tls)
     except TrustError as error:
-        raise TargetError("ca_file", str(error)) from None
+        raise TargetError("files", str(error)) from None
     return ClusterConfig(
         saved_cluster.name or short_name(addresses),
         addresses,
@@ -76,6 +80,7 @@ def make_config(saved_cluster: SavedCluster, credentials: Credentials) -> Cluste
         login_path=saved_cluster.login_path,
         saved_id=saved_cluster.id,
         metrics_port=saved_cluster.metrics_port,
+        jump_hosts=jump_hosts,
     )
 
 
@@ -94,6 +99,7 @@ def unsaved_cluster(config: ClusterConfig) -> SavedCluster:
         tls_server_name=config.tls.server_name,
         insecure_skip_tls_verify=config.tls.skips_verify,
         metrics_port=config.metrics_port,
+        jump_host=jump_hosts_text(config.jump_hosts),
         allows_plain_text=config.allows_plain_text,
         topics=config.topics,
         opaque_token_life_s=config.opaque_token_life_s,
@@ -102,7 +108,7 @@ def unsaved_cluster(config: ClusterConfig) -> SavedCluster:
 
 def plain_text_warning(host: str) -> str:
     """Return a warning if the login would be sent without encryption."""
-    return f"Your password would be sent to {host} unencrypted. Use https://, or allow an unencrypted connection below."
+    return f"Your login would be sent to {host} unencrypted. Use https://, or allow that."
 
 
 def guess_gateways(address: Address, node: str, state: ClusterState) -> Iterator[Address]:

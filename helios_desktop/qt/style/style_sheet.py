@@ -56,6 +56,8 @@ QPushButton[kind="quiet"]:hover, QToolButton[kind="quiet"]:hover { background: $
 QPushButton[kind="back"] {
     background: transparent; color: ${text}; padding: 0; min-height: 14px; text-decoration: underline;
 }
+QComboBox[kind="field"] { background: ${field}; border: 1px solid ${field_line}; padding: 1px 10px; }
+QComboBox[kind="field"]:focus { border: 2px solid ${accent}; padding: 0 9px; }
 QComboBox:editable, QComboBox QLineEdit { background: ${field}; }
 QComboBox:editable { border: 1px solid ${field_line}; }
 QComboBox QLineEdit { border: none; padding: 0; }
@@ -148,7 +150,9 @@ QFrame[kind="scrim"] { background: ${scrim}; }
 QFrame[kind="failure"] { background: ${critical_fill}; border: none; border-radius: ${gap}px; }
 QFrame[kind="failure"] QLabel { color: ${on_critical_secondary}; }
 QFrame[kind="failure"] QLabel[kind="strong"] { color: ${on_critical}; font-weight: 600; }
-QFrame[kind="failure"] QPushButton { background: ${critical_button}; color: ${on_critical}; }
+QFrame[kind="verdict"] { background: ${dialog_button}; border: none; border-radius: ${gap}px; }
+QLineEdit[kind="invalid"] { border-color: ${critical}; }
+QLineEdit[kind="invalid"]:focus { border-color: ${accent}; }
 QFrame[kind="popup"] { background: ${dialog}; border: 1px solid ${mark}; border-radius: ${gap}px; }
 QFrame[kind="rule"] { background: ${hairline}; border: none; max-height: 1px; min-height: 1px; }
 """)

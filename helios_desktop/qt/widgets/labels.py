@@ -110,7 +110,7 @@ def _layout_size(label: QLabel) -> tuple[int, int, int]:
     return 0 if is_any_width else hint.width(), hint.height(), minimum.width()
 
 
-def show_kind(label: QLabel, kind: str) -> None:
+def show_kind(label: QWidget, kind: str) -> None:
     """Change the `kind` of a widget, and apply its style, which Qt does not do by itself."""
     if label.property("kind") != kind:
         label.setProperty("kind", kind)

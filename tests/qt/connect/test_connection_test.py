@@ -1,42 +1,34 @@
-"""“Test connection”: the steps are listed before the test and filled in as they are made; nothing else is done."""
+"""The test in the Connect dialog: what it shows, and when Connect closes the dialog."""
 
 import asyncio
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 
 import pytest
-from msgspec.structs import replace
 from PySide6.QtGui import QGuiApplication
 from PySide6.QtWidgets import QApplication, QWidget
 from shiboken6 import isValid
 
-from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.sources.address import Address
-from helios_desktop.core.sources.check_results import CheckResult, CheckStep, Outcome
-from helios_desktop.core.sources.helios import CHECK_PLAN
+from helios_desktop.core.monitor.cluster_check import ClusterCheck
+from helios_desktop.core.sources.check_results import CheckStep
 from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.qt.connect.choices import SSH
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
-from helios_desktop.qt.connect.connection_test import Check, ConnectionTest, check_briefly
+from helios_desktop.qt.connect.connection_test import RunCheck
 from helios_gateway.demo.embedded_gateway import embedded_gateway
+from tests.qt.connect.checks import add_results
 from tests.qt.recordings import Until
 from tests.qt.scene import FakeHost
 from tests.tools.go_gateway.gateway import RealGateway
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
-SUCCESS = CheckResult("", CheckStep.ADDRESS, Outcome.OK, 0.012, "The name is known.")
-REFUSED = CheckResult(
-    "", CheckStep.TLS, Outcome.FAILED, 2.5, "Nothing listens there.", "Check the port.", Cause.REFUSED
-)
-SKIPPED = CheckResult("", CheckStep.HTTP, Outcome.SKIPPED, 0.0, "Skipped: “TLS” failed.")
-SLOW_CLOCK = CheckResult("", CheckStep.CLOCK, Outcome.NOTE, 0.0, "The clock is 5 s late.", "Set it.")
-
 
 class Bench:
-    """A dialog with fake checks, which yield each result when the test releases it."""
+    """A dialog whose tests get their results from `answer`, and run until `end`."""
 
-    def __init__(self, host: FakeHost, *, check_one: Check | None = None, known: SavedCluster | None = None) -> None:
+    def __init__(self, host: FakeHost, *, run_check: RunCheck | None = None, known: SavedCluster | None = None) -> None:
         self.host = host
         self.failures: list[BaseException] = []
         self.tasks = Tasks(self.failures.append)
@@ -47,59 +39,42 @@ class Bench:
             self.tasks,
             known=known,
             only_saves=known is not None,
-            check_one=check_one or self._check,
+            run_check=run_check or self._run,
         )
-        self.results: asyncio.Queue[CheckResult | BaseException | None] = asyncio.Queue()
-        self.asked: list[tuple[ClusterConfig, Address]] = []
-        self.ended = 0
-        self.may_end = asyncio.Event()
-        self.may_end.set()
+        self.form, self.test = self.dialog.form, self.dialog.test
+        self.started = self.ended = 0
+        self._end = asyncio.Event()
         self.dialog.show()
 
-    @property
-    def test(self) -> ConnectionTest:
-        """The part that shows the test."""
-        return self.dialog.test
-
-    def row(self, step: CheckStep) -> str:
-        """What the row of a step says."""
-        return self.dialog.test.rows[step].accessibleName()
-
-    def fill(self, addresses: str = "localhost:8080") -> None:
+    def fill(self, addresses: str = "localhost:8080", login: tuple[str, str] = ("ops", "s3cret")) -> None:
         """Type all that a test needs."""
-        self.dialog.address.setText(addresses)
-        self.dialog.username.setText("ops")
-        self.dialog.password.setText("s3cret")
+        self.form.address.setText(addresses)
+        self.form.username.setText(login[0])
+        self.form.password.setText(login[1])
 
-    def press(self) -> None:
-        """Press the button."""
-        self.dialog.test.button.click()
+    def answer(self, server: int, step: CheckStep | None = None, cause: Cause = Cause.NONE, detail: str = "") -> None:
+        """Give the results of a server."""
+        assert self.test.check is not None
+        add_results(self.test.check, self.test.check.config.addresses[server], step, cause, detail)
 
-    def give(self, *results: CheckResult | BaseException | None) -> None:
-        """Release results; None ends a gateway's check."""
-        for result in results:
-            self.results.put_nowait(result)
+    async def end(self, until: Until) -> None:
+        """Let the test end."""
+        self._end.set()
+        await until(lambda: not self.test.is_running)
+        self._end.clear()
 
     async def close(self) -> None:
         """Clean up, whatever state the test left."""
-        self.may_end.set()
         if isValid(self.dialog):
             self.dialog.close()
         await self.tasks.close()
         self.window.deleteLater()
 
-    async def _check(self, config: ClusterConfig, address: Address) -> AsyncIterator[CheckResult]:
-        self.asked.append((config, address))
+    async def _run(self, _check: ClusterCheck) -> None:
+        self.started += 1
         try:
-            while True:
-                result = await self.results.get()
-                if isinstance(result, BaseException):
-                    raise result
-                if result is None:
-                    return
-                yield replace(result, gateway=address.name)
+            await self._end.wait()
         finally:
-            await self.may_end.wait()  # as a socket that is closed properly
             self.ended += 1
 
 
@@ -111,144 +86,102 @@ async def bench(qapp: QApplication, host: FakeHost) -> AsyncIterator[Bench]:
     assert made.failures == []
 
 
-async def test_steps_are_listed_before_the_test_and_filled_in_while_the_fields_stay_usable(
+async def test_a_test_shows_a_verdict_and_saves_nothing_and_connect_does_not_repeat_it(
     bench: Bench, until: Until
 ) -> None:
-    assert bench.row(CheckStep.ADDRESS) == "Address, not tested"
+    assert (bench.test.verdict.title.text(), len(bench.test.summary.steps)) == ("Not tested yet", 0)
     bench.fill()
-    height = bench.dialog.height()
-    bench.press()
-    await until(lambda: bench.row(CheckStep.ADDRESS) == "Address, testing…")
-    bench.give(SUCCESS)
-    await until(lambda: bench.row(CheckStep.ADDRESS) == "Address, The name is known., 12\N{NO-BREAK SPACE}ms")
-    assert bench.row(CheckStep.TLS) == "TLS, testing…"
-    for field in (bench.dialog.address, bench.dialog.password, bench.dialog.name, bench.dialog.accept_button):
-        assert field.isEnabled()
-    bench.give(SLOW_CLOCK, None)
-    await until(lambda: not bench.test.is_running)
-    assert "Set it." in bench.test.rows[CheckStep.CLOCK].toolTip()
-    assert bench.test.summary.accessibleName() == "This server passed the test"
-    assert bench.dialog.height() == height
-
-
-async def test_only_the_failed_step_is_explained_and_its_field_gets_the_focus(bench: Bench, until: Until) -> None:
-    bench.fill()
-    bench.press()
-    bench.give(SUCCESS, replace(REFUSED, step=CheckStep.CREDENTIALS), SKIPPED, None)
-    await until(lambda: not bench.test.is_running)
-    failure = bench.test.failure
-    assert failure.isVisible()
-    assert (failure.cause.text(), failure.advice.text()) == ("Nothing listens there.", "Check the port.")
-    assert not bench.test.rows[CheckStep.CREDENTIALS].isVisible()
-    assert bench.row(CheckStep.HTTP) == "HTTP, not tested"
-    assert bench.dialog.focusWidget() is bench.dialog.password
-    failure.copy.click()
-    assert "Credentials: failed. Nothing listens there. Check the port." in QGuiApplication.clipboard().text()
-
-
-async def test_several_gateways_are_tested_one_after_the_other_and_the_first_failure_is_shown(
-    bench: Bench, until: Until
-) -> None:
-    bench.fill("localhost:1\nlocalhost:2\nlocalhost:3")
-    bench.press()
-    bench.give(SUCCESS, None, SUCCESS, REFUSED, None, SUCCESS, None)
-    await until(lambda: not bench.test.is_running)
-    assert [address.name for _config, address in bench.asked] == ["localhost:1", "localhost:2", "localhost:3"]
-    assert bench.test.title.accessibleName() == "Test of localhost:2"
-    assert bench.test.failure.isVisible()
-    assert bench.test.summary.accessibleName() == "1 of 3 servers failed: localhost:2"
-    assert list(bench.test.results) == ["localhost:1", "localhost:2", "localhost:3"]
-
-
-@pytest.mark.parametrize("how", ["address", "username", "password", "token", "ca_file"])
-async def test_changing_a_field_clears_the_results(bench: Bench, until: Until, how: str) -> None:
-    bench.fill()
-    bench.press()
-    bench.give(SUCCESS)
-    await until(lambda: bool(bench.test.results.get("localhost:8080")))
-    match how:
-        case "address":
-            bench.dialog.address.setText("localhost:8081")
-        case "username":
-            bench.dialog.username.setText("x")
-        case "password":
-            bench.dialog.password.setText("x")
-        case "token":
-            bench.dialog.more.token.setText("x")
-        case _:
-            bench.dialog.more.ca_file.setText("x")
-    assert bench.row(CheckStep.ADDRESS) == "Address, not tested"
-    await until(lambda: bench.ended == 1)
-    assert not bench.test.is_running
-
-
-async def test_cancelled_test_ends_its_check_and_keeps_what_it_found(bench: Bench, until: Until) -> None:
-    bench.fill()
-    bench.press()
-    bench.give(SUCCESS)
-    await until(lambda: bool(bench.test.results.get("localhost:8080")))
-    assert bench.test.button.text() == "Cancel test"
-    bench.press()
-    await until(lambda: bench.ended == 1)
-    assert bench.test.summary.accessibleName() == "Test cancelled."
-    assert "The name is known." in bench.row(CheckStep.ADDRESS)
-    bench.press()
-    bench.give(None)
-    await until(lambda: bench.ended == 2)
-    assert bench.row(CheckStep.ADDRESS) == "Address, not tested"
-
-
-@pytest.mark.parametrize("how", ["reject", "accept", "close"])
-async def test_closing_the_dialog_ends_the_check_which_may_outlive_it(bench: Bench, until: Until, how: str) -> None:
-    bench.fill()
-    bench.press()
-    bench.give(SUCCESS)
-    await until(lambda: bool(bench.test.results.get("localhost:8080")))
-    bench.may_end.clear()
-    match how:
-        case "reject":
-            bench.dialog.reject()
-        case "accept":
-            bench.dialog.accept()
-        case _:
-            bench.dialog.close()
-    assert not bench.dialog.isVisible()
-    bench.dialog.deleteLater()
-    await until(lambda: not isValid(bench.dialog))
-    assert bench.ended == 0
-    bench.may_end.set()
-    await until(lambda: bench.ended == 1)
-
-
-async def test_a_test_saves_nothing_and_does_not_connect(bench: Bench, until: Until) -> None:
-    bench.fill()
-    bench.dialog.name.setText("prod")
-    bench.press()
-    bench.give(SUCCESS, None)
-    await until(lambda: not bench.test.is_running)
-    assert bench.dialog.isVisible()
-    assert bench.dialog.answer is None
+    bench.test.button.click()
+    assert (bench.test.verdict.title.text(), bench.test.button.text()) == ("Testing…", "Cancel test")
+    bench.answer(0)
+    await bench.end(until)
+    bench.form.name.setText("prod")
+    assert (bench.test.verdict.title.text(), bench.test.button.text()) == ("Ready to connect", "Test again")
     assert bench.host.saved_clusters.list() == ()
-    ((config, _address),) = bench.asked
-    assert (config.credentials.username, config.credentials.password) == ("ops", "s3cret")
+    bench.dialog.accept()
+    assert (bench.dialog.isVisible(), bench.started, len(bench.host.saved_clusters.list())) == (False, 1, 1)
 
 
-async def test_invalid_input_is_reported_beside_its_field_and_not_tested(bench: Bench) -> None:
-    bench.press()
-    assert bench.dialog.address_error.isVisible()
-    bench.dialog.address.setText("localhost:8080")
-    bench.press()
-    assert "Enter a username" in bench.dialog.error.text()
-    assert bench.asked == []
+async def test_connect_tests_first_and_closes_when_each_server_works_or_is_down(bench: Bench) -> None:
+    bench.fill("localhost:1 localhost:2")
+    bench.dialog.accept()
+    bench.answer(0)
+    assert (bench.dialog.isVisible(), bench.dialog.accept_button.text()) == (True, "Connect now")
+    bench.answer(1, CheckStep.ADDRESS, Cause.REFUSED)
+    assert bench.dialog.answer is not None
+
+
+async def test_a_wrong_password_keeps_the_dialog_open_and_is_not_sent_twice(bench: Bench, until: Until) -> None:
+    bench.fill()
+    bench.form.name.setText("prod")
+    bench.dialog.accept()
+    bench.answer(0, CheckStep.CREDENTIALS, Cause.BAD_CREDENTIALS)
+    await bench.end(until)
+    assert bench.test.verdict.title.text() == "Login failed"
+    assert bench.dialog.focusWidget() is bench.form.password
+    bench.test.copy.click()
+    assert "Credentials: failed. Login failed" in QGuiApplication.clipboard().text()
+    bench.dialog.accept()
+    assert "just refused" in bench.form.rows["password"].note.text()
+    assert (bench.dialog.isVisible(), bench.test.is_running, bench.host.saved_clusters.list()) == (True, False, ())
+    bench.form.password.setText("right")
+    bench.dialog.accept()
+    bench.answer(0)
+    assert bench.dialog.answer is not None
+
+
+async def test_a_cluster_in_an_outage_can_be_opened(bench: Bench, until: Until) -> None:
+    bench.fill("localhost:2379", ("", ""))
+    bench.dialog.accept()
+    bench.answer(0, CheckStep.ADDRESS, Cause.REFUSED)
+    await bench.end(until)
+    assert (bench.dialog.isVisible(), bench.dialog.accept_button.text()) == (True, "Connect anyway")
+    bench.dialog.accept()
+    assert bench.dialog.answer is not None
+
+
+async def test_a_certificate_failure_offers_ssh_to_the_same_machines(bench: Bench, until: Until) -> None:
+    bench.fill("https://10.0.0.1:2379", ("", ""))
+    bench.dialog.accept()
+    bench.answer(0, CheckStep.CLIENT_CERTIFICATE, Cause.TLS, "the server requires a client certificate")
+    await bench.end(until)
+    assert (bench.dialog.accept_button.text(), bench.dialog.focusWidget()) == ("Connect", bench.form.cert_file)
+    bench.test.use_ssh.click()
+    assert (bench.form.choice, bench.form.address.text()) == (SSH, "10.0.0.1")
+
+
+@pytest.mark.parametrize(
+    "act",
+    [
+        lambda bench: bench.form.address.setText("localhost:8081"),
+        lambda bench: bench.form.password.setText("x"),
+        lambda bench: bench.form.ca_file.setText("x"),
+        lambda bench: bench.form.choose(SSH),
+        lambda bench: bench.test.button.click(),
+        lambda bench: bench.dialog.reject(),
+    ],
+)
+async def test_a_change_or_cancel_ends_the_test_and_a_late_result_does_not_connect(
+    bench: Bench, until: Until, act: Callable[[Bench], None]
+) -> None:
+    bench.fill()
+    bench.dialog.accept()
+    check = bench.test.check
+    assert check is not None
+    await until(lambda: bench.started == 1)
+    act(bench)
+    add_results(check, check.config.address)
+    assert (bench.dialog.answer, bench.test.summary.steps) == (None, ())
+    bench.dialog.deleteLater()
+    await until(lambda: bench.ended == 1 and not isValid(bench.dialog))
 
 
 async def test_a_saved_cluster_is_tested_with_the_secret_that_is_typed(qapp: QApplication, host: FakeHost) -> None:
-    known = SavedCluster(id="p1", name="prod", addresses=("localhost:8080",), username="ops")
-    bench = Bench(host, known=known)
-    bench.press()
-    assert "enter the password or a token" in bench.dialog.error.text()
-    bench.dialog.password.setText("s3cret")
-    bench.press()
+    bench = Bench(host, known=SavedCluster(id="p1", name="prod", addresses=("localhost:8080",), username="ops"))
+    bench.test.button.click()
+    assert "enter the password or a token" in bench.form.rows["password"].note.text()
+    bench.form.password.setText("s3cret")
+    bench.test.button.click()
     assert bench.test.is_running
     await bench.close()
 
@@ -256,27 +189,28 @@ async def test_a_saved_cluster_is_tested_with_the_secret_that_is_typed(qapp: QAp
 async def test_an_internal_error_ends_the_test_and_is_reported(
     qapp: QApplication, host: FakeHost, until: Until
 ) -> None:
-    bench = Bench(host)
+    async def fail(_check: ClusterCheck) -> None:
+        raise ValueError("a fault of ours")
+
+    bench = Bench(host, run_check=fail)
     bench.fill()
-    bench.press()
-    bench.give(ValueError("a fault of ours"))
-    await until(lambda: not bench.test.is_running)
-    assert bench.test.summary.accessibleName() == "The test did not finish."
+    bench.dialog.accept()
     await until(lambda: [str(failure) for failure in bench.failures] == ["a fault of ours"])
+    assert bench.test.verdict.title.text() == "The test did not finish"
     await bench.close()
 
 
-async def test_a_real_gateway_passes_all_steps(qapp: QApplication, host: FakeHost, until: Until) -> None:
+async def test_a_real_gateway_is_ready_and_shows_its_members(
+    qapp: QApplication, host: FakeHost, until: Until, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("helios_desktop.core.monitor.cluster_check._is_complete", lambda state: state.health.members)
     async with embedded_gateway(seed=4) as gateway:
-        bench = Bench(host, check_one=check_briefly)
-        bench.fill(gateway.url)
-        bench.dialog.username.setText(gateway.username)
-        bench.dialog.password.setText(gateway.password)
-        bench.press()
+        bench = Bench(host, run_check=ClusterCheck.run)
+        bench.fill(gateway.url, (gateway.username, gateway.password))
+        bench.test.button.click()
         await until(lambda: not bench.test.is_running)
-        assert bench.test.summary.accessibleName() == "This server passed the test"
-        assert {result.step for result in bench.test.results[gateway.url.removeprefix("http://")]} == set(CHECK_PLAN)
-        assert gateway.password not in bench.test.details
+        assert bench.test.verdict.title.text() == "Ready to connect"
+        assert sorted(row.name for row in bench.test.summary.members) == ["node1", "node2", "node3"]
         await bench.close()
         assert bench.failures == []
 
@@ -285,13 +219,10 @@ async def test_closing_the_dialog_during_a_test_does_the_real_gateway_no_harm(
     qapp: QApplication, host: FakeHost, until: Until
 ) -> None:
     async with RealGateway(first_status_s=0.2) as gateway:  # which fails this test if it would have died of it
-        bench = Bench(host, check_one=check_briefly)
-        bench.fill(gateway.url)
-        bench.dialog.username.setText("admin")
-        bench.dialog.password.setText("admin123")
-        bench.press()
-        await until(lambda: any(one.step is CheckStep.SOCKET for one in next(iter(bench.test.results.values()), ())))
-        assert gateway.sockets
+        bench = Bench(host, run_check=ClusterCheck.run)
+        bench.fill(gateway.url, ("admin", "admin123"))
+        bench.test.button.click()
+        await until(lambda: bool(gateway.sockets))
         await bench.close()
         await until(lambda: not gateway.sockets)
         assert bench.failures == []

@@ -8,6 +8,9 @@ from PySide6.QtCore import Qt
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication, QLineEdit, QWidget
 
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.sources.address_parser import parse_addresses
+from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.source import Question
 from helios_desktop.qt.connect.question_dialog import QuestionDialog, Questions
 from helios_desktop.qt.widgets.dialogs import ModalDialog
@@ -30,7 +33,7 @@ class Asking:
 
     def ask(self, question: Question) -> asyncio.Future[str | None]:
         """Start to ask for the cluster “shop”."""
-        return asyncio.ensure_future(self._questions.ask_for("shop")(question))
+        return asyncio.ensure_future(self._questions.ask_for(ClusterConfig("shop", (), Credentials()))(question))
 
     def shown(self) -> list[QuestionDialog]:
         """Return the visible questions."""
@@ -102,3 +105,9 @@ async def test_a_question_is_above_an_open_dialog_and_outlives_it(asking: Asking
 async def test_a_closed_window_asks_nothing(asking: Asking) -> None:
     asking.window.close()
     assert await asking.ask(PASSWORD) is None
+
+
+def test_a_cluster_that_is_named_after_its_test_shares_its_answers(qapp: QApplication) -> None:
+    questions, addresses = Questions(QWidget()), parse_addresses("ssh://cp1")
+    tested, named = (questions.ask_for(ClusterConfig(name, addresses, Credentials())) for name in ("cp1", "shop"))
+    assert tested is named

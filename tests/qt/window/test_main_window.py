@@ -21,10 +21,12 @@ from PySide6.QtWidgets import (
 
 from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase
+from helios_desktop.core.monitor.cluster_check import ClusterCheck
 from helios_desktop.qt.commands.palette_entries import action_entries
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.style.theme import DARK, LIGHT
 from helios_desktop.qt.window.main_window import MainWindow
+from tests.qt.connect.checks import pass_all
 from tests.qt.recordings import Until
 from tests.qt.scene import FakeDemo, FakeHost, Story
 from tests.tools.gallery.access import nameless
@@ -68,8 +70,9 @@ async def test_first_start_offers_demo_connect_and_open(window: MainWindow, host
 
 
 async def test_saved_clusters_are_listed_and_ask_for_a_missing_password(
-    window: MainWindow, host: FakeHost, until: Until
+    window: MainWindow, host: FakeHost, until: Until, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    monkeypatch.setattr(ClusterCheck, "run", pass_all)
     host.saved_clusters.save(SavedCluster(id="p1", name="prod", addresses=("https://gw.example.com",), username="ops"))
     window.show_monitor(None)
     assert [row.saved_cluster.name for row in window.start_page.saved_clusters] == ["prod"]
@@ -77,8 +80,8 @@ async def test_saved_clusters_are_listed_and_ask_for_a_missing_password(
     await until(lambda: open_dialog(window) is not None)
     dialog = open_dialog(window)
     assert dialog is not None
-    assert (dialog.address.text(), dialog.username.text()) == ("https://gw.example.com", "ops")
-    dialog.password.setText("pw")
+    assert (dialog.form.address.text(), dialog.form.username.text()) == ("https://gw.example.com", "ops")
+    dialog.form.password.setText("pw")
     dialog.accept()
     await until(lambda: len(host.configs) == 1)
     assert host.configs[0].credentials.password == "pw"
@@ -128,7 +131,7 @@ async def test_token_replaces_the_saved_password(window: MainWindow, host: FakeH
     await until(lambda: open_dialog(window) is not None)
     dialog = open_dialog(window)
     assert dialog is not None
-    dialog.more.token.setText("abc")
+    dialog.form.token.setText("abc")
     dialog.accept()
     await until(window.start_page.demo.isEnabled)
     assert host.configs == []
@@ -163,8 +166,8 @@ async def test_a_link_fills_in_the_address_and_does_not_connect(
     await until(lambda: open_dialog(window) is not None)
     dialog = open_dialog(window)
     assert dialog is not None
-    assert dialog.address.text() == "gw1.example:8443"
-    assert (dialog.username.text(), dialog.password.text(), dialog.more.token.text()) == ("", "", "")
+    assert dialog.form.address.text() == "gw1.example:8443"
+    assert (dialog.form.username.text(), dialog.form.password.text(), dialog.form.token.text()) == ("", "", "")
     assert dialog.reason.isVisible()
     assert "link" in dialog.reason.text()
     dialog.reject()
@@ -195,8 +198,8 @@ async def test_refused_credentials_lead_back_to_the_dialog_with_the_rest_filled_
     await until(lambda: open_dialog(watching) is not None)
     dialog = open_dialog(watching)
     assert dialog is not None
-    assert (dialog.address.text(), dialog.username.text()) == ("http://127.0.0.1:8080", "admin")
-    assert dialog.password.text() == ""
+    assert (dialog.form.address.text(), dialog.form.username.text()) == ("http://127.0.0.1:8080", "admin")
+    assert dialog.form.password.text() == ""
     dialog.reject()
 
 

@@ -3,19 +3,19 @@
 `test_main_window_gallery.py` fails where the window has a panel, or the program a dialog, that nothing here shows.
 """
 
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import Awaitable, Callable
 from typing import Final, NamedTuple
 
 from PySide6.QtWidgets import QWidget
 
-from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.model.alert import Alert, AlertKind
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.monitor.cluster_check import ClusterCheck
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.sources.address import Address
-from helios_desktop.core.sources.check_results import CheckResult, CheckStep, Outcome
+from helios_desktop.core.sources.check_results import CheckStep
 from helios_desktop.core.sources.source import Question
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.alerts.alerting import ClusterAlert
@@ -48,6 +48,7 @@ from helios_desktop.qt.window.node_tiles import NodeTiles
 from helios_desktop.qt.window.side_panel import SidePanel
 from helios_desktop.qt.window.start_page import StartPage
 from helios_desktop.qt.window.wall import WallDisplay
+from tests.qt.connect.checks import add_results
 from tests.qt.scene import NS
 from tests.tools.gallery.stage import PROFILES, Stage, until
 from tests.tools.gallery.states import STATES
@@ -217,28 +218,24 @@ async def _palette(stage: Stage) -> QWidget:
     return palette
 
 
-async def _tested(stage: Stage) -> QWidget:
-    """A connection that was tried, with every kind of outcome."""
+def _tested(known: SavedCluster, step: CheckStep, cause: Cause, detail: str) -> Callable[[Stage], Awaitable[QWidget]]:
+    """The Connect dialog after a test in which this step has failed at the first server."""
 
-    async def check(_config: ClusterConfig, _address: Address) -> AsyncIterator[CheckResult]:
-        for result in _RESULTS:
-            yield result
+    async def run_check(check: ClusterCheck) -> None:
+        for address in check.config.addresses:
+            add_results(check, address, step if address == check.config.address else None, cause, detail)
 
-    tasks = Tasks(lambda _error: None)
-    dialog = ConnectDialog(
-        stage.host.saved_clusters,
-        stage.window,
-        tasks,
-        known=PROFILES[-1],
-        reason="The password is kept no more.",
-        check_one=check,
-    )
-    dialog.username.setText("ada")
-    dialog.password.setText("hush")
-    dialog.show()
-    dialog.test.button.click()
-    await until(lambda: not dialog.test.is_running)
-    return dialog
+    async def show(stage: Stage) -> QWidget:
+        dialog = ConnectDialog(stage.host.saved_clusters, stage.window, Tasks(), known=known, run_check=run_check)
+        if not known.jump_host:
+            dialog.form.username.setText("ada")
+            dialog.form.password.setText("hush")
+        dialog.show()
+        dialog.test.button.click()
+        await until(lambda: not dialog.test.is_running)
+        return dialog
+
+    return show
 
 
 async def _export(stage: Stage) -> QWidget:
@@ -260,23 +257,8 @@ _HOST_KEY: Final = Question(
     is_secret=False,
 )
 _SUDO: Final = Question("cp1", "Password for sudo on cp1:", is_secret=True)
-_RESULTS: Final = (
-    CheckResult("", CheckStep.ADDRESS, Outcome.OK, 0.012, "The name is known."),
-    CheckResult("", CheckStep.TLS, Outcome.OK, 0.031, "TLS 1.3; the certificate is trusted."),
-    CheckResult(
-        "", CheckStep.CLOCK, Outcome.NOTE, 0.0, "The server's clock is 5 s behind this machine's.", "Set it by NTP."
-    ),
-    CheckResult(
-        "",
-        CheckStep.LOGIN,
-        Outcome.FAILED,
-        2.5,
-        "The gateway refuses this password.",
-        "Type it again.",
-        Cause.BAD_CREDENTIALS,
-    ),
-    CheckResult("", CheckStep.STATUS, Outcome.SKIPPED, 0.0, "Skipped: “Login” failed."),
-)
+_OVER_SSH: Final = SavedCluster(id="", name="k8s-prod", addresses=("ssh://ubuntu@cp-1", "cp-2"), jump_host="bastion")
+_ETCD: Final = SavedCluster(id="", name="k8s-prod", addresses=("https://10.0.12.214:2379",))
 
 
 SHOWN: Final = (
@@ -311,7 +293,14 @@ SHOWN: Final = (
     Panel(POPOVERS, "Alerts", AlertList, _alerts, frozenset({"live", "no-quorum"})),
     Panel(POPOVERS, "Search", Palette, _palette, SOME | {"empty"}),
     Panel(DIALOGS, "Connect", ConnectDialog, _opened("cluster.connect", ConnectDialog), frozenset({"empty"})),
-    Panel(DIALOGS, "Connect, tested", ConnectDialog, _tested, frozenset({"refused"})),
+    *(
+        Panel(DIALOGS, f"Connect, {name}", ConnectDialog, _tested(*test), frozenset({"refused"}))
+        for name, test in {
+            "wrong password": (PROFILES[-1], CheckStep.CREDENTIALS, Cause.BAD_CREDENTIALS, "401"),
+            "etcd": (_ETCD, CheckStep.CLIENT_CERTIFICATE, Cause.TLS, "the server requires a client certificate"),
+            "SSH": (_OVER_SSH, CheckStep.SSH_LOGIN, Cause.SSH_UNREACHABLE, "No route to host"),
+        }.items()
+    ),
     Panel(DIALOGS, "New host key", QuestionDialog, _asked(_HOST_KEY), frozenset({"live"})),
     Panel(DIALOGS, "Password for sudo", QuestionDialog, _asked(_SUDO), frozenset({"live"})),
     Panel(DIALOGS, "Compare data", CompareDialog, _compare, frozenset({"live"})),

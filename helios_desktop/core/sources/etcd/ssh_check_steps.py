@@ -29,8 +29,10 @@ async def ssh_steps(endpoint: Endpoint) -> AsyncIterator[Steps]:
     async def find_layout() -> Verdict:
         found, port = route.prepared_site().distribution, f"etcd listens on {(await route.locate()).host_and_port}"
         if found is not None:
-            return ok(f"{found.name}: {port}. The key {found.key_file} stays on the node.")
-        return ok(f"{port}. TLS uses your own settings." if route.is_encrypted else f"{port}. It has no certificates.")
+            return ok(f"{found.name}: {port}. The key {found.key_file} stays on the node.", found.name)
+        if route.is_encrypted:
+            return ok(f"{port}. TLS uses your own settings.", "your certificates")
+        return ok(f"{port}. It has no certificates.", "no TLS")
 
     try:
         steps = {CheckStep.SSH_LOGIN: log_in, CheckStep.SUDO: try_sudo, CheckStep.LAYOUT: find_layout}

@@ -6,13 +6,13 @@ import ipaddress
 import math
 import sys
 import time
-from collections.abc import Hashable, Iterator
+from collections.abc import AsyncIterator, Hashable, Iterator
 from dataclasses import replace
 from typing import ClassVar, Final
 from weakref import WeakValueDictionary
 
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.sources.address import Address
+from helios_desktop.core.sources.address import Address, jump_hosts_text
 from helios_desktop.core.sources.failures import CallError, Failure
 from helios_desktop.core.sources.retry import FIRST_BACKOFF_S, MAX_BACKOFF_S, needs_user
 from helios_desktop.core.sources.source import Endpoint
@@ -146,8 +146,9 @@ class SshMachine:
         self._machines.questions.declined.clear()
 
     def _destination(self, *options: str) -> tuple[str, ...]:
-        """`Address` has checked user, host and peer."""
+        """`Address` has checked user, host, peer and jump hosts."""
         values = {"User": self.address.user, "Port": self.address.port, "HostName": self.peer}
+        values["ProxyJump"] = jump_hosts_text(self._machines.jump_hosts)
         return (*options, *(f"-o{name}={value}" for name, value in values.items() if value), "--", self.address.host)
 
     async def _read_settings(self) -> dict[str, str]:
@@ -282,17 +283,35 @@ class SshMachines:
 
     def __init__(self, endpoint: Endpoint) -> None:
         self.questions = SshQuestions(endpoint.ask)
+        self.jump_hosts = endpoint.jump_hosts
         self.may_ask = True
+        self._keepers = set[object]()
         self._users: dict[object, set[SshMachine]] = {}
         self._machines: dict[tuple[Address, str], SshMachine] = {}
 
     @classmethod
     def acquire(cls, endpoint: Endpoint, user: object) -> "SshMachines":
         """Return the machines that all endpoints of this cluster share. `user` stands for the caller."""
-        key = (asyncio.get_running_loop(), endpoint.cluster, endpoint.ask)
+        key = (asyncio.get_running_loop(), endpoint.cluster, endpoint.jump_hosts, endpoint.ask)
         machines = cls._shared.setdefault(key, cls(endpoint))
         machines._users[user] = set()
         return machines
+
+    @classmethod
+    @contextlib.asynccontextmanager
+    async def keep(cls, endpoint: Endpoint) -> AsyncIterator[None]:
+        """Keep all logins and answers of this cluster meanwhile, for its next user. What failed is tried again."""
+        keeper = object()
+        machines = cls.acquire(endpoint, keeper)
+        machines._keepers.add(keeper)
+        for machine in machines:
+            machines._users[keeper].add(machine)
+            machine.retry_now()
+        try:
+            yield
+        finally:
+            machines._keepers.remove(keeper)
+            await machines.release(keeper)
 
     def __iter__(self) -> Iterator[SshMachine]:
         return iter(self._machines.values())
@@ -302,7 +321,8 @@ class SshMachines:
         key = (replace(address, path=""), peer)
         if key not in self._machines:
             self._machines[key] = SshMachine(self, *key)
-        self._users[user].add(self._machines[key])
+        for one in (user, *self._keepers):
+            self._users[one].add(self._machines[key])
         return self._machines[key]
 
     async def release(self, user: object) -> None:

@@ -17,7 +17,9 @@ import trustme
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.observation import Cause, Kind, Phase, connection_change
+from helios_desktop.core.monitor.cluster_check import ClusterCheck, keep_logins
 from helios_desktop.core.monitor.connection_check import check
+from helios_desktop.core.sources.address import parse_jump_hosts
 from helios_desktop.core.sources.address_parser import parse_address, parse_addresses
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.etcd.responses import CERTIFICATE, Member
@@ -261,3 +263,24 @@ async def test_check_logs_in_once_per_node_and_asks_once(laptop: Laptop) -> None
             assert {one.outcome for one in results} <= {"ok", "note"}
             assert "kubeadm" in results[2].text
     assert (len(user.questions), [len(node.log("Accepted")) for node in nodes]) == (1, [1, 1])
+
+
+async def test_a_cluster_that_was_tested_needs_no_new_login_and_no_answer(laptop: Laptop) -> None:
+    node, user = install(laptop.add_node("cp1")), User()
+    node.configure_sudo("admin ALL=(ALL) ALL")
+    async with serving() as member:
+        addresses = (endpoint_of(member, "cp1").address,)
+        config = ClusterConfig("", addresses, Credentials(), metrics_port=member.metrics_port, ask=user.ask)
+        async with keep_logins(config):
+            for _time in range(2):
+                assert "failed" not in [one.outcome async for one in check(config, config.address, now_ns=time.time_ns)]
+    assert (len(user.questions), len(node.log("Accepted"))) == (1, 1)
+    await until(lambda: not node.processes())
+
+
+async def test_jump_host_replaces_that_of_the_configuration(laptop: Laptop) -> None:
+    laptop.add_node("cp1")
+    jump_hosts = parse_jump_hosts("ada@bastion:2222")
+    tested = ClusterCheck(ClusterConfig("", parse_addresses("ssh://cp1"), Credentials(), jump_hosts=jump_hosts))
+    await tested.run()
+    assert "connect to host bastion" in tested.failures[tested.config.address].text

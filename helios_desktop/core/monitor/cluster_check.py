@@ -1,0 +1,158 @@
+"""Tests the connection to all servers of a cluster together, while the user waits, and looks at its members."""
+
+import asyncio
+import random
+from collections.abc import Callable
+from contextlib import AbstractAsyncContextManager, aclosing, nullcontext, suppress
+from typing import Final
+
+from helios_desktop.core.cluster.health import Health
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.core.monitor.connection_check import check
+from helios_desktop.core.monitor.first_connection import OUTAGE_CAUSES
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.sources.address import Address
+from helios_desktop.core.sources.check_results import CheckResult, CheckStep, Outcome
+from helios_desktop.core.sources.failures import has_server_certificate_expired
+from helios_desktop.core.sources.retry import needs_user
+from helios_desktop.core.sources.ssh.machine import SshMachines
+from helios_desktop.core.system.tasks import in_background
+
+MEMBERS_WITHIN_S: Final = 10.0
+"""Members are found after the second status, and over SSH each of them needs a login."""
+REFUSED_LOGINS: Final = frozenset({Cause.BAD_CREDENTIALS, Cause.SSH_DENIED, Cause.SUDO})
+"""Repeating these can lock an account."""
+POLLED_INSTEAD: Final = frozenset({Cause.SOCKET_BLOCKED, Cause.STATUS_BY_REST})
+"""A step fails with these, but the gateway can be watched over REST."""
+_STATUS_STEPS: Final = frozenset({CheckStep.STATUS, CheckStep.MEMBER_STATUS})
+_PASSWORD_STEPS: Final = frozenset({CheckStep.CREDENTIALS, CheckStep.MEMBER_STATUS})
+_DOWN: Final = OUTAGE_CAUSES | {Cause.STATUS_TIMED_OUT}
+
+
+def keep_logins(config: ClusterConfig) -> AbstractAsyncContextManager[None]:
+    """Keep the SSH logins of a cluster meanwhile, so that its tests and its monitor need each answer only once."""
+    uses_ssh = any(address.is_ssh for address in config.addresses)
+    return SshMachines.keep(config.endpoint(config.address)) if uses_ssh else nullcontext()
+
+
+class ClusterCheck:
+    """One test of a cluster. `on_change` is called after each result.
+
+    results: of the steps that ran, by server
+    state:   what a monitor saw afterwards; None if it did not come to that
+    """
+
+    def __init__(self, config: ClusterConfig, on_change: Callable[[], None] = lambda: None) -> None:
+        self.config = config
+        self.results: dict[Address, list[CheckResult]] = {address: [] for address in config.addresses}
+        self.state: ClusterState | None = None
+        self._on_change = on_change
+        self._now_ns = make_clock()
+
+    @property
+    def working(self) -> list[Address]:
+        """The servers that can be watched."""
+        return [address for address, results in self.results.items() if any(map(_shows_status, results))]
+
+    @property
+    def failures(self) -> dict[Address, CheckResult]:
+        """The first failed step of each server that cannot be watched. Those that are only down come last."""
+        working = self.working
+        first = {
+            address: next((one for one in results if one.outcome is Outcome.FAILED), None)
+            for address, results in self.results.items()
+            if address not in working
+        }
+        found = [(address, result) for address, result in first.items() if result is not None]
+        return dict(sorted(found, key=lambda one: (one[1].cause not in REFUSED_LOGINS, _is_down(one[1]))))
+
+    @property
+    def is_ready(self) -> bool:
+        """Whether nothing speaks against connecting: a server works, and each of the others works or is down."""
+        down = [result for result in self.failures.values() if _is_down(result)]
+        return bool(self.working) and len(self.working) + len(down) == len(self.results)
+
+    @property
+    def is_worth_watching(self) -> bool:
+        """Whether a server works, or all may recover while nothing is changed on this machine."""
+        return bool(self.working) or (bool(self.failures) and all(map(_may_recover, self.failures.values())))
+
+    def add(self, address: Address, result: CheckResult) -> None:
+        """Add the result of a step, unless it was skipped."""
+        if result.outcome is not Outcome.SKIPPED:
+            self.results[address].append(result)
+            self._on_change()
+
+    async def run(self) -> None:
+        """Test all servers at once. A login goes to one at a time until it is accepted, and to none once refused."""
+        is_proven = not self.config.credentials.has_login
+        async with asyncio.TaskGroup() as group:
+            for address in self.config.addresses:
+                has_tried = asyncio.Event()
+                group.create_task(self._check(address, has_tried), name="check: server")
+                if not is_proven:
+                    await has_tried.wait()
+                    results = self.results[address]
+                    if any(one.cause in REFUSED_LOGINS for one in self.failures.values()):
+                        break
+                    is_proven = any(
+                        one.step in _PASSWORD_STEPS and one.outcome is not Outcome.FAILED for one in results
+                    )
+        if self.is_ready:
+            await self._watch_members()
+
+    async def _check(self, address: Address, has_tried_login: asyncio.Event) -> None:
+        async with aclosing(check(self.config, address, now_ns=self._now_ns, watch_s=0)) as results:
+            async for result in results:
+                self.add(address, result)
+                if result.step in _PASSWORD_STEPS:
+                    has_tried_login.set()
+
+    async def _watch_members(self) -> None:
+        """Run a monitor until all members have reported, since one server knows little about the others."""
+        monitor, is_complete = Monitor(self.config, now_ns=self._now_ns, rng=random.SystemRandom()), asyncio.Event()
+
+        def on_observation(_observation: object, _events: object) -> None:
+            if _is_complete(monitor.state):
+                is_complete.set()
+
+        monitor.listen(on_observation)
+        async with in_background(monitor.run(), "check: monitor"):
+            with suppress(TimeoutError):
+                async with asyncio.timeout(MEMBERS_WITHIN_S):
+                    await is_complete.wait()
+            self.state = monitor.state
+
+
+def responding_members(state: ClusterState) -> dict[str, str]:
+    """Return the version of each member that has sent a status itself; "" if it names none."""
+    reports = (observer.report for observer in state.observers.values())
+    return {
+        one.node: one.status.value.version
+        for one in reports
+        if one.status is not None and one.stopped is None and one.node is not None and one.node in state.members
+    }
+
+
+def _is_complete(state: ClusterState) -> bool:
+    """Return whether the health is known, and each member has responded or is known to be lost."""
+    lost = {one.id for one in state.health.members.values() if one.is_lost}
+    return state.health.level is not Health.UNKNOWN and state.members.keys() <= lost | responding_members(state).keys()
+
+
+def _shows_status(result: CheckResult) -> bool:
+    return result.cause in POLLED_INSTEAD or (result.step in _STATUS_STEPS and result.outcome is not Outcome.FAILED)
+
+
+def _is_down(failure: CheckResult) -> bool:
+    """A name that cannot be resolved is more likely a typo."""
+    return failure.cause in _DOWN and "Could not resolve" not in failure.text
+
+
+def _may_recover(failure: CheckResult) -> bool:
+    if failure.cause is Cause.TLS:
+        return has_server_certificate_expired(failure.text)
+    return not needs_user(failure.cause, has_worked=False)

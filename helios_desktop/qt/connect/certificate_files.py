@@ -1,0 +1,112 @@
+"""Describes the files for TLS in a few words, as soon as they are chosen. Without Qt."""
+
+import os
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from helios_desktop.core.model.formatting import TimeStyle, date_text
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.sources.tls import Tls, TrustError
+from helios_desktop.core.sources.x509 import X509, read_pem
+
+_MAX_BYTES: Final = 2**20
+_KEY: Final = b"PRIVATE KEY-----"
+_KUBEADM_NAMES: Final = {
+    "kube-etcd-healthcheck-client": "etcd-healthcheck-client",
+    "kube-apiserver-etcd-client": "apiserver-etcd-client",
+}
+"""By subject: the name of a certificate in `kubeadm certs renew`."""
+
+
+class FileNote(NamedTuple):
+    """What a file is, or what is wrong with it."""
+
+    text: str = ""
+    is_problem: bool = False
+
+
+class _UnusableError(Exception):
+    """The message is the text of a `FileNote`."""
+
+
+def absolute_path(text: str) -> str:
+    """Return a typed path in a form that works from any folder; "" for none. Links stay: a renewal may move them."""
+    text = text.strip()
+    # `Path.expanduser` raises an error for an unknown user.
+    return str(Path(os.path.expanduser(text)).absolute()) if text and "\0" not in text else text  # noqa: PTH111
+
+
+def describe_certificate(path: str, now_s: float, *, is_client: bool) -> FileNote:
+    """Describe the first certificate in a file: that of a client, or of a CA."""
+    try:
+        content = _read(path)
+    except _UnusableError as error:
+        return FileNote(str(error), is_problem=True)
+    found = read_pem(content)
+    if found is None:
+        return FileNote(f"{'A private key, not' if _KEY in content else 'Not'} a PEM certificate", is_problem=True)
+    if not is_client and (count := content.count(b"-----BEGIN CERTIFICATE")) > 1:
+        return FileNote(f"{count} certificates; the first is {found.subject}")
+    if found.expires_s < now_s:
+        return FileNote(f"{found.subject}, expired", is_problem=True)
+    if found.valid_from_s > now_s:
+        return FileNote(f"{found.subject}, not valid before {day_text(found.valid_from_s)}", is_problem=True)
+    if is_client and not found.is_for_clients:
+        return FileNote(f"{found.subject}, not for clients", is_problem=True)
+    return FileNote(f"{found.subject}, valid until {day_text(found.expires_s)}")
+
+
+def describe_key(path: str, cert_path: str) -> FileNote:
+    """Describe a private key, and whether it belongs to the client certificate. Either path can be ""."""
+    certificate = _read_if_possible(cert_path)
+    has_certificate = read_pem(certificate) is not None
+    if not path and _KEY not in certificate:
+        return FileNote("Needed for the client certificate" if has_certificate else "")
+    try:
+        content = _read(path) if path else certificate
+    except _UnusableError as error:
+        return FileNote(str(error), is_problem=True)
+    if _KEY not in content:
+        return FileNote("Not a PEM private key", is_problem=True)
+    if b"ENCRYPTED" in content:
+        return FileNote("Encrypted: use a key without a passphrase", is_problem=True)
+    if not has_certificate:
+        return FileNote("A private key; it needs its certificate")
+    try:
+        Tls(cert_path, cert_path, path).load()  # with any CA file, the system's certificates are not read
+    except TrustError:
+        return FileNote("Does not match the client certificate", is_problem=True)
+    return FileNote("Matches the client certificate" if path else "In the file of the client certificate")
+
+
+def renewal_command(certificate: X509) -> str:
+    """Return the command that renews a certificate of kubeadm; "" for any other."""
+    name = _KUBEADM_NAMES.get(certificate.subject)
+    return f"sudo kubeadm certs renew {name}" if name else ""
+
+
+def day_text(time_s: int) -> str:
+    """Return the date of a time in a certificate."""
+    return date_text(time_s * NS, TimeStyle.UTC)
+
+
+def _read_if_possible(path: str) -> bytes:
+    try:
+        return _read(path)
+    except _UnusableError:
+        return b""
+
+
+def _read(path: str) -> bytes:
+    """Only regular files: a pipe or a device could block the window."""
+    file = Path(path)
+    try:
+        file.stat()
+        if not file.is_file():
+            raise _UnusableError("Not a file")
+        with file.open("rb") as stream:
+            return stream.read(_MAX_BYTES)
+    except OSError as error:
+        raise _UnusableError(f"Cannot read it: {error.strerror}") from None
+    except ValueError:
+        raise _UnusableError("Not a file name") from None

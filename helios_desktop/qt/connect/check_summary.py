@@ -1,0 +1,262 @@
+"""Words for a connection test: one verdict, the steps that ran at all servers together, and the members. Without Qt."""
+
+import re
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+from typing import Final, NamedTuple
+
+from helios_desktop.core.cluster.health import Health
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.formatting import age_text, latency_text
+from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.sentences import as_sentence, members_text
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.monitor.cluster_check import POLLED_INSTEAD, ClusterCheck, responding_members
+from helios_desktop.core.monitor.connection_check import check_plan
+from helios_desktop.core.sources.address import Address
+from helios_desktop.core.sources.check_results import CheckResult, CheckStep, Outcome, step_name
+from helios_desktop.core.sources.tls_diagnosis import client_certificate
+from helios_desktop.qt.connect.certificate_files import day_text, renewal_command
+
+_PHRASES: Final = {
+    CheckStep.ADDRESS: ("{port} is open", "{port} cannot be reached"),
+    CheckStep.TLS: ("Server certificate is trusted", "No trusted TLS connection"),
+    CheckStep.CLIENT_CERTIFICATE: ("Client certificate is accepted", "etcd refused the client certificate"),
+    CheckStep.HTTP: ("", "No gateway responds"),
+    CheckStep.LOGIN: ("", "No login is possible"),
+    CheckStep.CREDENTIALS: ("Signed in", "The gateway refused the login"),
+    CheckStep.ADMIN: ("", "The gateway denied access"),
+    CheckStep.SOCKET: ("WebSocket is open", "WebSocket did not open"),
+    CheckStep.STATUS: ("Status received", "No status received"),
+    CheckStep.SSH_LOGIN: ("Signed in over SSH", "Not signed in over SSH"),
+    CheckStep.SUDO: ("", "Certificates cannot be read"),
+    CheckStep.LAYOUT: ("etcd found", "etcd not found"),
+    CheckStep.MEMBER_STATUS: ("Status received", "No status received"),
+    CheckStep.METRICS: ("Metrics received", "No metrics received"),
+}
+"""If a step passed, and if it failed. Without a phrase, a step that passed is only in the details."""
+_TITLES: Final = {
+    Cause.SSH_UNREACHABLE: "SSH connection failed",
+    Cause.SUDO: "SSH works, but sudo failed",
+    Cause.NO_ETCD: "No etcd found",
+}
+"""For failures whose sentence is too long for a title."""
+_TLS_TITLES: Final = {
+    "client certificate expired": "Client certificate expired",
+    "requires a client certificate": "Client certificate required",
+    "client certificate": "Client certificate refused",
+    "server's certificate has expired": "Server certificate expired",
+    "not trusted": "Server certificate not trusted",
+}
+"""By a part of the failure's text."""
+_FOR_THE_DIALOG: Final = (
+    (r" \(--[a-z, -]+\)", ""),
+    (r"with --metrics-port", "as the metrics port"),
+    (r"connect with ssh://", "choose etcd over SSH"),
+    (r"For etcd, write etcd://HOST:PORT|If this is etcd, use etcd://\S+(?=\.)", "For etcd, choose etcd above"),
+    (r"; for etcd, use etcd:// without certificates| The new file is used without a restart\.", ""),
+    (r"etcds://", "https://"),
+    (r"ssh://(?=USER|HOST)", ""),
+    (r"Reconnect\b", "Test again"),
+    (r"reconnect\b|sign in again", "test again"),
+)
+"""The advice is written for the command line, and for a connection that is open."""
+_TITLE_AND_REST: Final = re.compile(r"(.*?)(?:: (.*)\.| \((?!DNS\)|\d\w\w\))(.*)\)\.|\.)")
+
+
+class SummaryRow(NamedTuple):
+    """A step or a member. `middle` is the state of a member, and `note` a warning in whole sentences."""
+
+    mark: Outcome | Role
+    name: str
+    end: str = ""
+    middle: str = ""
+    note: str = ""
+
+
+@dataclass(frozen=True)
+class CheckSummary:
+    """What the dialog shows of a test.
+
+    outcome:    None if there is no verdict
+    command:    does what `advice` says, "" for none
+    field:      the name of the row of `ConnectForm` that can fix the failure, "" for none
+    offers_ssh: SSH would need none of the files that have failed
+    """
+
+    title: str
+    detail: str = ""
+    outcome: Outcome | None = None
+    steps: tuple[SummaryRow, ...] = ()
+    members: tuple[SummaryRow, ...] = ()
+    advice: str = ""
+    command: str = ""
+    field: str = ""
+    offers_ssh: bool = False
+
+
+def progress(check: ClusterCheck) -> CheckSummary:
+    """Return the summary of a test that runs."""
+    if check.is_ready:
+        return CheckSummary("Ready to connect", "Checking the members…", Outcome.OK, _step_rows(check))
+    return CheckSummary("Testing…", steps=_step_rows(check))
+
+
+def summarise(check: ClusterCheck, now_ns: int) -> CheckSummary:
+    """Return the summary of a test that has ended."""
+    summary = _ready(check) if check.is_ready else _failed(check, now_ns)
+    members = () if check.state is None else tuple(_member_rows(check.state))
+    return replace(summary, steps=_step_rows(check), members=members, advice=_for_the_dialog(summary.advice))
+
+
+def details_text(check: ClusterCheck) -> str:
+    """Return each step of each server. It contains no secret."""
+    lines = []
+    for address, results in check.results.items():
+        lines.append(address.name)
+        lines += (f"  {step_name(one.step)}: {one.outcome}. {one.text} {one.advice}".rstrip() for one in results)
+    return "\n".join(lines)
+
+
+def _step_rows(check: ClusterCheck) -> tuple[SummaryRow, ...]:
+    """Return a row for each step that has run so far, with the worst result of any server."""
+    rows = []
+    for step in dict.fromkeys(
+        step for address in sorted(check.results, key=_plain_last) for step in check_plan(address)
+    ):
+        found = {address: one for address, results in check.results.items() for one in results if one.step is step}
+        if found and (row := _step_row(check, step, found)).name:
+            rows.append(row)
+    return tuple(rows)
+
+
+def _plain_last(address: Address) -> bool:
+    """An encrypted address has more steps, and so determines their order."""
+    return not address.is_encrypted
+
+
+def _step_row(check: ClusterCheck, step: CheckStep, found: dict[Address, CheckResult]) -> SummaryRow:
+    ports = {address.port for address in found}
+    port = "The port" if len(ports) > 1 else f"Port {min(ports)}" if min(ports) else "The socket"
+    passed, failed = (phrase.format(port=port) for phrase in _PHRASES.get(step, ("", step_name(step))))
+    failures = {address: one for address, one in found.items() if one.outcome is Outcome.FAILED}
+    good, total = len(found) - len(failures), len(check.results)
+    count = f"{good} of {total} hosts" if total > 1 else ""
+    if failures:
+        address, first = next(iter(failures.items()))
+        # The verdict explains the failure that keeps the dialog open.
+        is_tolerated = check.is_ready or first.cause in POLLED_INSTEAD
+        note = _note(address, first, total) if is_tolerated else ""
+        if good:
+            return SummaryRow(Outcome.NOTE, passed or step_name(step), count, note=note)
+        return SummaryRow(Outcome.NOTE if is_tolerated else Outcome.FAILED, failed, note=note)
+    # The note of a status is about the cluster's health, which the verdict has.
+    notes = [one for one in found.items() if one[1].outcome is Outcome.NOTE and step is not CheckStep.MEMBER_STATUS]
+    if notes:
+        return SummaryRow(Outcome.NOTE, step_name(step), note=_note(*notes[0], 1 if len(notes) == total else total))
+    if step is CheckStep.CLIENT_CERTIFICATE and not check.config.tls.cert_file:
+        passed = "No client certificate is needed"
+    brief = min(one.brief for one in found.values())
+    if count and (good < total or step in {CheckStep.ADDRESS, CheckStep.SSH_LOGIN}):
+        brief = count
+    return SummaryRow(
+        Outcome.OK, passed, brief or latency_text(round(1000 * max(one.took_s for one in found.values())))
+    )
+
+
+def _note(address: Address, result: CheckResult, servers: int) -> str:
+    return f"{f'{address.name}: ' if servers > 1 else ''}{result.text} {_for_the_dialog(result.advice)}".rstrip()
+
+
+def _ready(check: ClusterCheck) -> CheckSummary:
+    state = check.state
+    if state is None or not state.members:
+        return CheckSummary("Ready to connect", outcome=Outcome.OK)
+    health, total, responding = state.health, len(state.members), len(responding_members(state))
+    if responding < total:
+        members = f"{responding} of {total} members responded to the test"
+    else:
+        members = f"all {total} members respond" if total > 1 else "its only member responds"
+    if health.level is Health.HEALTHY:
+        detail = f"The cluster is healthy, and {members}."
+    elif health.level is Health.UNKNOWN:
+        detail = as_sentence(members)  # a monitor can need longer than this test for a verdict
+    else:
+        detail = (
+            f"{health.headline}. {health.writes_text}" if health.level is Health.CRITICAL else f"{health.headline}."
+        )
+    is_fine = health.level in {Health.HEALTHY, Health.UNKNOWN} and not check.failures
+    return CheckSummary("Ready to connect", detail, Outcome.OK if is_fine else Outcome.NOTE)
+
+
+def _member_rows(state: ClusterState) -> Iterator[SummaryRow]:
+    versions = responding_members(state)
+    for one in sorted(state.health.members.values(), key=lambda one: (one.role is not Role.LEADER, one.id)):
+        version = versions.get(one.id, "")
+        mark = Outcome.FAILED if one.is_lost else one.role
+        text = one.label or (one.reachability if one.is_lost else one.role).capitalize()
+        yield SummaryRow(mark, one.id, f"etcd {version}" if version and state.server == "member" else version, text)
+
+
+def _failed(check: ClusterCheck, now_ns: int) -> CheckSummary:
+    config = check.config
+    address, failure = next(iter(check.failures.items()))
+    parts = _TITLE_AND_REST.fullmatch(failure.text)
+    title, rest = (failure.text, "") if parts is None else (parts[1], parts[2] or parts[3] or "")
+    rest = rest.removeprefix(f"{address.host_and_port}: ")
+    is_prose = rest.partition(" ")[0].isalpha()  # otherwise it may begin with the name of a host or user
+    detail = as_sentence(rest, "" if is_prose else rest) if rest else ""
+    same = [other.name for other, one in check.failures.items() if one.cause is failure.cause]
+    if len(same) < len(check.results) and failure.cause is not Cause.BAD_CREDENTIALS:
+        detail = f"At {members_text(same)}. {detail}".rstrip()
+    is_at_jump_host = any(re.search(rf"host(name)? {re.escape(one.host)}[: ]", rest) for one in config.jump_hosts)
+    field = "jump_host" if is_at_jump_host else _field_of(failure, address)
+    title = "Jump host does not respond" if is_at_jump_host else _TITLES.get(failure.cause, title)
+    summary = CheckSummary(title, detail, Outcome.FAILED, advice=failure.advice, field=field)
+    if summary.field in {"username", "password"} and not (config.credentials.has_login or config.credentials.token):
+        if failure.cause is Cause.BAD_CREDENTIALS:
+            advice = "Enter the username and the password of an etcd user."
+            return replace(summary, title="Login required", detail="etcd has users.", advice=advice, field="username")
+    elif summary.field == "password" and not config.credentials.has_login:
+        return replace(summary, field="token")
+    if failure.cause is not Cause.TLS:
+        return summary
+    title = next((text for part, text in _TLS_TITLES.items() if part in failure.text), title)
+    uses_files = summary.field in {"ca_file", "cert_file"}
+    summary = replace(summary, title=title, offers_ssh=uses_files and bool(address.source) and not address.is_ssh)
+    certificate = client_certificate(config.tls) if "your client certificate expired" in failure.text else None
+    if certificate is None:
+        return summary
+    ago, command = age_text(now_ns - certificate.expires_s * NS), renewal_command(certificate)
+    where = " on a control plane node, then copy the new certificate and key to this machine" if command else ""
+    detail = f"It was valid until {day_text(certificate.expires_s)}, {ago} ago."
+    return replace(summary, detail=detail, advice=f"Renew it{where}.", command=command)
+
+
+def _field_of(failure: CheckResult, address: Address) -> str:
+    match failure.cause:
+        case Cause.BAD_CREDENTIALS:
+            return "password"
+        case Cause.NOT_ADMIN:
+            return "username"
+        case Cause.PLAIN_TEXT:
+            return "plain_text"
+        case Cause.TLS if "node's" not in failure.text:
+            fields = {
+                "client certificate": "cert_file",
+                "is not valid for": "server_name",
+                "its issuer": "ca_file",
+                "CA has expired": "ca_file",
+                "requires TLS": "ca_file",
+            }
+            usual = "certificates" if address.is_ssh else "address"
+            return next((field for part, field in fields.items() if part in failure.text), usual)
+        case _:
+            return "address"
+
+
+def _for_the_dialog(advice: str) -> str:
+    for pattern, text in _FOR_THE_DIALOG:
+        advice = re.sub(pattern, text, advice)
+    return advice

@@ -1,0 +1,373 @@
+"""The fields of the Connect dialog. Only those that apply to the choice are shown, and only those count."""
+
+import math
+import time
+from collections.abc import Iterator
+from contextlib import suppress
+from functools import partial
+from itertools import pairwise
+from pathlib import Path
+from typing import Final
+
+from msgspec.structs import replace
+from PySide6.QtCore import QRegularExpression, Signal
+from PySide6.QtGui import QIntValidator, QRegularExpressionValidator
+from PySide6.QtWidgets import QCheckBox, QComboBox, QHBoxLayout, QLineEdit, QPushButton, QVBoxLayout, QWidget
+
+from helios_desktop.core.config.cluster_config import with_tls
+from helios_desktop.core.config.saved_clusters import SavedCluster
+from helios_desktop.core.sources.address import Address, AddressError
+from helios_desktop.core.sources.address_parser import parse_addresses
+from helios_desktop.core.sources.credentials import OPAQUE_TOKEN_LIFE_S, Credentials, clean_token
+from helios_desktop.core.sources.tls import NOT_VERIFIED, Tls
+from helios_desktop.qt.connect.certificate_files import FileNote, absolute_path, describe_certificate, describe_key
+from helios_desktop.qt.connect.choices import CHOICES, FILES, GATEWAY, SSH, ConnectChoice, choice_of, guess_choice
+from helios_desktop.qt.connect.fields import LABEL_PX, AddressField, ChoiceBar, FormRow
+from helios_desktop.qt.connect.targets import plain_text_warning
+from helios_desktop.qt.widgets.dialogs import file_to_open
+from helios_desktop.qt.widgets.fields import ColourButton, Segments
+from helios_desktop.qt.widgets.flat_button import PADDING, FlatButton
+from helios_desktop.qt.widgets.labels import show_tip
+
+_MINUTE_S: Final = 60
+_MAX_MINUTES: Final = 365 * 24 * 60
+_PORT: Final = QRegularExpression("[0-9]{0,5}")
+_MAX_PORT: Final = 65_535
+_LABEL_ROWS: Final = ("environment", "label")
+_FILE_FILTERS: Final = ("PEM files (*.pem *.crt *.cer *.key)", "All files (*)")
+_CERTIFICATES: Final = {
+    "Find automatically": "They stay on the hosts, and are read with sudo if necessary. Nothing is installed there.",
+    "Files on this machine": "SSH then only forwards the port, and needs no sudo.",
+}
+
+
+class ConnectForm(QWidget):
+    """The rows, by name in `rows`. The dialog places `choices` above them.
+
+    known:      fills the fields; what the form does not show stays as it is there
+    only_saves: a saved cluster is edited, so its label is in view and its secrets may be left blank
+    """
+
+    changed = Signal()
+    """A field has changed on which the connection depends."""
+    revealed = Signal(QWidget)
+    """This row should be scrolled into view."""
+
+    def __init__(self, known: SavedCluster | None, *, only_saves: bool) -> None:
+        super().__init__()
+        self._only_saves = only_saves
+        self.choice = self._chosen = self._guessed = GATEWAY
+        self._life_s: float = OPAQUE_TOKEN_LIFE_S if known is None else known.opaque_token_life_s
+        self._asks_plain_text = False
+        self._order: list[str] = []
+        self.choices = ChoiceBar(CHOICES)
+        self.address = AddressField()
+        self.username, self.password, self.token, self.life, self.name = (QLineEdit() for _number in range(5))
+        self.ca_file, self.cert_file, self.key_file = (QLineEdit() for _name in FILES)
+        self.jump_host, self.server_name, self.metrics_port, self.label = (QLineEdit() for _number in range(4))
+        self.certificates = QComboBox()
+        self.plain_text = QCheckBox("Allow an unencrypted connection")
+        self.skips_verify = QCheckBox("Accept any certificate (insecure)")
+        self.keep = QCheckBox("Remember password")
+        self.environment = Segments({"": "None", "DEV": "DEV", "STAGE": "STAGE", "PROD": "PROD"})
+        self.colour = ColourButton()
+        self.more = FlatButton()
+        self._more_row = QWidget()
+        self._column = QVBoxLayout(self)
+        self.rows = self._make_rows()
+        self._set_up_fields()
+        if known is not None:
+            self._fill(known)
+        self._connect()
+        self._update()
+
+    def choose(self, choice: ConnectChoice) -> None:
+        """Select a choice, as the user does."""
+        self._chosen = choice
+        self._guessed = guess_choice(self.address.text(), choice)
+        if choice is not self.choice:
+            self._set_choice(choice)
+            self._on_change()
+
+    def read(self, base: SavedCluster) -> SavedCluster:
+        """Return `base` with what is entered."""
+        tls, port = self._tls(), int(self._text("metrics_port") or 0)
+        is_changed = self.life.hasAcceptableInput() and self.life.text() != _minutes(self._life_s)
+        return replace(
+            base,
+            name=self.name.text().strip(),
+            addresses=self.choice.read(self.address.text()),
+            username=self.username.text().strip(),
+            environment=self.label.text().strip() or self.environment.value,
+            colour=self.colour.colour,
+            ca_file=tls.ca_file,
+            cert_file=tls.cert_file,
+            key_file=tls.key_file,
+            tls_server_name=tls.server_name,
+            insecure_skip_tls_verify=tls.skips_verify,
+            metrics_port=port if port <= _MAX_PORT else 0,
+            jump_host=self._text("jump_host"),
+            allows_plain_text="plain_text" in self._order and self.plain_text.isChecked(),
+            opaque_token_life_s=float(int(self.life.text()) * _MINUTE_S) if is_changed else self._life_s,
+        )
+
+    def credentials(self) -> Credentials:
+        """Return the entered credentials. If there is a token, a name without a password is ignored."""
+        username, password, token = self.username.text().strip(), self.password.text(), clean_token(self._text("token"))
+        return Credentials(username if password or not token else "", password, token, is_typed=True)
+
+    def show_error(self, name: str, sentence: str) -> None:
+        """Show a mistake below a field until the next change, and focus it. For "files", the row is found here."""
+        if name == "files":
+            notes = self._describe_files()
+            name = next(
+                (one for one in FILES if notes[one].is_problem), "key_file" if self._text("cert_file") else FILES[0]
+            )
+            sentence = notes[name].text if notes[name].is_problem else sentence
+        self.focus_row(name)
+        self.rows[name].show_note(sentence, is_problem=True)
+
+    def focus_row(self, name: str) -> None:
+        """Bring a row into view, and give the focus to its field."""
+        if name == "plain_text":
+            self._asks_plain_text = True
+        elif name in self._more_rows():
+            self.more.setChecked(True)
+        self._arrange()
+        row = self.rows[name if name in self._order else "address"]
+        row.field.setFocus()
+        if isinstance(row.field, QLineEdit):
+            row.field.selectAll()
+        self.revealed.emit(row)
+
+    def _set_choice(self, choice: ConnectChoice) -> None:
+        """Also open its other rows if one is filled in, so that nothing hidden is used."""
+        self.choice = choice
+        is_used = any(self._text(name) for name in choice.more_rows if name != "life")
+        self.more.setChecked(is_used or self.skips_verify.isChecked() or self._life_s != OPAQUE_TOKEN_LIFE_S)
+
+    def _main_rows(self) -> list[str]:
+        has_files = self.choice is not SSH or self.certificates.currentIndex() > 0
+        rows = [name for name in self.choice.rows if has_files or name not in FILES]
+        return ["address", *rows, *(_LABEL_ROWS if self._only_saves else ())]
+
+    def _more_rows(self) -> list[str]:
+        return [*self.choice.more_rows, *(() if self._only_saves else _LABEL_ROWS)]
+
+    def _text(self, name: str) -> str:
+        """Return the text of a row, or "" if it does not apply."""
+        field = self.rows[name].field
+        applies = name in self._main_rows() or name in self._more_rows()
+        return field.text().strip() if applies and isinstance(field, QLineEdit) else ""
+
+    def _tls(self) -> Tls:
+        ca_file, cert_file, key_file = (absolute_path(self._text(name)) for name in FILES)
+        return Tls(ca_file, cert_file, key_file, self._text("server_name"), self.skips_verify.isChecked())
+
+    def _addresses(self) -> tuple[Address, ...]:
+        try:
+            return with_tls(parse_addresses("\n".join(self.choice.read(self.address.text()))), self._tls())
+        except AddressError:
+            return ()
+
+    def _plain_hosts(self) -> list[str]:
+        return [one.host for one in self._addresses() if not (one.is_encrypted or one.is_loopback)]
+
+    def _on_address_change(self) -> None:
+        # Only a change of the guess counts, so that the user can overrule it and go on typing.
+        guessed = guess_choice(self.address.text(), self._chosen)
+        if guessed is not self._guessed:
+            self._guessed = guessed
+            self._set_choice(guessed)
+        self._asks_plain_text &= bool(self._plain_hosts())
+        self._on_change()
+
+    def _on_change(self) -> None:
+        self._update()
+        self.changed.emit()
+
+    def _update(self) -> None:
+        """Show the rows and hints that apply now, and no earlier mistake."""
+        choice, rows = self.choice, self.rows
+        self.choices.buttons[choice].setChecked(True)
+        rows["address"].label.setText(choice.label)
+        rows["address"].hint = choice.hint
+        self.address.setAccessibleName(choice.label)
+        self.address.setPlaceholderText(choice.example)
+        self.username.setPlaceholderText("" if choice is GATEWAY else "Only if etcd has users")
+        rows["certificates"].hint = _CERTIFICATES[self.certificates.currentText()]
+        rows["skips_verify"].hint = NOT_VERIFIED if self.skips_verify.isChecked() else ""
+        for row in rows.values():
+            row.show_note()
+        self._show_files(is_typing=True)
+        self._arrange()
+
+    def _arrange(self) -> None:
+        """Put the rows in the order of the choice, also for Tab."""
+        order, plain = self._main_rows(), self._plain_hosts()
+        has_secret = bool(self.password.text() or self._text("token"))
+        if self._asks_plain_text or (plain and has_secret):
+            order.insert(order.index("name"), "plain_text")
+            warning = plain_text_warning(plain[0] if plain else "a member")
+            self.rows["plain_text"].show_note(warning, is_problem=not self.plain_text.isChecked())
+        self.keep.setVisible(has_secret and bool(self.name.text().strip()))
+        self.more.show_parts(self.choice.more_title, "chevron_down" if self.more.isChecked() else "chevron_right")
+        order += ["more", *(self._more_rows() if self.more.isChecked() else ())]
+        if order == self._order:
+            return
+        self._order, widgets = order, {**self.rows, "more": self._more_row}
+        for position, name in enumerate(order):
+            self._column.removeWidget(widgets[name])
+            self._column.insertWidget(position, widgets[name])
+        for name, widget in widgets.items():
+            widget.setVisible(name in order)
+        for before, after in pairwise(self._controls()):
+            self.setTabOrder(before, after)
+
+    def _controls(self) -> Iterator[QWidget]:
+        for name in self._order:
+            for control in [self.more] if name == "more" else self.rows[name].controls:
+                yield from self.environment.buttons.values() if control is self.environment else [control]
+
+    def _describe_files(self) -> dict[str, FileNote]:
+        tls, now_s = self._tls(), time.time()
+        return {
+            "ca_file": describe_certificate(tls.ca_file, now_s, is_client=False) if tls.ca_file else FileNote(),
+            "cert_file": describe_certificate(tls.cert_file, now_s, is_client=True) if tls.cert_file else FileNote(),
+            "key_file": describe_key(tls.key_file, tls.cert_file),
+        }
+
+    def _show_files(self, *, is_typing: bool = False) -> None:
+        for name, note in self._describe_files().items():
+            row = self.rows[name]
+            is_unfinished = is_typing and row.field.hasFocus() and note.text.startswith(("Cannot read", "Not a file"))
+            row.show_note("" if is_unfinished else note.text, is_problem=note.is_problem and not is_unfinished)
+
+    def _choose_file(self, field: QLineEdit) -> None:
+        dialog = file_to_open(self.window(), f"Choose the file: {field.accessibleName()}", *_FILE_FILTERS)
+        # The three files are usually in one folder.
+        if known := next(filter(None, (field.text(), *map(self._text, FILES))), ""):
+            dialog.setDirectory(str(Path(absolute_path(known)).parent))
+        dialog.fileSelected.connect(field.setText)
+        dialog.finished.connect(dialog.deleteLater)
+        dialog.open()
+
+    def _reveal_more(self, is_open: bool) -> None:
+        if is_open:
+            self.revealed.emit(self.rows[self._more_rows()[2]])
+
+    def _fill(self, known: SavedCluster) -> None:
+        text = "\n".join(known.addresses)
+        with suppress(AddressError):
+            addresses = parse_addresses(text)
+            self.choice = self._chosen = choice_of(addresses)
+            if all(address.is_ssh for address in addresses):
+                text = "\n".join(str(address).removeprefix("ssh://") for address in addresses)
+        self.address.setText(text)
+        self._guessed = guess_choice(text, self._chosen)
+        for field, value in (
+            (self.username, known.username),
+            (self.name, known.name),
+            (self.ca_file, known.ca_file),
+            (self.cert_file, known.cert_file),
+            (self.key_file, known.key_file),
+            (self.jump_host, known.jump_host),
+            (self.server_name, known.tls_server_name),
+            (self.metrics_port, str(known.metrics_port or "")),
+        ):
+            field.setText(value)
+        self.certificates.setCurrentIndex(int(bool(known.ca_file or known.cert_file)))
+        self.environment.show_value(known.environment)
+        self.colour.show_colour(known.colour)
+        self.skips_verify.setChecked(known.insecure_skip_tls_verify)
+        self.plain_text.setChecked(known.allows_plain_text)
+        self._asks_plain_text = known.allows_plain_text
+        self._set_choice(self.choice)
+
+    def _connect(self) -> None:
+        self.choices.chosen.connect(self.choose)
+        self.address.textChanged.connect(self._on_address_change)
+        files = (self.ca_file, self.cert_file, self.key_file)
+        for line in (
+            self.username,
+            self.password,
+            self.token,
+            self.jump_host,
+            self.server_name,
+            self.metrics_port,
+            *files,
+        ):
+            line.textChanged.connect(self._on_change)
+        for line in files:
+            line.editingFinished.connect(self._show_files)
+        self.certificates.currentIndexChanged.connect(self._on_change)
+        self.plain_text.toggled.connect(self._on_change)
+        self.skips_verify.toggled.connect(self._on_change)
+        self.name.textChanged.connect(self._update)
+        self.more.toggled.connect(self._arrange)
+        self.more.clicked.connect(self._reveal_more)
+
+    def _make_rows(self) -> dict[str, FormRow]:
+        rows = {
+            "address": FormRow("", self.address),
+            "plain_text": FormRow("", self.plain_text),
+            "username": FormRow("Username", self.username),
+            "password": FormRow("Password", self.password),
+            "token": FormRow("Token", self.token),
+            "life": FormRow("Token lifetime", self.life, "In minutes, for a token that does not contain it."),
+            "jump_host": FormRow("Jump host", self.jump_host, "Optional, as for ssh -J."),
+            "certificates": FormRow("Certificates", self.certificates),
+            "server_name": FormRow("TLS server name", self.server_name),
+            "skips_verify": FormRow("", self.skips_verify),
+            "metrics_port": FormRow("Metrics port", self.metrics_port),
+            "name": FormRow("Name", self.name, below=self.keep),
+            "environment": FormRow("Environment", self.environment, beside=QWidget()),
+            "label": FormRow("Other label", self.label, beside=self.colour),
+        }
+        for name, text, field in (
+            ("ca_file", "CA certificate", self.ca_file),
+            ("cert_file", "Client certificate", self.cert_file),
+            ("key_file", "Client key", self.key_file),
+        ):
+            choose = QPushButton("Choose…")
+            choose.setAccessibleName(f"Choose the file: {text}")
+            choose.clicked.connect(partial(self._choose_file, field))
+            rows[name] = FormRow(text, field, beside=choose)
+        return rows
+
+    def _set_up_fields(self) -> None:
+        for secret in (self.password, self.token):
+            secret.setEchoMode(QLineEdit.EchoMode.Password)
+        unchanged = "Leave blank to keep the saved one" if self._only_saves else ""
+        for field, text in (
+            (self.password, unchanged),
+            (self.token, unchanged or "Used instead of a password"),
+            (self.name, "" if self._only_saves else "Leave blank not to save this cluster"),
+            (self.ca_file, "System certificates"),
+            (self.server_name, "If it differs from the address"),
+            (self.metrics_port, "If it is not a usual one"),
+            (self.label, "For example EU-PROD"),
+        ):
+            field.setPlaceholderText(text)
+        show_tip(self.plain_text, "This holds for all members of the cluster, also those that you do not enter.")
+        self.certificates.addItems(list(_CERTIFICATES))
+        self.certificates.setProperty("kind", "field")
+        self.metrics_port.setValidator(QRegularExpressionValidator(_PORT, self.metrics_port))
+        self.life.setValidator(QIntValidator(1, _MAX_MINUTES, self.life))
+        self.life.setText(_minutes(self._life_s))
+        self.environment.show_value("")
+        self.keep.setChecked(True)
+        self.more.setCheckable(True)
+        row = QHBoxLayout(self._more_row)
+        row.setContentsMargins(LABEL_PX - PADDING - 4, 0, 0, 0)
+        row.addWidget(self.more)
+        row.addStretch(1)
+        self._column.setContentsMargins(0, 0, 0, 0)
+        self._column.setSpacing(11)
+        for widget in (*self.rows.values(), self._more_row):
+            self._column.addWidget(widget)
+        self._column.addStretch(1)
+
+
+def _minutes(life_s: float) -> str:
+    return str(min(max(1, math.ceil(life_s / _MINUTE_S)), _MAX_MINUTES))

@@ -1,0 +1,18 @@
+"""The test of a whole cluster sends a refused password only once."""
+
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.monitor.cluster_check import ClusterCheck
+from helios_desktop.core.sources.address_parser import parse_addresses
+from helios_desktop.core.sources.credentials import Credentials
+from tests.tools.go_gateway.gateway import RealGateway
+
+
+async def test_a_refused_password_goes_to_no_other_server() -> None:
+    async with RealGateway() as first, RealGateway() as second:
+        down, *addresses = parse_addresses(f"127.0.0.1:1 {first.url} {second.url}")
+        check = ClusterCheck(ClusterConfig("", (down, *addresses), Credentials("admin", "wrong")))
+        await check.run()
+    assert [one.cause for one in check.failures.values()] == [Cause.BAD_CREDENTIALS, Cause.REFUSED]
+    assert check.results[addresses[1]] == []
+    assert not check.is_worth_watching
